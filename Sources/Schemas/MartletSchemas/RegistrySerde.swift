@@ -53,7 +53,7 @@ struct RegistrySerde: Sendable {
     }
 
     /// Returns the error for a schema whose format differs from this serde's format.
-    func wrongType(_ schema: AnySchema) -> PayloadError {
+    func wrongFormatError(_ schema: AnySchema) -> PayloadError {
         PayloadError(
             "The schema has the type \(schema.type.rawValue), but the serde is for \(type.rawValue)."
         )

@@ -22,7 +22,7 @@ extension Serde where Value: Codable & SendableMetatype {
     ///   - references: The registered schemas that define the other named types in `schema`.
     ///   - registry: The client with which the serde registers and fetches schemas.
     ///   - settings: The rules that select the subject and the schema ID of a written record.
-    public static func avro(
+    public static func requireAvroSchema(
         schema: String?, references: [SchemaReference] = [], registry: SchemaRegistryClient,
         settings: SerializerSettings = SerializerSettings()
     ) -> Serde {
@@ -30,24 +30,26 @@ extension Serde where Value: Codable & SendableMetatype {
             LocalSchema(SchemaDefinition(type: .avro, text: $0, references: references))
         }
         let shared = RegistrySerde(.avro, local: local, registry: registry, settings: settings)
-        @Sendable func avro(_ schema: AnySchema) throws -> AvroSchema {
-            guard case .avro(let avro) = schema else { throw shared.wrongType(schema) }
+        @Sendable func requireAvroSchema(_ schema: AnySchema) throws -> AvroSchema {
+            guard case .avro(let avro) = schema else { throw shared.wrongFormatError(schema) }
             return avro
         }
         return shared.serde { value, writer in
-            let own = try avro(writer.local ?? writer.schema)
+            let own = try requireAvroSchema(writer.local ?? writer.schema)
             let payload = try own.payload(
-                for: AvroMapping(schema: own).value(Datum(encoding: value), as: own.root))
+                for: AvroMapping(schema: own).avroValue(Datum(encoding: value), as: own.root))
             guard writer.local != nil else { return payload }
-            let selected = try avro(writer.schema)
+            let selected = try requireAvroSchema(writer.schema)
             return try selected.payload(for: selected.value(fromPayload: payload[...], writer: own))
         } deserialize: { record, reader in
-            let (writer, own) = (try avro(record.schema), try avro(reader ?? record.schema))
+            let (writer, own) = (
+                try requireAvroSchema(record.schema), try requireAvroSchema(reader ?? record.schema)
+            )
             let value =
                 reader == nil
                 ? try writer.value(fromPayload: record.payload)
                 : try own.value(fromPayload: record.payload, writer: writer)
-            return try DatumDecoder(AvroMapping(schema: own).datum(value, as: own.root)).decode(
+            return try DatumDecoder(AvroMapping(schema: own).makeDatum(value, as: own.root)).decode(
                 Value.self)
         }
     }

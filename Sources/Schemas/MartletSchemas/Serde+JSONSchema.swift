@@ -30,14 +30,14 @@ extension Serde where Value: Codable & SendableMetatype {
         // The plain JSON serde does not use its context.
         let (json, context) = (Serde.json(), SerializationContext(topic: "", isKey: false))
         return shared.serde { value, writer in
-            guard writer.schema.type == .json else { throw shared.wrongType(writer.schema) }
+            guard writer.schema.type == .json else { throw shared.wrongFormatError(writer.schema) }
             let payload = try json.serialize(value, context: context)
             if validates {
                 try writer.schema.checkReadable(payload: payload[...], writer: writer.schema)
             }
             return payload
         } deserialize: { record, reader in
-            guard record.schema.type == .json else { throw shared.wrongType(record.schema) }
+            guard record.schema.type == .json else { throw shared.wrongFormatError(record.schema) }
             if validates {
                 try (reader ?? record.schema).checkReadable(
                     payload: record.payload, writer: record.schema)

@@ -29,22 +29,28 @@ extension Serde where Value: Codable & SendableMetatype {
                 recordName: message)
         }
         let shared = RegistrySerde(.protobuf, local: local, registry: registry, settings: settings)
-        @Sendable func file(_ schema: AnySchema) throws -> ProtobufSchema {
-            guard case .protobuf(let file) = schema else { throw shared.wrongType(schema) }
+        @Sendable func requireProtobufSchema(_ schema: AnySchema) throws -> ProtobufSchema {
+            guard case .protobuf(let file) = schema else { throw shared.wrongFormatError(schema) }
             return file
         }
         return shared.serde { value, writer in
-            let (own, selected) = (try file(writer.local ?? writer.schema), try file(writer.schema))
+            let (own, selected) = (
+                try requireProtobufSchema(writer.local ?? writer.schema),
+                try requireProtobufSchema(writer.schema)
+            )
             let type = try own.message(named: message)
-            let fields = try ProtobufMapping(types: own.types).fields(
+            let fields = try ProtobufMapping(types: own.types).messageFields(
                 Datum(encoding: value), as: type)
             return try selected.encode(fields, as: selected.message(named: type.fullName))
         } deserialize: { record, reader in
-            let (written, fields) = try file(record.schema).decodeMessage(payload: record.payload)
-            let own = try file(reader ?? record.schema)
+            let (written, fields) = try requireProtobufSchema(record.schema).decodeMessage(
+                payload: record.payload)
+            let own = try requireProtobufSchema(reader ?? record.schema)
             var mapping = ProtobufMapping(types: own.types, payloadSize: record.payload.count)
-            return try DatumDecoder(mapping.datum(fields, as: own.message(named: written.fullName)))
-                .decode(Value.self)
+            return try DatumDecoder(
+                mapping.makeDatum(fields, as: own.message(named: written.fullName))
+            )
+            .decode(Value.self)
         }
     }
 }

@@ -30,7 +30,7 @@ struct ReferenceResolver {
                     "The references of the schema exceed a limit: \(Self.referencesMax) schemas, "
                         + "\(Self.depthMax) levels or \(Self.bytesMax) bytes.")
             }
-            let subject = Self.qualify(reference.subject, as: parent)
+            let subject = Self.qualifySubject(reference.subject, as: parent)
             let definition: SchemaDefinition
             do {
                 definition = try fetch(subject, reference.version)
@@ -45,7 +45,7 @@ struct ReferenceResolver {
     }
 
     /// Qualifies a subject that has no context with the context of `parent`, such as `:.staging:`.
-    private static func qualify(_ subject: String, as parent: String?) -> String {
+    private static func qualifySubject(_ subject: String, as parent: String?) -> String {
         guard !subject.hasPrefix(":."), let parent, parent.hasPrefix(":.") else { return subject }
         return ":\(parent.dropFirst().prefix { $0 != ":" }):\(subject)"
     }

@@ -16,7 +16,7 @@ public struct SchemaDefinition: Hashable, Sendable {
 
     init(response json: JSONValue) throws(RegistryClientError) {
         guard let type = SchemaType(rawValue: json["schemaType"]?.string ?? "AVRO") else {
-            throw .missing("schemaType")
+            throw .missingMember("schemaType")
         }
         self.init(type: type, text: try json.string("schema"))
         for reference in json["references"]?.array ?? [] {
@@ -85,12 +85,12 @@ extension JSONValue {
     var int32: Int32? { number.flatMap { Int32($0.text) } }
 
     func string(_ name: String) throws(RegistryClientError) -> String {
-        guard let value = self[name]?.string else { throw .missing(name) }
+        guard let value = self[name]?.string else { throw .missingMember(name) }
         return value
     }
 
     func int32(_ name: String) throws(RegistryClientError) -> Int32 {
-        guard let value = self[name]?.int32 else { throw .missing(name) }
+        guard let value = self[name]?.int32 else { throw .missingMember(name) }
         return value
     }
 
@@ -98,14 +98,14 @@ extension JSONValue {
         throws(RegistryClientError) -> [Element]
     {
         guard let elements = array?.compactMap(convert), elements.count == array?.count else {
-            throw .missing(name)
+            throw .missingMember(name)
         }
         return elements
     }
 }
 
 extension RegistryClientError {
-    static func missing(_ name: String) -> Self {
+    static func missingMember(_ name: String) -> Self {
         Self(
             .invalidResponse,
             "The response has no valid \(name). Check that the URL is that of a schema registry.")

@@ -44,11 +44,12 @@ public struct RegistryClientConfiguration: Sendable {
         let reader = SettingsReader(Properties(properties), ignoresEmpty: true)
         let urls = (reader["schema.registry.url"] ?? "").split { $0 == "," || $0.isWhitespace }
             .map(Self.splitUserInfo)
-        guard !urls.isEmpty, urls.allSatisfy({ Self.isHTTP($0.url) }) else {
+        guard !urls.isEmpty, urls.allSatisfy({ Self.isHTTPURL($0.url) }) else {
             throw .invalidSetting("schema.registry.url", "a list of http:// or https:// URLs")
         }
         self.init(urls: urls.map(\.url))
-        authorization = try Self.authorization(reader, userInfo: urls.compactMap(\.userInfo).first)
+        authorization = try Self.authorizationHeader(
+            reader, userInfo: urls.compactMap(\.userInfo).first)
         do {
             tls = try TLSSettings { properties["schema.registry." + $0] }
         } catch {
@@ -68,7 +69,7 @@ public struct RegistryClientConfiguration: Sendable {
         .init(\.cacheCapacity, .int("max.schemas.per.subject", minimum: 1)),
     ]
 
-    private static func isHTTP(_ url: String) -> Bool {
+    private static func isHTTPURL(_ url: String) -> Bool {
         ["http://", "https://"].contains { url.lowercased().hasPrefix($0) && url.count > $0.count }
     }
 
@@ -85,7 +86,7 @@ public struct RegistryClientConfiguration: Sendable {
         )
     }
 
-    private static func authorization(
+    private static func authorizationHeader(
         _ reader: SettingsReader, userInfo: String?
     ) throws(RegistryClientError) -> String? {
         let bearerSource = reader["bearer.auth.credentials.source"]

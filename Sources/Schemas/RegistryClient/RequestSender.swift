@@ -56,8 +56,8 @@ final class RequestSender: Sendable {
         let (first, urls) = (preferred.load(ordering: .relaxed), configuration.urls)
         for position in urls.indices.map({ (first + $0) % urls.count }) {
             do {
-                let response = try perform(
-                    request(method, urls[position], target, body: body), at: urls[position])
+                let response = try performAndDecode(
+                    makeHTTPRequest(method, urls[position], target, body: body), at: urls[position])
                 preferred.store(position, ordering: .relaxed)
                 return response
             } catch {
@@ -68,7 +68,9 @@ final class RequestSender: Sendable {
         throw failure
     }
 
-    private func request(_ method: String, _ url: String, _ target: String, body: JSONValue?)
+    private func makeHTTPRequest(
+        _ method: String, _ url: String, _ target: String, body: JSONValue?
+    )
         -> HTTPClientRequest
     {
         var request = HTTPClientRequest(
@@ -86,7 +88,8 @@ final class RequestSender: Sendable {
         return request
     }
 
-    private func perform(_ request: HTTPClientRequest, at url: String) throws(RegistryClientError)
+    private func performAndDecode(_ request: HTTPClientRequest, at url: String)
+        throws(RegistryClientError)
         -> JSONValue
     {
         let registry =
@@ -110,15 +113,16 @@ final class RequestSender: Sendable {
         switch json {
         case .success(let body) where response.isSuccess: return body
         case .success(let body):
-            throw Self.failure(status: response.status, body: body, from: registry)
+            throw Self.errorFromResponse(status: response.status, body: body, from: registry)
         case .failure(let error) where response.isSuccess:
             throw RegistryClientError(
                 .invalidResponse, "\(registry) sent a response that is \(error).")
-        case .failure: throw Self.failure(status: response.status, body: .null, from: registry)
+        case .failure:
+            throw Self.errorFromResponse(status: response.status, body: .null, from: registry)
         }
     }
 
-    private static func failure(status: Int, body: JSONValue, from registry: String)
+    private static func errorFromResponse(status: Int, body: JSONValue, from registry: String)
         -> RegistryClientError
     {
         let code = body["error_code"]?.int32.map(Int.init) ?? status

@@ -54,7 +54,7 @@ public final class SchemaRegistryClient: Sendable {
         try sender.send(method, path, query: query, body: body)
     }
 
-    private func flag(_ name: String, _ isSet: Bool) -> [(String, String)] {
+    private func booleanQueryParameter(_ name: String, _ isSet: Bool) -> [(String, String)] {
         isSet ? [(name, "true")] : []
     }
 
@@ -62,8 +62,9 @@ public final class SchemaRegistryClient: Sendable {
 
     /// Returns the names of all subjects.
     public func subjects(includingDeleted: Bool = false) throws(RegistryClientError) -> [String] {
-        try request("GET", ["subjects"], query: flag("deleted", includingDeleted)).list(
-            of: "subjects", \.string)
+        try request("GET", ["subjects"], query: booleanQueryParameter("deleted", includingDeleted))
+            .list(
+                of: "subjects", \.string)
     }
 
     /// Returns the version numbers of a subject in ascending order.
@@ -71,7 +72,8 @@ public final class SchemaRegistryClient: Sendable {
         throws(RegistryClientError) -> [Int32]
     {
         try request(
-            "GET", ["subjects", subject, "versions"], query: flag("deleted", includingDeleted)
+            "GET", ["subjects", subject, "versions"],
+            query: booleanQueryParameter("deleted", includingDeleted)
         )
         .list(of: "versions", \.int32)
     }
@@ -82,7 +84,8 @@ public final class SchemaRegistryClient: Sendable {
     ) throws(RegistryClientError) -> RegisteredSchema {
         let path = ["subjects", subject, "versions", version == -1 ? "latest" : "\(version)"]
         return try RegisteredSchema(
-            response: request("GET", path, query: flag("deleted", includingDeleted)))
+            response: request(
+                "GET", path, query: booleanQueryParameter("deleted", includingDeleted)))
     }
 
     /// Registers a schema under a subject, unless it is already registered there, and returns its ID.
@@ -91,7 +94,8 @@ public final class SchemaRegistryClient: Sendable {
         _ definition: SchemaDefinition, subject: String, normalize: Bool = false
     ) throws(RegistryClientError) -> Int32 {
         try request(
-            "POST", ["subjects", subject, "versions"], query: flag("normalize", normalize),
+            "POST", ["subjects", subject, "versions"],
+            query: booleanQueryParameter("normalize", normalize),
             body: definition.requestBody
         ).int32("id")
     }
@@ -102,7 +106,7 @@ public final class SchemaRegistryClient: Sendable {
     ) throws(RegistryClientError) -> RegisteredSchema {
         try RegisteredSchema(
             response: request(
-                "POST", ["subjects", subject], query: flag("normalize", normalize),
+                "POST", ["subjects", subject], query: booleanQueryParameter("normalize", normalize),
                 body: definition.requestBody))
     }
 
@@ -114,10 +118,10 @@ public final class SchemaRegistryClient: Sendable {
         let path = ["compatibility", "subjects", subject, "versions"]
         let response = try request(
             "POST", path + (version.map { [$0 == -1 ? "latest" : "\($0)"] } ?? []),
-            query: flag("verbose", true),
+            query: booleanQueryParameter("verbose", true),
             body: definition.requestBody)
         guard let isCompatible = response["is_compatible"]?.bool else {
-            throw .missing("is_compatible")
+            throw .missingMember("is_compatible")
         }
         return (isCompatible, response["messages"]?.array?.compactMap(\.string) ?? [])
     }
@@ -126,7 +130,7 @@ public final class SchemaRegistryClient: Sendable {
     public func compatibilityLevel(of subject: String?) throws(RegistryClientError) -> String {
         try request(
             "GET", ["config"] + (subject.map { [$0] } ?? []),
-            query: flag("defaultToGlobal", subject != nil)
+            query: booleanQueryParameter("defaultToGlobal", subject != nil)
         )
         .string("compatibilityLevel")
     }
@@ -158,7 +162,7 @@ public final class SchemaRegistryClient: Sendable {
         if let schema = schemas[key] { return schema }
         if let failure = failures[key] { throw failure }
         do {
-            let (schema, bytes) = try load(
+            let (schema, bytes) = try parseWithReferences(
                 definition(identifier, subject: subject), subject: subject, isNew: false)
             schemas.insert(schema, for: key, bytes: bytes)
             return schema
@@ -182,19 +186,19 @@ public final class SchemaRegistryClient: Sendable {
     public func parse(
         _ definition: SchemaDefinition, subject: String? = nil, isNew: Bool = false
     ) throws(RegistryClientError) -> AnySchema {
-        try load(definition, subject: subject, isNew: isNew).schema
+        try parseWithReferences(definition, subject: subject, isNew: isNew).schema
     }
 
     /// Returns the parsed form of an application's schema. Only the first call fetches its references.
     public func schema(for local: LocalSchema) throws(RegistryClientError) -> AnySchema {
         if let schema = localSchemas[local] { return schema }
-        let (schema, bytes) = try load(local.definition, subject: nil, isNew: false)
+        let (schema, bytes) = try parseWithReferences(local.definition, subject: nil, isNew: false)
         localSchemas.insert(schema, for: local, bytes: bytes)
         return schema
     }
 
     /// Returns the parsed schema, and the total size of its text and the texts of its references.
-    private func load(
+    private func parseWithReferences(
         _ definition: SchemaDefinition, subject: String?, isNew: Bool
     ) throws(RegistryClientError) -> (schema: AnySchema, bytes: Int) {
         var resolver = ReferenceResolver { subject, number throws(RegistryClientError) in

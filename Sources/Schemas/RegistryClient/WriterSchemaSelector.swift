@@ -42,13 +42,13 @@ public final class WriterSchemaSelector: Sendable {
         let subject = try settings.subjectNameStrategy.subject(
             topic: topic, isKey: isKey, recordName: local?.recordName ?? parsed?.fullName)
         do {
-            let (id, isLocal) = try select(local?.definition, subject: subject)
+            let (id, isLocal) = try selectSchemaID(local?.definition, subject: subject)
             let schema: AnySchema
             if isLocal, let parsed {
                 schema = parsed
             } else {
                 schema = try client.schema(.id(id), subject: subject)
-                if let parsed { try check(schema, id: id, reads: parsed) }
+                if let parsed { try checkSelectedSchema(schema, id: id, reads: parsed) }
             }
             let writer = WriterSchema(
                 id: id, schema: schema, local: isLocal ? nil : parsed,
@@ -64,7 +64,7 @@ public final class WriterSchemaSelector: Sendable {
     }
 
     /// Returns the selected schema ID, and whether that ID belongs to `definition`.
-    private func select(
+    private func selectSchemaID(
         _ definition: SchemaDefinition?, subject: String
     ) throws(RegistryClientError) -> (id: Int32, isLocal: Bool) {
         switch (settings.selection, definition) {
@@ -83,7 +83,7 @@ public final class WriterSchemaSelector: Sendable {
         }
     }
 
-    private func check(_ schema: AnySchema, id: Int32, reads local: AnySchema)
+    private func checkSelectedSchema(_ schema: AnySchema, id: Int32, reads local: AnySchema)
         throws(RegistryClientError)
     {
         guard schema.type == local.type else {

@@ -37,7 +37,7 @@ public final class BrokerRegistry: Sendable {
     public func adopt(_ descriptor: Int32, listener: Int) {
         let cause: String
         do {
-            guard try !running().adopt(descriptor, listener: listener) else { return }
+            guard try !startInstanceIfNeeded().adopt(descriptor, listener: listener) else { return }
             cause = "The process has no file descriptor left."
         } catch {
             cause = "\(error)"
@@ -64,7 +64,7 @@ public final class BrokerRegistry: Sendable {
     /// Loads all schemas that were registered before this call. `completion` receives nil, or the cause of a failure.
     public func refresh(completion: @escaping @Sendable (String?) -> Void) {
         do {
-            try running().service.post {
+            try startInstanceIfNeeded().service.post {
                 $0.whenReady {
                     $0.refresh(within: Self.refreshTimeout) { completion($0?.description) }
                 }
@@ -80,7 +80,7 @@ public final class BrokerRegistry: Sendable {
         instance.service.post { _ in completion() }
     }
 
-    private func running() throws -> RegistryInstance {
+    private func startInstanceIfNeeded() throws -> RegistryInstance {
         guard !isStopped.load(ordering: .relaxed) else {
             throw ClientSetupError("The node is shutting down.")
         }

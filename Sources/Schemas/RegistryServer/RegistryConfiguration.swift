@@ -51,7 +51,8 @@ public struct RegistryConfiguration: Sendable {
         warnings = properties.unknownNameWarnings
         var securityWarnings: [String] = []
         guard
-            let client = try properties.client("kafkastore.", warn: { securityWarnings.append($0) })
+            let client = try properties.clientConfiguration(
+                "kafkastore.", warn: { securityWarnings.append($0) })
                 ?? defaults?.client
         else {
             throw ConfigError(
@@ -60,7 +61,7 @@ public struct RegistryConfiguration: Sendable {
             )
         }
         warnings += securityWarnings
-        let listeners = try Self.listeners(properties)
+        let listeners = try Self.parseListeners(properties)
         self.listeners = listeners
         let scheme = ConfigKey.choice(
             "inter.instance.protocol", of: [("http", false), ("https", true)])
@@ -76,15 +77,17 @@ public struct RegistryConfiguration: Sendable {
         let boundHost = listeners.dropFirst(index).first.flatMap { $0.isWildcard ? nil : $0.host }
         hostName = properties["host.name"] ?? boundHost ?? defaults?.hostName
         tls = listeners.contains(where: \.isEncrypted) ? try properties.serverTLS() : nil
-        allowedHosts = properties.list("allowed.hosts") + (defaults?.advertisedHosts ?? [])
+        allowedHosts =
+            properties.commaSeparatedValues("allowed.hosts") + (defaults?.advertisedHosts ?? [])
         allowedHostsSetting = properties.prefix + "allowed.hosts"
         crossOrigin = OriginPolicy.CrossOriginRules(
-            origins: properties.list("access.control.allow.origin"),
+            origins: properties.commaSeparatedValues("access.control.allow.origin"),
             methods: properties["access.control.allow.methods"] ?? "")
-        service = ServiceConfiguration(client: client, election: try Self.election(properties))
+        service = ServiceConfiguration(
+            client: client, election: try Self.parseElectionSettings(properties))
         try properties.update(&service.settings, by: RegistrySettings.table)
         service.forwardingTLS = tls ?? TLSSettings()
-        service.logins = try Self.logins(properties, client: client, defaults: defaults)
+        service.logins = try Self.parseLoginSettings(properties, client: client, defaults: defaults)
         let factor = try properties.read(
             .int("kafkastore.topic.replication.factor", in: 1...Int(Int16.max)))
         service.replicationFactor = Int16(clamping: factor ?? defaults?.replicationFactor ?? 3)
@@ -109,11 +112,13 @@ public struct RegistryConfiguration: Sendable {
         if !ports.isEmpty { warnings = [] }
     }
 
-    private static func listeners(_ properties: SettingsReader) throws(ConfigError)
+    private static func parseListeners(_ properties: SettingsReader) throws(ConfigError)
         -> [Listener]
     {
         let isDefault = properties["listeners"] == nil && properties.prefix.isEmpty
-        return try (isDefault ? ["http://0.0.0.0:8081"] : properties.list("listeners")).map {
+        return try
+            (isDefault ? ["http://0.0.0.0:8081"] : properties.commaSeparatedValues("listeners")).map
+        {
             url throws(ConfigError) in
             let scheme = url.prefix { $0 != ":" }.lowercased()
             let rest = url.drop { $0 != ":" }
@@ -131,7 +136,7 @@ public struct RegistryConfiguration: Sendable {
         }
     }
 
-    private static func election(_ properties: SettingsReader) throws(ConfigError)
+    private static func parseElectionSettings(_ properties: SettingsReader) throws(ConfigError)
         -> WriterElection.Configuration
     {
         var election = WriterElection.Configuration(url: "")
@@ -148,13 +153,13 @@ public struct RegistryConfiguration: Sendable {
         return election
     }
 
-    private static func logins(
+    private static func parseLoginSettings(
         _ properties: SettingsReader, client: ClientConfiguration, defaults: BrokerDefaults?
     ) throws(ConfigError) -> [ServiceConfiguration.Login] {
         let method = ConfigKey.choice(
             "authentication.method", of: [("none", false), ("basic", true)])
         guard try properties.read(method) ?? (defaults?.isProtected == true) else { return [] }
-        let names = properties.list("authentication.sasl.mechanisms")
+        let names = properties.commaSeparatedValues("authentication.sasl.mechanisms")
         let mechanisms = SASLMechanism.all.filter {
             $0.usesPassword && (names.isEmpty || names.contains($0.name))
         }
@@ -163,7 +168,8 @@ public struct RegistryConfiguration: Sendable {
                 "authentication.sasl.mechanisms",
                 allowed: "a list of PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512")
         }
-        var listener = try properties.client("authentication.", requiresSASL: true, warn: { _ in })
+        var listener = try properties.clientConfiguration(
+            "authentication.", requiresSASL: true, warn: { _ in })
         if listener == nil, defaults == nil, client.credentials != nil { listener = client }
         let logins =
             listener.map { client in

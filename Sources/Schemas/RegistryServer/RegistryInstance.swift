@@ -44,7 +44,7 @@ public final class RegistryInstance: Sendable {
         let runtime = thread.runtime
         let service = LoopBound(DeferredRegistryService(), on: runtime.loop)
         self.service = service
-        servers = try Self.bind(configuration, log: log) { request, respond in
+        servers = try Self.bindListeners(configuration, log: log) { request, respond in
             if servesMetrics, request.segments == ["metrics"] {
                 let page = PrometheusEncoder.render(metrics.snapshot(at: SystemClock.monotonic()))
                 let type = HTTPHeaderField("Content-Type", PrometheusEncoder.contentType)
@@ -93,7 +93,7 @@ public final class RegistryInstance: Sendable {
         service.post { $0.whenReady { $0.stop(then: then) } }
     }
 
-    private static func bind(
+    private static func bindListeners(
         _ configuration: RegistryConfiguration, log: Log, handler: @escaping HTTPHandler
     ) throws(ClientSetupError) -> [HTTPServer] {
         var limits = HTTPServer.Limits()

@@ -29,15 +29,17 @@ extension SettingsReader {
         "authentication.realm",
     ]
 
-    func list(_ name: String) -> [String] { self[name]?.split(separator: ",").map(\.trimmed) ?? [] }
+    func commaSeparatedValues(_ name: String) -> [String] {
+        self[name]?.split(separator: ",").map(\.trimmed) ?? []
+    }
 
     /// Reads the Kafka client settings under `section`. Returns nil if it names no bootstrap servers.
     ///
     /// - Parameter requiresSASL: True for a client whose credentials are supplied later.
-    func client(_ section: String, requiresSASL: Bool = false, warn: (String) -> Void)
+    func clientConfiguration(_ section: String, requiresSASL: Bool = false, warn: (String) -> Void)
         throws(ConfigError) -> ClientConfiguration?
     {
-        let urls = list(section + "bootstrap.servers")
+        let urls = commaSeparatedValues(section + "bootstrap.servers")
         guard let first = urls.first else { return nil }
         var security = Properties(allValues.withPrefix(section))
         // Confluent's registry accepts addresses such as `SASL_SSL://host:9092`.

@@ -6,34 +6,36 @@ struct AvroMapping {
 
     // MARK: To Avro
 
-    func value(_ datum: Datum, as id: AvroTypeID) throws(PayloadError) -> AvroValue {
+    func avroValue(_ datum: Datum, as id: AvroTypeID) throws(PayloadError) -> AvroValue {
         switch (schema.kind(of: id), datum) {
         case (.union(let branches), _):
-            if let (branch, inner) = enumCase(datum, among: branches) {
-                return .union(branch, try value(inner, as: branches[branch]))
+            if let (branch, inner) = branchNamedByEnumCase(datum, among: branches) {
+                return .union(branch, try avroValue(inner, as: branches[branch]))
             }
             // If the union has only one non-null branch, that branch is selected even if the value does not fit it,
             // because the resulting error is more precise.
             let others = branches.indices.filter { !isNull(branches[$0]) }
             guard
-                let branch = branches.firstIndex(where: { fits(datum, $0) })
+                let branch = branches.firstIndex(where: { hasMatchingShape(datum, $0) })
                     ?? (others.count == 1 ? others[0] : nil)
             else { throw PayloadError("The value matches no branch of the union.") }
-            return .union(branch, try value(datum, as: branches[branch]))
+            return .union(branch, try avroValue(datum, as: branches[branch]))
         case (.array(let items), .array(let elements)):
             return .array(
-                try elements.map { element throws(PayloadError) in try value(element, as: items) })
+                try elements.map { element throws(PayloadError) in try avroValue(element, as: items)
+                })
         case (.array, .bytes(let bytes)):
-            return try value(.array(bytes.map { .integer(Int128($0)) }), as: id)
+            return try avroValue(.array(bytes.map { .integer(Int128($0)) }), as: id)
         case (.map(let values), .object(let members)):
             // The keys are sorted so that equal values have equal bytes, as partitioning and joins require.
             return .map(
                 try members.sorted { $0.key < $1.key }.map { key, member throws(PayloadError) in
-                    AvroValue.Entry(key: key, value: try value(member, as: values))
+                    AvroValue.Entry(key: key, value: try avroValue(member, as: values))
                 })
-        case (.record(let fields), .object(let members)): return try record(members, fields, id)
+        case (.record(let fields), .object(let members)):
+            return try recordValue(members, fields, id)
         default:
-            guard let value = scalar(datum, as: id) else {
+            guard let value = scalarValue(datum, as: id) else {
                 throw PayloadError(
                     "The value is not a valid \(schema[id].logicalType?.name ?? schema[id].label).")
             }
@@ -41,7 +43,7 @@ struct AvroMapping {
         }
     }
 
-    private func record(_ members: [String: Datum], _ fields: [AvroField], _ id: AvroTypeID)
+    private func recordValue(_ members: [String: Datum], _ fields: [AvroField], _ id: AvroTypeID)
         throws(PayloadError) -> AvroValue
     {
         let type = schema[id]
@@ -53,7 +55,7 @@ struct AvroMapping {
             do throws(PayloadError) {
                 // A synthesized `Encodable` conformance omits a property that is nil.
                 if let datum = members[field.name] ?? (isNullable(field.type) ? .null : nil) {
-                    values.append(try value(datum, as: field.type))
+                    values.append(try avroValue(datum, as: field.type))
                 } else if let defaultValue = field.defaultValue {
                     values.append(defaultValue)
                 } else {
@@ -66,7 +68,7 @@ struct AvroMapping {
         return .record(values)
     }
 
-    private func scalar(_ datum: Datum, as id: AvroTypeID) -> AvroValue? {
+    private func scalarValue(_ datum: Datum, as id: AvroTypeID) -> AvroValue? {
         switch (schema.kind(of: id), datum) {
         case (.null, .null): .null
         case (.boolean, .bool(let flag)): .boolean(flag)
@@ -77,15 +79,15 @@ struct AvroMapping {
         case (.string, .string(let text)): .string(text)
         case (.enumeration, .string(let symbol)):
             schema[id].position(of: symbol).map { .enumeration($0) }
-        case (.bytes, .string(let text)): decimal(text, as: id, size: nil)
-        case (.fixed(let size), .string(let text)): decimal(text, as: id, size: size)
+        case (.bytes, .string(let text)): decimalValue(text, as: id, size: nil)
+        case (.fixed(let size), .string(let text)): decimalValue(text, as: id, size: size)
         case (.bytes, _): datum.bytes.map { .bytes($0) }
         case (.fixed(let size), _): datum.bytes.flatMap { $0.count == size ? .bytes($0) : nil }
         default: nil
         }
     }
 
-    private func decimal(_ text: String, as id: AvroTypeID, size: Int?) -> AvroValue? {
+    private func decimalValue(_ text: String, as id: AvroTypeID, size: Int?) -> AvroValue? {
         guard case .decimal(let precision, let scale) = schema[id].logicalType else { return nil }
         return DecimalText.unscaled(text, precision: precision, scale: scale, size: size).map {
             .bytes($0)
@@ -93,7 +95,7 @@ struct AvroMapping {
     }
 
     /// Returns true if a branch of a union has the shape of `datum`. Nested values are not examined.
-    private func fits(_ datum: Datum, _ id: AvroTypeID) -> Bool {
+    private func hasMatchingShape(_ datum: Datum, _ id: AvroTypeID) -> Bool {
         switch (schema.kind(of: id), datum) {
         case (.array, .array), (.map, .object): return true
         case (.bytes, .array), (.fixed, .array), (.float, .integer), (.double, .integer):
@@ -104,19 +106,21 @@ struct AvroMapping {
                 && fields.allSatisfy {
                     members[$0.name] != nil || $0.defaultValue != nil || isNullable($0.type)
                 }
-        default: return scalar(datum, as: id) != nil
+        default: return scalarValue(datum, as: id) != nil
         }
     }
 
     /// Returns the branch and the associated value if `datum` is a case of a Swift enum that names a branch.
-    private func enumCase(_ datum: Datum, among branches: [AvroTypeID]) -> (Int, Datum)? {
+    private func branchNamedByEnumCase(_ datum: Datum, among branches: [AvroTypeID]) -> (
+        Int, Datum
+    )? {
         guard case .object(let cases) = datum, cases.count == 1, let (name, payload) = cases.first,
             case .object(let values) = payload, values.count == 1, let inner = values["_0"]
         else { return nil }
-        return branches.firstIndex { caseNames(of: $0).contains(name) }.map { ($0, inner) }
+        return branches.firstIndex { enumCaseNames(of: $0).contains(name) }.map { ($0, inner) }
     }
 
-    private func caseNames(of id: AvroTypeID) -> [String] {
+    private func enumCaseNames(of id: AvroTypeID) -> [String] {
         let type = schema[id]
         guard let name = type.name?.name else { return [type.label] }
         return [type.label, name, name.prefix(1).lowercased() + name.dropFirst()]
@@ -137,7 +141,7 @@ struct AvroMapping {
     // MARK: From Avro
 
     /// Converts a value that was decoded with this schema.
-    func datum(_ value: AvroValue, as id: AvroTypeID) -> Datum {
+    func makeDatum(_ value: AvroValue, as id: AvroTypeID) -> Datum {
         switch (schema.kind(of: id), value) {
         case (_, .null): return .null
         case (_, .boolean(let flag)): return .bool(flag)
@@ -153,21 +157,23 @@ struct AvroMapping {
             return .either(text: text, other: .bytes(bytes))
         case (.enumeration(let symbols), .enumeration(let symbol)): return .string(symbols[symbol])
         case (.array(let items), .array(let elements)):
-            return .array(elements.map { datum($0, as: items) })
+            return .array(elements.map { makeDatum($0, as: items) })
         case (.map(let values), .map(let entries)):
             return .object(
-                Dictionary(entries.map { ($0.key, datum($0.value, as: values)) }) { _, last in last
+                Dictionary(entries.map { ($0.key, makeDatum($0.value, as: values)) }) { _, last in
+                    last
                 })
         case (.record(let fields), .record(let values)):
             return .object(
                 Dictionary(
                     uniqueKeysWithValues: zip(fields, values).map {
-                        ($0.name, datum($1, as: $0.type))
+                        ($0.name, makeDatum($1, as: $0.type))
                     }))
         case (.union(let branches), .union(let branch, let inner)):
-            let contents = datum(inner, as: branches[branch])
+            let contents = makeDatum(inner, as: branches[branch])
             let isOptional = branches.count == 2 && isNullable(id)
-            return isOptional ? contents : .branch(names: caseNames(of: branches[branch]), contents)
+            return isOptional
+                ? contents : .branch(names: enumCaseNames(of: branches[branch]), contents)
         case (_, .enumeration), (_, .array), (_, .map), (_, .record), (_, .union):
             preconditionFailure("A decoded value matches its schema.")
         }

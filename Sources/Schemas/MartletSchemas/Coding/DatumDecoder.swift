@@ -53,7 +53,7 @@ struct DatumDecoder: TreeDecoder {
         } else if type == [UInt8].self {
             scalar = bytes
         } else if let integerType = type as? any FixedWidthInteger.Type {
-            scalar = integer(integerType)
+            scalar = decodeInteger(integerType)
         } else {
             return try Value(from: self)
         }
@@ -61,7 +61,7 @@ struct DatumDecoder: TreeDecoder {
         return value
     }
 
-    private func integer<Integer: FixedWidthInteger>(_ type: Integer.Type) -> Any? {
+    private func decodeInteger<Integer: FixedWidthInteger>(_ type: Integer.Type) -> Any? {
         datum.integer(as: type).map { $0 as Any }
     }
 }

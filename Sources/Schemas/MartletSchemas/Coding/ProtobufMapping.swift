@@ -6,7 +6,7 @@ struct ProtobufMapping {
 
     // MARK: To Protobuf
 
-    func fields(_ datum: Datum, as message: ProtobufMessage) throws(PayloadError)
+    func messageFields(_ datum: Datum, as message: ProtobufMessage) throws(PayloadError)
         -> ProtobufValue.Fields
     {
         guard case .object(let members) = datum else {
@@ -21,7 +21,7 @@ struct ProtobufMapping {
                 }
                 fields[field.number] =
                     field.label == .repeated
-                    ? try list(member, of: field) : try value(member, of: field)
+                    ? try repeatedValue(member, of: field) : try singleValue(member, of: field)
             } catch {
                 throw error.inside(name)
             }
@@ -29,7 +29,8 @@ struct ProtobufMapping {
         return fields
     }
 
-    private func list(_ datum: Datum, of field: ProtobufField) throws(PayloadError) -> ProtobufValue
+    private func repeatedValue(_ datum: Datum, of field: ProtobufField) throws(PayloadError)
+        -> ProtobufValue
     {
         switch (datum, types.mapEntry(of: field)) {
         case (.object(let members), let entry?):
@@ -41,25 +42,28 @@ struct ProtobufMapping {
                         ? .string(text)
                         : Int128(text).map(Datum.integer) ?? Bool(text).map(Datum.bool) ?? .null
                     return .message([
-                        1: try value(key, of: entry.key), 2: try value(member, of: entry.value),
+                        1: try singleValue(key, of: entry.key),
+                        2: try singleValue(member, of: entry.value),
                     ])
                 })
         case (.array(let elements), _):
             return .list(
-                try elements.map { element throws(PayloadError) in try value(element, of: field) })
+                try elements.map { element throws(PayloadError) in
+                    try singleValue(element, of: field)
+                })
         case (.bytes(let bytes), _):
-            return try list(.array(bytes.map { .integer(Int128($0)) }), of: field)
+            return try repeatedValue(.array(bytes.map { .integer(Int128($0)) }), of: field)
         default:
             throw PayloadError(
                 "The field is repeated, but the value is not an array or a dictionary.")
         }
     }
 
-    private func value(_ datum: Datum, of field: ProtobufField) throws(PayloadError)
+    private func singleValue(_ datum: Datum, of field: ProtobufField) throws(PayloadError)
         -> ProtobufValue
     {
         if let message = types.message(of: field) {
-            return .message(try fields(datum, as: message))
+            return .message(try messageFields(datum, as: message))
         }
         let value: ProtobufValue? =
             switch (ProtobufValue.zero(of: field.kind), datum) {
@@ -93,7 +97,7 @@ struct ProtobufMapping {
 
     /// Converts decoded fields to a `Datum`. Fields are matched by number, so they may have been decoded with another
     /// version of the message.
-    mutating func datum(_ fields: ProtobufValue.Fields, as message: ProtobufMessage)
+    mutating func makeDatum(_ fields: ProtobufValue.Fields, as message: ProtobufMessage)
         throws(PayloadError) -> Datum
     {
         budget -= message.fields.count
@@ -105,11 +109,11 @@ struct ProtobufMapping {
             let value = fields[field.number]
             var member: Datum?
             if field.label == .repeated {
-                member = try collection(value?.elements ?? [], of: field)
+                member = try makeCollectionDatum(value?.elements ?? [], of: field)
             } else if let value = value?.elements.last
                 ?? (field.hasPresence ? nil : .zero(of: field.kind))
             {
-                member = try datum(value, of: field)
+                member = try makeDatum(value, of: field)
             }
             members[field.jsonName] = member
             members[field.name] = member
@@ -117,36 +121,36 @@ struct ProtobufMapping {
         return .object(members)
     }
 
-    private mutating func collection(_ elements: [ProtobufValue], of field: ProtobufField)
+    private mutating func makeCollectionDatum(_ elements: [ProtobufValue], of field: ProtobufField)
         throws(PayloadError) -> Datum
     {
         guard let entry = types.mapEntry(of: field) else {
             var converted: [Datum] = []
-            for element in elements { converted.append(try datum(element, of: field)) }
+            for element in elements { converted.append(try makeDatum(element, of: field)) }
             return .array(converted)
         }
         var members: [String: Datum] = [:]
         for fields in elements.map(\.fields) {
             let key =
-                switch try datum(fields[1] ?? .zero(of: entry.key.kind), of: entry.key) {
+                switch try makeDatum(fields[1] ?? .zero(of: entry.key.kind), of: entry.key) {
                 case .string(let text): text
                 case .integer(let number): String(number)
                 case .bool(let flag): String(flag)
                 default: throw PayloadError("A key of the map \(field.name) has an invalid type.")
                 }
-            members[key] = try datum(fields[2] ?? .zero(of: entry.value.kind), of: entry.value)
+            members[key] = try makeDatum(fields[2] ?? .zero(of: entry.value.kind), of: entry.value)
         }
         return .object(members)
     }
 
-    private mutating func datum(_ value: ProtobufValue, of field: ProtobufField)
+    private mutating func makeDatum(_ value: ProtobufValue, of field: ProtobufField)
         throws(PayloadError) -> Datum
     {
         switch value {
         case .bool(let flag):
-            return field.kind == .bool ? .bool(flag) : datum(integer: flag ? 1 : 0, of: field)
-        case .int(let number): return datum(integer: Int128(number), of: field)
-        case .uint(let number): return datum(integer: Int128(number), of: field)
+            return field.kind == .bool ? .bool(flag) : makeDatum(integer: flag ? 1 : 0, of: field)
+        case .int(let number): return makeDatum(integer: Int128(number), of: field)
+        case .uint(let number): return makeDatum(integer: Int128(number), of: field)
         case .float(let number): return .double(Double(number))
         case .double(let number): return .double(number)
         case .string(let text):
@@ -158,11 +162,11 @@ struct ProtobufMapping {
             guard let message = types.message(of: field) else {
                 throw PayloadError("The field \(field.name) was written as a message.")
             }
-            return try datum(value.fields, as: message)
+            return try makeDatum(value.fields, as: message)
         }
     }
 
-    private func datum(integer number: Int128, of field: ProtobufField) -> Datum {
+    private func makeDatum(integer number: Int128, of field: ProtobufField) -> Datum {
         if field.kind == .bool { return .bool(number != 0) }
         let name = Int32(exactly: number).flatMap { types.enumeration(of: field)?.name(of: $0) }
         return name.map { .either(text: $0, other: .integer(number)) } ?? .integer(number)

@@ -5,7 +5,7 @@ internal import TextFormats
 /// The result of checking a new schema against the versions of a subject.
 struct CompatibilityReport {
     /// An incompatibility between the new schema and one existing version.
-    private struct Finding {
+    private struct CompatibilityFinding {
         let difference: Incompatibility
         let version: Int32
         /// True if the new schema is the reader, and false if the existing version is the reader.
@@ -38,7 +38,7 @@ struct CompatibilityReport {
     private static let quotedBytesMax = 10_000
 
     private let config: SubjectConfig
-    private var findings: [Finding] = []
+    private var findings: [CompatibilityFinding] = []
     /// The newest version that the new schema is incompatible with. The check stops at this version.
     private var conflicting: StoredVersion?
 
@@ -50,11 +50,12 @@ struct CompatibilityReport {
     ) throws(RegistryError) {
         self.config = config
         let level = config.level ?? .backward
-        func group(_ content: SchemaContent) -> String? {
+        func compatibilityGroup(_ content: SchemaContent) -> String? {
             config.group.flatMap { content.metadata?.properties[$0] }
         }
         let related = versions.filter {
-            group(candidate.content) == nil || group($0.schema.content) == group(candidate.content)
+            compatibilityGroup(candidate.content) == nil
+                || compatibilityGroup($0.schema.content) == compatibilityGroup(candidate.content)
         }
         if config.validateFields == true {
             findings = Self.reservedFieldConflicts(of: candidate.content, after: related.last)
@@ -74,15 +75,15 @@ struct CompatibilityReport {
                         + "compatibility level to NONE. \(error)")
             }
             if level.checksBackward {
-                compare(reader: candidate.parsed, writer: old, version, isBackward: true)
+                collectFindings(reader: candidate.parsed, writer: old, version, isBackward: true)
             }
             if level.checksForward {
-                compare(reader: old, writer: candidate.parsed, version, isBackward: false)
+                collectFindings(reader: old, writer: candidate.parsed, version, isBackward: false)
             }
         }
     }
 
-    private mutating func compare(
+    private mutating func collectFindings(
         reader: AnySchema, writer: AnySchema, _ version: StoredVersion, isBackward: Bool
     ) {
         for var difference in reader.incompatibilities(
@@ -95,7 +96,8 @@ struct CompatibilityReport {
                 difference.example = nil
             }
             findings.append(
-                Finding(difference: difference, version: version.version, isBackward: isBackward))
+                CompatibilityFinding(
+                    difference: difference, version: version.version, isBackward: isBackward))
         }
     }
 
@@ -125,7 +127,7 @@ struct CompatibilityReport {
     /// The findings as objects, for `martlet schemas` and the console.
     var json: JSONValue { .array(findings.map(\.json)) }
 
-    func rejection(subject: Subject) -> RegistryError {
+    func rejectionError(subject: Subject) -> RegistryError {
         RegistryError(
             .incompatibleSchema,
             "Schema being registered is incompatible with an earlier schema for subject "
@@ -136,7 +138,7 @@ struct CompatibilityReport {
     /// reserved must stay reserved.
     private static func reservedFieldConflicts(
         of content: SchemaContent, after previous: StoredVersion?
-    ) -> [Finding] {
+    ) -> [CompatibilityFinding] {
         let reserved = content.metadata?.reservedFields ?? []
         let released = (previous?.schema.content.metadata?.reservedFields ?? []).subtracting(
             reserved)
@@ -157,7 +159,7 @@ struct CompatibilityReport {
                     suggestion: "Give the field another name.")
             }
         return differences.prefix(findingsMax).map {
-            Finding(difference: $0, version: previous?.version ?? 0, isBackward: true)
+            CompatibilityFinding(difference: $0, version: previous?.version ?? 0, isBackward: true)
         }
     }
 }
@@ -186,34 +188,35 @@ extension SchemaContent {
 }
 
 extension RequestHandler {
-    func testCompatibility() throws(RegistryError) -> Reply {
-        let subject = try subject(for: .describe)
+    func testCompatibility() throws(RegistryError) -> EndpointReply {
+        let subject = try authorizedSubject(for: .describe)
         var versions = store.liveVersions(of: subject)
         if request.parameters.count > 1 {
-            let number = try versionNumber()
+            let number = try requestedVersion()
             versions = store.version(number, of: subject).map { [$0] } ?? []
             guard !versions.isEmpty || number == SchemaStore.latest else {
                 throw .versionNotFound(number)
             }
         }
-        let (body, isVerbose) = (try schemaBody(), request.flag("verbose"))
+        let (body, isVerbose) = (try parseSchemaBody(), request.isParameterTrue("verbose"))
         var candidate: CandidateSchema
-        do { candidate = try self.candidate(SchemaContent(body), for: subject, isNew: true) } catch
-        {
+        do {
+            candidate = try self.parseCandidate(SchemaContent(body), for: subject, isNew: true)
+        } catch {
             guard isVerbose, error.code == .invalidSchema else { throw error }
-            return Reply(
+            return EndpointReply(
                 JSONValue(fields: [
                     "is_compatible": .bool(false), "messages": .array([.string(error.description)]),
                 ]))
         }
         candidate.content = applyingMetadataAndRules(to: candidate.content, of: subject)
         let report = try CompatibilityReport(
-            of: candidate, against: versions, config: config(of: subject), handler: self)
-        return Reply(
+            of: candidate, against: versions, config: effectiveConfig(of: subject), handler: self)
+        return EndpointReply(
             JSONValue(fields: [
                 "is_compatible": .bool(report.isCompatible),
                 "messages": isVerbose ? .array(report.messages.map(JSONValue.string)) : nil,
-                "findings": request.flag("findings") ? report.json : nil,
+                "findings": request.isParameterTrue("findings") ? report.json : nil,
             ]))
     }
 }

@@ -4,7 +4,7 @@ internal import Model
 internal import TextFormats
 
 /// An endpoint of the REST API.
-struct Route: Sendable {
+struct RegistryRoute: Sendable {
     /// The cost class of a request, which determines when and on which thread the service runs the request.
     enum Cost: Sendable {
         /// The response is a constant, and needs no credentials.
@@ -17,15 +17,15 @@ struct Route: Sendable {
         case expensive
     }
 
-    typealias Endpoint = @Sendable (RequestHandler) -> () throws(RegistryError) -> Reply
+    typealias Endpoint = @Sendable (RequestHandler) -> () throws(RegistryError) -> EndpointReply
 
     let cost: Cost
     let handle: Endpoint
 
-    static let table: HTTPRouter<Route> = {
-        var table = HTTPRouter<Route>()
+    static let table: HTTPRouter<RegistryRoute> = {
+        var table = HTTPRouter<RegistryRoute>()
         for (method, path, cost, handle) in RequestHandler.routes {
-            table.add(method, path, Route(cost: cost, handle: handle))
+            table.add(method, path, RegistryRoute(cost: cost, handle: handle))
         }
         return table
     }()
@@ -40,7 +40,7 @@ public struct RegistryRequest: Sendable {
     ]
 
     public let http: HTTPRequest
-    let route: Route
+    let route: RegistryRoute
     /// The path segments that matched the route's placeholders.
     let parameters: [String]
     /// The context of a path that starts with `/contexts/{context}/`.
@@ -54,7 +54,7 @@ public struct RegistryRequest: Sendable {
         let inner =
             hasContext
             ? HTTPRequest(method: http.method, target: "/" + path.joined(separator: "/")) : nil
-        switch Route.table.match(inner ?? http) {
+        switch RegistryRoute.table.match(inner ?? http) {
         case .found(let route, let parameters): (self.route, self.parameters) = (route, parameters)
         case .notFound: throw RegistryError(.notFound, "HTTP 404 Not Found")
         case .methodNotAllowed:
@@ -77,11 +77,13 @@ public struct RegistryRequest: Sendable {
     public var isProbe: Bool { route.cost == .probe }
 
     /// True if a successful response cannot be outdated, so that the store need not be up to date.
-    public var isImmutable: Bool { route.cost == .immutable && !isExpensive && !flag("fetchMaxId") }
+    public var isImmutable: Bool {
+        route.cost == .immutable && !isExpensive && !isParameterTrue("fetchMaxId")
+    }
 
     /// True if the request must not run on the event loop.
     public var isExpensive: Bool {
-        route.cost == .expensive || parameter("format")?.isEmpty == false
+        route.cost == .expensive || queryParameter("format")?.isEmpty == false
     }
 
     /// True if the request can change the registry. Look-ups and compatibility checks use POST, but change nothing.
@@ -123,12 +125,12 @@ public struct RegistryRequest: Sendable {
             ? Subject(text).context : Identifier(text.hasPrefix(".") ? text : "." + text)
     }
 
-    func parameter(_ name: String) -> String? { http.query.first { $0.name == name }?.value }
+    func queryParameter(_ name: String) -> String? { http.query.first { $0.name == name }?.value }
 
-    func flag(_ name: String) -> Bool { parameter(name)?.lowercased() == "true" }
+    func isParameterTrue(_ name: String) -> Bool { queryParameter(name)?.lowercased() == "true" }
 
     /// Parses the body, which must be a JSON object.
-    func body() throws(RegistryError) -> JSONValue {
+    func parseJSONBody() throws(RegistryError) -> JSONValue {
         guard let text = bodyText else {
             throw RegistryError(.badRequest, "The request body is not UTF-8.")
         }

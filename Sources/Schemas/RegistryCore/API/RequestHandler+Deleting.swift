@@ -2,21 +2,21 @@ internal import Model
 internal import TextFormats
 
 extension RequestHandler {
-    func deleteSubject() throws(RegistryError) -> Reply {
-        let subject = try subject(for: .delete)
+    func deleteSubject() throws(RegistryError) -> EndpointReply {
+        let subject = try authorizedSubject(for: .delete)
         guard let all = store.subjects[subject], let last = all.last else {
             throw .subjectNotFound(subject)
         }
         let live = store.liveVersions(of: subject)
         try checkWritable(subject)
-        guard !request.flag("permanent") else {
+        guard !request.isParameterTrue("permanent") else {
             guard live.isEmpty else {
                 throw RegistryError(
                     .subjectNotSoftDeleted,
                     "Subject '\(subject)' was not deleted first before being permanently deleted")
             }
             for version in all { try checkUnreferenced(version.place) }
-            return Reply(
+            return EndpointReply(
                 .array(all.map { .integer($0.version) }),
                 writing: all.map { .schema($0.place, nil) } + settingTombstones(of: subject))
         }
@@ -26,14 +26,14 @@ extension RequestHandler {
                 "Subject '\(subject)' was soft deleted.Set permanent=true to delete permanently")
         }
         for version in live { try checkUnreferenced(version.place) }
-        return Reply(
+        return EndpointReply(
             .array(live.map { .integer($0.version) }),
             writing: [.deleteSubject(subject, through: last.version)])
     }
 
-    func deleteVersion() throws(RegistryError) -> Reply {
-        let (subject, number) = (try subject(for: .delete), try versionNumber())
-        let isPermanent = request.flag("permanent")
+    func deleteVersion() throws(RegistryError) -> EndpointReply {
+        let (subject, number) = (try authorizedSubject(for: .delete), try requestedVersion())
+        let isPermanent = request.isParameterTrue("permanent")
         guard store.subjects[subject] != nil else { throw .subjectNotFound(subject) }
         let includesDeleted = isPermanent || number != SchemaStore.latest
         guard let found = store.version(number, of: subject, includingDeleted: includesDeleted)
@@ -55,14 +55,14 @@ extension RequestHandler {
                     .versionNotSoftDeleted,
                     "\(name) was not deleted first before being permanently deleted")
             }
-            return Reply(.integer(found.version), writing: [.schema(found.place, nil)])
+            return EndpointReply(.integer(found.version), writing: [.schema(found.place, nil)])
         }
         let deleted = RegistryRecord.Schema(
             id: found.schema.id, content: found.schema.content, isDeleted: true)
-        return Reply(.integer(found.version), writing: [.schema(found.place, deleted)])
+        return EndpointReply(.integer(found.version), writing: [.schema(found.place, deleted)])
     }
 
-    func deleteContext() throws(RegistryError) -> Reply {
+    func deleteContext() throws(RegistryError) -> EndpointReply {
         let scope = Subject(
             context: RegistryRequest.context(named: request.parameters[0]), name: "")
         try authorize(.alterConfigs, on: scope)
@@ -73,7 +73,8 @@ extension RequestHandler {
             )
         }
         let exists = scope != .root && store.contexts.contains(scope.context)
-        return Reply(text: "", writing: exists ? [.context(scope.context, exists: false)] : [])
+        return EndpointReply(
+            text: "", writing: exists ? [.context(scope.context, exists: false)] : [])
     }
 
     func checkUnreferenced(_ place: SubjectVersion) throws(RegistryError) {

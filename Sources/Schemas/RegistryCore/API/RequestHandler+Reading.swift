@@ -6,51 +6,52 @@ internal import TextFormats
 // MARK: - Schemas by ID and GUID
 
 extension RequestHandler {
-    func schemaByID() throws(RegistryError) -> Reply {
-        let found = try registration()
-        let highest = request.flag("fetchMaxId") ? store.highestIDs[found.context] : nil
-        return Reply(
-            try json(of: found.schema, in: found.context).adding([
+    func getSchemaByID() throws(RegistryError) -> EndpointReply {
+        let found = try requestedRegistration()
+        let highest = request.isParameterTrue("fetchMaxId") ? store.highestIDs[found.context] : nil
+        return EndpointReply(
+            try responseJSON(of: found.schema, in: found.context).adding([
                 "maxId": highest.map(JSONValue.integer)
             ]))
     }
 
-    func schemaTextByID() throws(RegistryError) -> Reply {
-        let found = try registration()
-        return Reply(text: try formatted(found.schema, in: found.context).text.text)
+    func getSchemaTextByID() throws(RegistryError) -> EndpointReply {
+        let found = try requestedRegistration()
+        return EndpointReply(
+            text: try contentInRequestedFormat(found.schema, in: found.context).text.text)
     }
 
-    func subjectsByID() throws(RegistryError) -> Reply {
+    func getSubjectsByID() throws(RegistryError) -> EndpointReply {
         let subjects = Set(try visibleVersionsByID().map(\.place.subject))
-        return try page(subjects.sorted()) { .string($0.description) }
+        return try pagedReply(subjects.sorted()) { .string($0.description) }
     }
 
-    func versionsByID() throws(RegistryError) -> Reply {
-        try page(visibleVersionsByID()) {
+    func getVersionsByID() throws(RegistryError) -> EndpointReply {
+        try pagedReply(visibleVersionsByID()) {
             JSONValue(fields: [
                 "subject": .string($0.place.subject.description), "version": .integer($0.version),
             ])
         }
     }
 
-    func schemaByGUID() throws(RegistryError) -> Reply {
+    func getSchemaByGUID() throws(RegistryError) -> EndpointReply {
         let found = try registrationsByGUID()[0]
-        return Reply(try json(of: found.schema, in: found.context))
+        return EndpointReply(try responseJSON(of: found.schema, in: found.context))
     }
 
-    func idsByGUID() throws(RegistryError) -> Reply {
-        try page(registrationsByGUID()) {
+    func getIDsByGUID() throws(RegistryError) -> EndpointReply {
+        try pagedReply(registrationsByGUID()) {
             JSONValue(fields: ["context": .string($0.context.text), "id": .integer($0.schema.id)])
         }
     }
 
     /// Returns the schema with the ID in the path. The query parameter `subject` selects the context. Serializers send
     /// unqualified subjects, so for an unqualified subject this method also searches the other contexts.
-    private func registration() throws(RegistryError) -> SchemaStore.Registration {
+    private func requestedRegistration() throws(RegistryError) -> SchemaStore.Registration {
         guard let id = Int32(request.parameters[0]) else {
             throw RegistryError(.notFound, "HTTP 404 Not Found")
         }
-        let hint = resolvingAlias(Subject(request.parameter("subject") ?? "", in: context))
+        let hint = resolvingAlias(Subject(request.queryParameter("subject") ?? "", in: context))
         var found = store.registration(of: id, in: hint.context)
         if hint.context == Subject.defaultContext, !hint.name.isEmpty,
             found?.versions[hint.name] == nil
@@ -92,8 +93,9 @@ extension RequestHandler {
     }
 
     private func visibleVersionsByID() throws(RegistryError) -> [StoredVersion] {
-        store.versions(of: try registration()).filter {
-            selects(isDeleted: $0.isDeleted) && isAllowed(.describe, on: $0.place.subject)
+        store.versions(of: try requestedRegistration()).filter {
+            matchesDeletedFilter(isDeleted: $0.isDeleted)
+                && isAllowed(.describe, on: $0.place.subject)
         }
     }
 }
@@ -101,52 +103,64 @@ extension RequestHandler {
 // MARK: - Subjects and versions
 
 extension RequestHandler {
-    func listSubjects() throws(RegistryError) -> Reply {
+    func listSubjects() throws(RegistryError) -> EndpointReply {
         let names = subjectsWithPrefix { versions in
-            selects(isDeleted: versions.allSatisfy(\.isDeleted))
+            matchesDeletedFilter(isDeleted: versions.allSatisfy(\.isDeleted))
         }
-        return try page(names) { .string($0.description) }
+        return try pagedReply(names) { .string($0.description) }
     }
 
-    func listSchemas() throws(RegistryError) -> Reply {
-        let isLatestOnly = request.flag("latestOnly")
+    func listSchemas() throws(RegistryError) -> EndpointReply {
+        let isLatestOnly = request.isParameterTrue("latestOnly")
         let versions = subjectsWithPrefix { _ in true }.flatMap { subject in
-            store.versions(in: subject).filter { selects(isDeleted: $0.isDeleted) }.suffix(
-                isLatestOnly ? 1 : .max)
+            store.versions(in: subject).filter { matchesDeletedFilter(isDeleted: $0.isDeleted) }
+                .suffix(
+                    isLatestOnly ? 1 : .max)
         }
         let limit = min(requestedLimit ?? settings.searchLimitDefault, settings.searchLimitMax)
-        return try page(versions, limit: limit, json(of:))
+        return try pagedReply(versions, limit: limit, responseJSON(of:))
     }
 
-    func listVersions() throws(RegistryError) -> Reply {
-        let subject = try subject(for: .describe)
+    func listVersions() throws(RegistryError) -> EndpointReply {
+        let subject = try authorizedSubject(for: .describe)
         let all = store.subjects[subject] ?? []
-        let includesDeleted = request.flag("deleted") || request.flag("deletedOnly")
+        let includesDeleted =
+            request.isParameterTrue("deleted") || request.isParameterTrue("deletedOnly")
         guard all.contains(where: { includesDeleted || !$0.isDeleted }) else {
             throw .subjectNotFound(subject)
         }
-        return try page(all.filter { selects(isDeleted: $0.isDeleted) }) { .integer($0.version) }
+        return try pagedReply(all.filter { matchesDeletedFilter(isDeleted: $0.isDeleted) }) {
+            .integer($0.version)
+        }
     }
 
-    func getVersion() throws(RegistryError) -> Reply {
-        Reply(try json(of: storedVersion(includingDeleted: request.flag("deleted"))))
+    func getVersion() throws(RegistryError) -> EndpointReply {
+        EndpointReply(
+            try responseJSON(
+                of: requestedStoredVersion(includingDeleted: request.isParameterTrue("deleted"))))
     }
 
-    func getVersionText() throws(RegistryError) -> Reply {
-        let found = try storedVersion(includingDeleted: request.flag("deleted"))
-        return Reply(text: try formatted(found.schema, in: found.place.subject.context).text.text)
+    func getVersionText() throws(RegistryError) -> EndpointReply {
+        let found = try requestedStoredVersion(includingDeleted: request.isParameterTrue("deleted"))
+        return EndpointReply(
+            text: try contentInRequestedFormat(found.schema, in: found.place.subject.context).text
+                .text)
     }
 
-    func listReferrers() throws(RegistryError) -> Reply {
-        let referrers = store.liveReferrers(of: try storedVersion(includingDeleted: true).place)
-            .filter { isAllowed(.describe, on: $0.place.subject) }
-        return try page(Set(referrers.map(\.schema.id)).sorted()) { .integer($0) }
+    func listReferrers() throws(RegistryError) -> EndpointReply {
+        let referrers = store.liveReferrers(
+            of: try requestedStoredVersion(includingDeleted: true).place
+        )
+        .filter { isAllowed(.describe, on: $0.place.subject) }
+        return try pagedReply(Set(referrers.map(\.schema.id)).sorted()) { .integer($0) }
     }
 
-    func latestWithMetadata() throws(RegistryError) -> Reply {
-        let subject = try subject(for: .describe)
+    func getLatestWithMetadata() throws(RegistryError) -> EndpointReply {
+        let subject = try authorizedSubject(for: .describe)
         let wanted = Array(zip(request.http.parameters("key"), request.http.parameters("value")))
-        let versions = (store.subjects[subject] ?? []).filter { selects(isDeleted: $0.isDeleted) }
+        let versions = (store.subjects[subject] ?? []).filter {
+            matchesDeletedFilter(isDeleted: $0.isDeleted)
+        }
         guard !versions.isEmpty else { throw .subjectNotFound(subject) }
         let found = versions.last { version in
             version.schema.content.metadata.map { metadata in
@@ -154,18 +168,18 @@ extension RequestHandler {
             } == true
         }
         guard let found else { throw RegistryError(.schemaNotFound, "Schema not found") }
-        return Reply(try json(of: found))
+        return EndpointReply(try responseJSON(of: found))
     }
 
-    func listContexts() throws(RegistryError) -> Reply {
-        let prefix = Identifier(request.parameter("contextPrefix") ?? "")
+    func listContexts() throws(RegistryError) -> EndpointReply {
+        let prefix = Identifier(request.queryParameter("contextPrefix") ?? "")
         let contexts = visibleContexts(among: store.contexts.filter { $0.hasPrefix(prefix) })
-        return try page(contexts.sorted()) { .string($0.text) }
+        return try pagedReply(contexts.sorted()) { .string($0.text) }
     }
 
     /// Returns the visible subjects that `subjectPrefix` selects, in order. The prefix `:*:` selects all contexts.
     private func subjectsWithPrefix(where isIncluded: ([StoredVersion]) -> Bool) -> [Subject] {
-        let text = request.parameter("subjectPrefix") ?? ":*:"
+        let text = request.queryParameter("subjectPrefix") ?? ":*:"
         let isWildcard = text.utf8.starts(with: ":*:".utf8)
         let prefix = Subject(
             isWildcard ? String(decoding: text.utf8.dropFirst(3), as: UTF8.self) : text, in: context
@@ -181,8 +195,10 @@ extension RequestHandler {
     }
 
     /// Returns the subject version that the request path specifies.
-    private func storedVersion(includingDeleted: Bool) throws(RegistryError) -> StoredVersion {
-        let (subject, number) = (try subject(for: .describe), try versionNumber())
+    private func requestedStoredVersion(includingDeleted: Bool) throws(RegistryError)
+        -> StoredVersion
+    {
+        let (subject, number) = (try authorizedSubject(for: .describe), try requestedVersion())
         if let found = store.version(number, of: subject, includingDeleted: includingDeleted) {
             return found
         }
@@ -195,28 +211,31 @@ extension RequestHandler {
 // MARK: - Representations
 
 extension RequestHandler {
-    func json(of version: StoredVersion) throws(RegistryError) -> JSONValue {
+    func responseJSON(of version: StoredVersion) throws(RegistryError) -> JSONValue {
         let subject = version.place.subject
         return JSONValue(fields: [
             "subject": .string(subject.description), "version": .integer(version.version),
             "id": .integer(version.schema.id),
         ])
-        .merging(try json(of: version.schema, in: subject.context))
+        .merging(try responseJSON(of: version.schema, in: subject.context))
         .adding(["deleted": version.isDeleted ? .bool(true) : nil])
     }
 
-    func json(of schema: StoredSchema, in context: Identifier) throws(RegistryError) -> JSONValue {
+    func responseJSON(of schema: StoredSchema, in context: Identifier) throws(RegistryError)
+        -> JSONValue
+    {
         JSONValue(fields: ["guid": schema.guid.map { .string($0.guidText) }])
-            .merging(try formatted(schema, in: context).json())
+            .merging(try contentInRequestedFormat(schema, in: context).json())
     }
 
     /// Returns a schema in the requested `format`. A format that the schema type does not support is ignored.
-    private func formatted(_ schema: StoredSchema, in context: Identifier) throws(RegistryError)
+    private func contentInRequestedFormat(_ schema: StoredSchema, in context: Identifier)
+        throws(RegistryError)
         -> SchemaContent
     {
         // `/schemas` ignores the format, because each listed schema could expand to the size of all its references.
         let isList = request.parameters.isEmpty
-        guard !isList, let format = request.parameter("format"), !format.isEmpty else {
+        guard !isList, let format = request.queryParameter("format"), !format.isEmpty else {
             return schema.content
         }
         var content = schema.content

@@ -12,34 +12,35 @@ struct CandidateSchema {
 }
 
 extension RequestHandler {
-    func lookUp() throws(RegistryError) -> Reply {
-        let subject = try subject(for: .describe)
+    func lookUpSchema() throws(RegistryError) -> EndpointReply {
+        let subject = try authorizedSubject(for: .describe)
         let versions = (store.subjects[subject] ?? []).filter {
-            !$0.isDeleted || request.flag("deleted")
+            !$0.isDeleted || request.isParameterTrue("deleted")
         }
-        let content = try SchemaContent(schemaBody())
+        let content = try SchemaContent(parseSchemaBody())
         guard !versions.isEmpty else { throw .subjectNotFound(subject) }
         let notFound = RegistryError(.schemaNotFound, "Schema not found")
         guard !content.text.isEmpty else { throw notFound }
-        var candidate = try candidate(content, for: subject, isNew: false)
-        var found = try find(candidate, in: versions)
+        var candidate = try parseCandidate(content, for: subject, isNew: false)
+        var found = try findMatchingVersion(candidate, in: versions)
         if found == nil {
             candidate.content = applyingMetadataAndRules(to: candidate.content, of: subject)
-            found = try find(candidate, in: versions)
+            found = try findMatchingVersion(candidate, in: versions)
         }
         if found == nil, content.metadata == nil, content.ruleSet == nil {
-            found = try find(candidate, in: versions, ignoresMetadataAndRules: true)
+            found = try findMatchingVersion(candidate, in: versions, ignoresMetadataAndRules: true)
         }
         guard let found else { throw notFound }
-        return Reply(try json(of: found))
+        return EndpointReply(try responseJSON(of: found))
     }
 
-    func register() throws(RegistryError) -> Reply {
-        let subject = try subject(for: .write)
+    func registerSchema() throws(RegistryError) -> EndpointReply {
+        let subject = try authorizedSubject(for: .write)
         try subject.validate()
-        let body = try schemaBody()
+        let body = try parseSchemaBody()
         let (id, version) = (
-            try number("id", in: body, from: -1), try number("version", in: body, from: -1)
+            try int32Member("id", in: body, from: -1),
+            try int32Member("version", in: body, from: -1)
         )
         let content = try SchemaContent(body)
         try content.ruleSet?.validate()
@@ -50,28 +51,28 @@ extension RequestHandler {
             }
             return try importSchema(content, into: subject, id: id, version: version ?? 0)
         }
-        return try register(
+        return try registerInReadWriteMode(
             content, under: subject, id: id.flatMap { $0 >= 0 ? $0 : nil }, version: version ?? 0)
     }
 
     /// Registers a schema in READWRITE mode. `version` is the version that the client expects: 0 for any version, and
     /// -1 for the latest version or a new version.
-    private func register(
+    private func registerInReadWriteMode(
         _ content: SchemaContent, under subject: Subject, id: Int32?, version: Int32
-    ) throws(RegistryError) -> Reply {
-        var candidate = try candidate(content, for: subject, isNew: false)
+    ) throws(RegistryError) -> EndpointReply {
+        var candidate = try parseCandidate(content, for: subject, isNew: false)
         let live = store.liveVersions(of: subject)
         let eligible =
             version == SchemaStore.latest
             ? live.suffix(1) : live.filter { version == 0 || $0.version == version }
-        let config = config(of: subject)
+        let config = effectiveConfig(of: subject)
         let hasOverrides = config.overrideMetadata != nil || config.overrideRuleSet != nil
-        let asSent = hasOverrides ? nil : try find(candidate, in: eligible)
+        let asSent = hasOverrides ? nil : try findMatchingVersion(candidate, in: eligible)
         candidate.content = applyingMetadataAndRules(to: candidate.content, of: subject)
-        let existing = asSent == nil ? try find(candidate, in: eligible) : asSent
+        let existing = asSent == nil ? try findMatchingVersion(candidate, in: eligible) : asSent
         // Serializers register their schema at each start, which must succeed in read-only mode too.
         if let found = existing, id == nil || id == found.schema.id {
-            return Reply(try json(registered: found))
+            return EndpointReply(try responseJSON(registered: found))
         }
         try checkWritable(subject)
         guard id == nil else {
@@ -92,21 +93,21 @@ extension RequestHandler {
         }
         let report = try CompatibilityReport(
             of: candidate, against: live, config: config, handler: self)
-        guard report.isCompatible else { throw report.rejection(subject: subject) }
-        let newID = try self.id(for: candidate.content, in: subject.context)
-        return try add(
+        guard report.isCompatible else { throw report.rejectionError(subject: subject) }
+        let newID = try self.existingOrNextID(for: candidate.content, in: subject.context)
+        return try replyAddingVersion(
             candidate.content, id: newID, at: SubjectVersion(subject: subject, version: next),
             warnings: report.warnings)
     }
 
     private func importSchema(
         _ content: SchemaContent, into subject: Subject, id: Int32, version: Int32
-    ) throws(RegistryError) -> Reply {
-        let candidate = try candidate(content, for: subject, isNew: false)
+    ) throws(RegistryError) -> EndpointReply {
+        let candidate = try parseCandidate(content, for: subject, isNew: false)
         var content = candidate.content
         if let known = store.registration(of: id, in: subject.context) {
             let uses = store.versions(of: known)
-            guard try find(candidate, in: Array(uses.prefix(1))) != nil else {
+            guard try findMatchingVersion(candidate, in: Array(uses.prefix(1))) != nil else {
                 throw RegistryError(
                     .operationNotPermitted, "Overwrite new schema with id \(id) is not permitted.")
             }
@@ -114,18 +115,18 @@ extension RequestHandler {
                 $0.place.subject == subject && !$0.isDeleted
                     && (version <= 0 || $0.version == version)
             }
-            if let same { return Reply(try json(registered: same)) }
+            if let same { return EndpointReply(try responseJSON(registered: same)) }
             content = known.schema.content
         }
         let place = SubjectVersion(
             subject: subject, version: version > 0 ? version : try nextVersion(of: subject))
         if store.version(at: place)?.schema.id != id { try checkUnreferenced(place) }
-        return try add(content, id: id, at: place, warnings: [])
+        return try replyAddingVersion(content, id: id, at: place, warnings: [])
     }
 
-    private func add(
+    private func replyAddingVersion(
         _ content: SchemaContent, id: Int32, at place: SubjectVersion, warnings: [String]
-    ) throws(RegistryError) -> Reply {
+    ) throws(RegistryError) -> EndpointReply {
         let context = place.subject.context
         var records: [RegistryRecord] =
             store.contexts.contains(context) ? [] : [.context(context, exists: true)]
@@ -139,16 +140,17 @@ extension RequestHandler {
             .map { .schema($0.place, nil) }
         let added = StoredVersion(
             place: place, schema: StoredSchema(id: id, content: content), isDeleted: false)
-        return Reply(
-            try json(registered: added).adding([
+        return EndpointReply(
+            try responseJSON(registered: added).adding([
                 "warnings": .nonEmpty(warnings.map(JSONValue.string))
             ]),
             writing: records)
     }
 
-    private func json(registered version: StoredVersion) throws(RegistryError) -> JSONValue {
+    private func responseJSON(registered version: StoredVersion) throws(RegistryError) -> JSONValue
+    {
         JSONValue(fields: ["id": .integer(version.schema.id), "version": .integer(version.version)])
-            .merging(try json(of: version.schema, in: version.place.subject.context))
+            .merging(try responseJSON(of: version.schema, in: version.place.subject.context))
     }
 
     private func nextVersion(of subject: Subject) throws(RegistryError) -> Int32 {
@@ -161,7 +163,8 @@ extension RequestHandler {
     }
 
     /// Returns the existing schema ID of this content in the context, or else the context's next unused ID.
-    private func id(for content: SchemaContent, in context: Identifier) throws(RegistryError)
+    private func existingOrNextID(for content: SchemaContent, in context: Identifier)
+        throws(RegistryError)
         -> Int32
     {
         if let known = store.id(of: content, in: context) { return known }
@@ -174,7 +177,7 @@ extension RequestHandler {
         return id
     }
 
-    private func number(_ name: String, in body: JSONValue, from lowest: Int32)
+    private func int32Member(_ name: String, in body: JSONValue, from lowest: Int32)
         throws(RegistryError) -> Int32?
     {
         guard let member = body.field(name) else { return nil }
@@ -190,9 +193,9 @@ extension RequestHandler {
 extension RequestHandler {
     /// Parses a request body that contains a schema. JSON escaping can make the body several times larger than the
     /// schema, so the size limit is four times `schema.max.bytes`.
-    func schemaBody() throws(RegistryError) -> JSONValue {
+    func parseSchemaBody() throws(RegistryError) -> JSONValue {
         guard request.http.body.count / 4 <= settings.schemaBytesMax else { throw tooLarge }
-        return try request.body()
+        return try request.parseJSONBody()
     }
 
     private var tooLarge: RegistryError {
@@ -204,7 +207,8 @@ extension RequestHandler {
 
     /// Parses the schema of a request. If the request has only metadata or rules, they apply to the subject's latest
     /// schema.
-    func candidate(_ sent: SchemaContent, for subject: Subject, isNew: Bool) throws(RegistryError)
+    func parseCandidate(_ sent: SchemaContent, for subject: Subject, isNew: Bool)
+        throws(RegistryError)
         -> CandidateSchema
     {
         var content = sent
@@ -227,7 +231,8 @@ extension RequestHandler {
             }
         }
         let parsed = try store.parse(content, in: subject.context, isNew: isNew)
-        let isNormalized = request.flag("normalize") || config(of: subject).normalize == true
+        let isNormalized =
+            request.isParameterTrue("normalize") || effectiveConfig(of: subject).normalize == true
         content.text = Identifier(isNormalized ? parsed.normalizedText : parsed.canonicalText)
         if isNormalized { content.references = content.references.normalized }
         return CandidateSchema(content: content, parsed: parsed, isNormalized: isNormalized)
@@ -237,7 +242,8 @@ extension RequestHandler {
     /// inherits them from the subject's latest version.
     func applyingMetadataAndRules(to sent: SchemaContent, of subject: Subject) -> SchemaContent {
         let (config, latest) = (
-            config(of: subject), store.version(SchemaStore.latest, of: subject)?.schema.content
+            effectiveConfig(of: subject),
+            store.version(SchemaStore.latest, of: subject)?.schema.content
         )
         var content = sent
         content.metadata = .merging(
@@ -248,23 +254,25 @@ extension RequestHandler {
     }
 
     /// Returns the latest of `versions` that has the candidate's content, even if its text was printed differently.
-    private func find(
+    private func findMatchingVersion(
         _ candidate: CandidateSchema, in versions: [StoredVersion],
         ignoresMetadataAndRules: Bool = false
     ) throws(RegistryError) -> StoredVersion? {
-        func withoutVersion(_ metadata: SchemaMetadata?) -> SchemaMetadata {
+        func removingVersionProperty(_ metadata: SchemaMetadata?) -> SchemaMetadata {
             var metadata = metadata ?? SchemaMetadata()
             metadata.properties[SchemaMetadata.versionProperty] = nil
             return metadata
         }
-        let (wanted, metadata) = (candidate.content, withoutVersion(candidate.content.metadata))
+        let (wanted, metadata) = (
+            candidate.content, removingVersionProperty(candidate.content.metadata)
+        )
         let similar = versions.filter { version in
             let stored = version.schema.content
             let references =
                 candidate.isNormalized ? stored.references.normalized : stored.references
             return stored.type == wanted.type && references == wanted.references
                 && (ignoresMetadataAndRules
-                    || withoutVersion(stored.metadata) == metadata
+                    || removingVersionProperty(stored.metadata) == metadata
                         && stored.ruleSet == wanted.ruleSet)
         }
         if let same = similar.last(where: { $0.schema.content.text == wanted.text }) { return same }

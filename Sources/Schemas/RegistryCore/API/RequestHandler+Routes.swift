@@ -4,21 +4,21 @@ internal import TextFormats
 
 extension RequestHandler {
     /// The REST API. Each path is also served below `/contexts/{context}`.
-    static let routes: [(String, String, Route.Cost, Route.Endpoint)] = [
-        ("GET", "/schemas/ids/{id}", .immutable, schemaByID),
-        ("GET", "/schemas/ids/{id}/schema", .immutable, schemaTextByID),
-        ("GET", "/schemas/ids/{id}/subjects", .expensive, subjectsByID),
-        ("GET", "/schemas/ids/{id}/versions", .expensive, versionsByID),
-        ("GET", "/schemas/guids/{guid}", .immutable, schemaByGUID),
-        ("GET", "/schemas/guids/{guid}/ids", .cheap, idsByGUID),
+    static let routes: [(String, String, RegistryRoute.Cost, RegistryRoute.Endpoint)] = [
+        ("GET", "/schemas/ids/{id}", .immutable, getSchemaByID),
+        ("GET", "/schemas/ids/{id}/schema", .immutable, getSchemaTextByID),
+        ("GET", "/schemas/ids/{id}/subjects", .expensive, getSubjectsByID),
+        ("GET", "/schemas/ids/{id}/versions", .expensive, getVersionsByID),
+        ("GET", "/schemas/guids/{guid}", .immutable, getSchemaByGUID),
+        ("GET", "/schemas/guids/{guid}/ids", .cheap, getIDsByGUID),
         ("GET", "/schemas", .expensive, listSchemas),
-        ("GET", "/schemas/types", .cheap, listTypes),
+        ("GET", "/schemas/types", .cheap, listSchemaTypes),
         ("GET", "/subjects", .expensive, listSubjects),
-        ("POST", "/subjects/{subject}", .expensive, lookUp),
+        ("POST", "/subjects/{subject}", .expensive, lookUpSchema),
         ("DELETE", "/subjects/{subject}", .expensive, deleteSubject),
-        ("GET", "/subjects/{subject}/metadata", .expensive, latestWithMetadata),
+        ("GET", "/subjects/{subject}/metadata", .expensive, getLatestWithMetadata),
         ("GET", "/subjects/{subject}/versions", .expensive, listVersions),
-        ("POST", "/subjects/{subject}/versions", .expensive, register),
+        ("POST", "/subjects/{subject}/versions", .expensive, registerSchema),
         ("GET", "/subjects/{subject}/versions/{version}", .cheap, getVersion),
         ("DELETE", "/subjects/{subject}/versions/{version}", .expensive, deleteVersion),
         ("GET", "/subjects/{subject}/versions/{version}/schema", .cheap, getVersionText),
@@ -42,29 +42,29 @@ extension RequestHandler {
         ("DELETE", "/mode/{subject}", .cheap, deleteMode),
         ("GET", "/contexts", .expensive, listContexts),
         ("DELETE", "/contexts/{context}", .expensive, deleteContext),
-        ("GET", "/", .probe, root),
-        ("POST", "/", .probe, root),
-        ("GET", "/v1/metadata/id", .cheap, clusterID),
-        ("GET", "/v1/metadata/version", .cheap, serverVersion),
+        ("GET", "/", .probe, getRoot),
+        ("POST", "/", .probe, getRoot),
+        ("GET", "/v1/metadata/id", .cheap, getClusterID),
+        ("GET", "/v1/metadata/version", .cheap, getServerVersion),
     ]
 
-    func root() throws(RegistryError) -> Reply { Reply(.object([])) }
+    func getRoot() throws(RegistryError) -> EndpointReply { EndpointReply(.object([])) }
 
-    func listTypes() throws(RegistryError) -> Reply {
-        Reply(.array([SchemaType.json, .protobuf, .avro].map { .string($0.rawValue) }))
+    func listSchemaTypes() throws(RegistryError) -> EndpointReply {
+        EndpointReply(.array([SchemaType.json, .protobuf, .avro].map { .string($0.rawValue) }))
     }
 
-    func clusterID() throws(RegistryError) -> Reply {
+    func getClusterID() throws(RegistryError) -> EndpointReply {
         let clusters = JSONValue(fields: [
             "kafka-cluster": .string(settings.kafkaClusterID),
             "schema-registry-cluster": .string(settings.groupID.text),
         ])
         let scope = JSONValue(fields: ["path": .array([]), "clusters": clusters])
-        return Reply(JSONValue(fields: ["scope": scope, "id": .string("")]))
+        return EndpointReply(JSONValue(fields: ["scope": scope, "id": .string("")]))
     }
 
-    func serverVersion() throws(RegistryError) -> Reply {
-        Reply(
+    func getServerVersion() throws(RegistryError) -> EndpointReply {
+        EndpointReply(
             JSONValue(fields: [
                 "version": .string(RegistrySettings.apiVersion), "commitId": .string("martlet"),
             ]))

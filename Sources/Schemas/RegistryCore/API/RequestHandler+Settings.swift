@@ -4,21 +4,23 @@ internal import TextFormats
 // MARK: - Configurations
 
 extension RequestHandler {
-    func getConfig() throws(RegistryError) -> Reply {
+    func getConfig() throws(RegistryError) -> EndpointReply {
         let scope = try readableScope()
-        if request.flag("defaultToGlobal") { return Reply(config(of: scope).json()) }
+        if request.isParameterTrue("defaultToGlobal") {
+            return EndpointReply(effectiveConfig(of: scope).json())
+        }
         guard var own = store.configs[scope] ?? (request.parameters.isEmpty ? defaultConfig : nil)
         else {
             throw RegistryError(
                 .subjectHasNoConfig,
                 "Subject '\(scope)' does not have subject-level compatibility configured")
         }
-        own.level = config(of: scope).level
-        return Reply(own.json())
+        own.level = effectiveConfig(of: scope).level
+        return EndpointReply(own.json())
     }
 
-    func putConfig() throws(RegistryError) -> Reply {
-        let (scope, body) = (try alterableScope(), try schemaBody())
+    func putConfig() throws(RegistryError) -> EndpointReply {
+        let (scope, body) = (try alterableScope(), try parseSchemaBody())
         var (sent, config) = (SubjectConfig(), store.configs[scope] ?? SubjectConfig())
         try sent.update(from: body, levelName: "compatibility")
         try config.update(from: body, levelName: "compatibility")
@@ -26,25 +28,26 @@ extension RequestHandler {
         if let alias = sent.alias, !alias.isEmpty {
             // An alias redirects the registrations of all clients to its target.
             let target = Subject(alias, in: scope.context)
-            if topic(of: target) != topic(of: scope) {
+            if aclTopic(of: target) != aclTopic(of: scope) {
                 try authorize(.write, on: target)
                 try authorize(.alterConfigs, on: target)
             }
         }
         try checkWritable(scope)
-        if body.members?.isEmpty == true { sent.level = self.config(of: scope).level }
-        return Reply(sent.json(levelName: "compatibility"), writing: [.config(scope, config)])
+        if body.members?.isEmpty == true { sent.level = self.effectiveConfig(of: scope).level }
+        return EndpointReply(
+            sent.json(levelName: "compatibility"), writing: [.config(scope, config)])
     }
 
-    func deleteConfig() throws(RegistryError) -> Reply {
+    func deleteConfig() throws(RegistryError) -> EndpointReply {
         let scope = try alterableScope()
         guard store.configs[scope] != nil || request.parameters.isEmpty else {
             throw .subjectNotFound(scope)
         }
         try checkWritable(scope)
         var deleted = store.configs[scope] ?? defaultConfig
-        deleted.level = config(of: scope).level
-        return Reply(
+        deleted.level = effectiveConfig(of: scope).level
+        return EndpointReply(
             deleted.json(), writing: store.configs[scope] == nil ? [] : [.config(scope, nil)])
     }
 
@@ -67,22 +70,24 @@ extension RequestHandler {
 // MARK: - Modes
 
 extension RequestHandler {
-    func getMode() throws(RegistryError) -> Reply {
+    func getMode() throws(RegistryError) -> EndpointReply {
         let scope = try readableScope()
         let mode = store.effectiveMode(of: scope)
         guard
             store.modes[scope] != nil || request.parameters.isEmpty
-                || request.flag("defaultToGlobal")
+                || request.isParameterTrue("defaultToGlobal")
         else {
             throw RegistryError(
                 .subjectHasNoMode, "Subject '\(scope)' does not have subject-level mode configured")
         }
-        return Reply(json(of: mode))
+        return EndpointReply(modeJSON(of: mode))
     }
 
-    func putMode() throws(RegistryError) -> Reply {
+    func putMode() throws(RegistryError) -> EndpointReply {
         let scope = try alterableScope()
-        guard let mode = SubjectMode(rawValue: try schemaBody()["mode"]?.string?.uppercased() ?? "")
+        guard
+            let mode = SubjectMode(
+                rawValue: try parseSchemaBody()["mode"]?.string?.uppercased() ?? "")
         else {
             throw RegistryError(
                 .invalidMode,
@@ -92,7 +97,9 @@ extension RequestHandler {
         if mode == .import { try authorize(.alterConfigs, on: scope.contextScope) }
         try checkModeIsMutable()
         var records: [RegistryRecord] = []
-        if mode == .import, store.effectiveMode(of: scope) != .import, !request.flag("force") {
+        if mode == .import, store.effectiveMode(of: scope) != .import,
+            !request.isParameterTrue("force")
+        {
             let versions = store.versions(in: scope)
             guard versions.allSatisfy(\.isDeleted) else {
                 throw RegistryError(
@@ -102,17 +109,17 @@ extension RequestHandler {
             // Soft-deleted schemas would conflict with the imported IDs.
             records = versions.map { .schema($0.place, nil) }
         }
-        return Reply(json(of: mode), writing: records + [.mode(scope, mode)])
+        return EndpointReply(modeJSON(of: mode), writing: records + [.mode(scope, mode)])
     }
 
-    func deleteMode() throws(RegistryError) -> Reply {
+    func deleteMode() throws(RegistryError) -> EndpointReply {
         let scope = try alterableScope()
         try checkModeIsMutable()
         guard let mode = store.modes[scope] else {
             guard request.parameters.isEmpty else { throw .subjectNotFound(scope) }
-            return Reply(json(of: store.effectiveMode(of: scope)))
+            return EndpointReply(modeJSON(of: store.effectiveMode(of: scope)))
         }
-        return Reply(json(of: mode), writing: [.mode(scope, nil)])
+        return EndpointReply(modeJSON(of: mode), writing: [.mode(scope, nil)])
     }
 
     private func checkModeIsMutable() throws(RegistryError) {
@@ -122,7 +129,7 @@ extension RequestHandler {
             "Mode changes are not allowed, because mode.mutability is false.")
     }
 
-    private func json(of mode: SubjectMode) -> JSONValue {
+    private func modeJSON(of mode: SubjectMode) -> JSONValue {
         JSONValue(fields: ["mode": .string(mode.rawValue)])
     }
 }

@@ -102,7 +102,7 @@ extension SchemaStore {
 }
 
 /// The body of a successful response, and the records that must be written first.
-struct Reply {
+struct EndpointReply {
     let body: String
     let records: [RegistryRecord]
 
@@ -145,8 +145,8 @@ final class RequestHandler {
     /// apply.
     func isAllowed(_ operation: AclOperation, on scope: Subject) -> Bool {
         guard let permissions else { return true }
-        guard let bits = permissions[topic(of: scope)] else {
-            unknownTopics.insert(topic(of: scope))
+        guard let bits = permissions[aclTopic(of: scope)] else {
+            unknownTopics.insert(aclTopic(of: scope))
             return false
         }
         return bits >> Int32(operation.rawValue) & 1 == 1
@@ -158,7 +158,7 @@ final class RequestHandler {
         throw RegistryError(
             .forbidden,
             "User is denied this operation on \(scope.name.isEmpty ? "the registry" : "subject '\(scope)'"). "
-                + "It needs an ACL that allows \(name) on topic \(topic(of: scope))."
+                + "It needs an ACL that allows \(name) on topic \(aclTopic(of: scope))."
         )
     }
 
@@ -166,7 +166,7 @@ final class RequestHandler {
     var checksPermissions: Bool { permissions != nil }
 
     /// Returns the topic whose ACLs apply to a subject or a context.
-    func topic(of scope: Subject) -> Identifier {
+    func aclTopic(of scope: Subject) -> Identifier {
         scope.name.isEmpty ? settings.topic : scope.aclTopic
     }
 
@@ -178,9 +178,9 @@ final class RequestHandler {
     var scope: Subject { Subject(request.parameters.first ?? "", in: context) }
 
     /// Returns the subject in the path, or the target of its alias, if the client may perform `operation` on it.
-    func subject(for operation: AclOperation) throws(RegistryError) -> Subject {
+    func authorizedSubject(for operation: AclOperation) throws(RegistryError) -> Subject {
         var subject = resolvingAlias(scope)
-        if checksPermissions, topic(of: subject) != topic(of: scope) {
+        if checksPermissions, aclTopic(of: subject) != aclTopic(of: scope) {
             // Responses reveal the alias's target, so the client needs permission to describe the alias.
             try authorize(.describe, on: scope)
             // The owner of the alias must not be able to redirect a deletion by a user who has more permissions.
@@ -196,7 +196,7 @@ final class RequestHandler {
     }
 
     /// Returns the version in the path, which may be `SchemaStore.latest`.
-    func versionNumber() throws(RegistryError) -> Int32 {
+    func requestedVersion() throws(RegistryError) -> Int32 {
         let text = request.parameters[1]
         let number = text.lowercased() == "latest" ? SchemaStore.latest : Int32(text)
         guard let number, number > 0 || number == SchemaStore.latest else {
@@ -209,24 +209,25 @@ final class RequestHandler {
     }
 
     /// Returns true if the parameters `deleted` and `deletedOnly` select an item in this state.
-    func selects(isDeleted: Bool) -> Bool {
-        request.flag("deletedOnly") ? isDeleted : !isDeleted || request.flag("deleted")
+    func matchesDeletedFilter(isDeleted: Bool) -> Bool {
+        request.isParameterTrue("deletedOnly")
+            ? isDeleted : !isDeleted || request.isParameterTrue("deleted")
     }
 
     /// The parameter `limit`, or nil if it is absent or not positive.
     var requestedLimit: Int? {
-        request.parameter("limit").flatMap { Int($0) }.flatMap { $0 > 0 ? $0 : nil }
+        request.queryParameter("limit").flatMap { Int($0) }.flatMap { $0 > 0 ? $0 : nil }
     }
 
     /// Returns the elements that the parameters `offset` and `limit` select, as an array.
     ///
     /// - Parameter limit: A replacement for the parameter `limit`.
     /// - Throws: If the array is too large. A client would mistake a truncated array for the end of the list.
-    func page<Element>(
+    func pagedReply<Element>(
         _ elements: [Element], limit: Int? = nil,
         _ json: (Element) throws(RegistryError) -> JSONValue
-    ) throws(RegistryError) -> Reply {
-        let offset = request.parameter("offset").flatMap { Int($0) } ?? 0
+    ) throws(RegistryError) -> EndpointReply {
+        let offset = request.queryParameter("offset").flatMap { Int($0) } ?? 0
         let selected = elements.dropFirst(max(offset, 0)).prefix(limit ?? requestedLimit ?? .max)
         var text = "["
         for (index, element) in selected.enumerated() {
@@ -240,10 +241,10 @@ final class RequestHandler {
             }
         }
         text += "]"
-        return Reply(text: text)
+        return EndpointReply(text: text)
     }
 
-    func config(of scope: Subject) -> SubjectConfig {
+    func effectiveConfig(of scope: Subject) -> SubjectConfig {
         store.effectiveConfig(of: scope, defaults: defaultConfig)
     }
 

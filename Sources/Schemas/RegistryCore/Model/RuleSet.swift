@@ -20,12 +20,12 @@ struct RuleSet: Hashable, Sendable {
             guard let rules = (json.field(list.name) ?? .array([])).array,
                 rules.allSatisfy({ $0.members != nil })
             else { throw .malformed(list.name, expected: "an array of objects") }
-            return rules.map(Self.canonical)
+            return rules.map(Self.canonicalRule)
         }
         enableAt = json.field("enableAt")
     }
 
-    private static func canonical(_ rule: JSONValue) -> JSONValue {
+    private static func canonicalRule(_ rule: JSONValue) -> JSONValue {
         let tags = Set(rule["tags"]?.array?.compactMap(\.scalarText) ?? []).sorted()
         let parameters = (rule["params"]?.members ?? []).sorted { $0.name < $1.name }
         return JSONValue(fields: [

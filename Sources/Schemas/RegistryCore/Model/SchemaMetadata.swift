@@ -14,41 +14,41 @@ struct SchemaMetadata: Hashable, Sendable {
     init() {}
 
     init(_ json: JSONValue) throws(RegistryError) {
-        func members(_ value: JSONValue?) throws(RegistryError) -> [JSONValue.Member] {
+        func objectMembers(_ value: JSONValue?) throws(RegistryError) -> [JSONValue.Member] {
             guard let value else { return [] }
             guard let members = value.members else {
                 throw .malformed("metadata", expected: "an object")
             }
             return members
         }
-        func strings(_ value: JSONValue?) throws(RegistryError) -> Set<String> {
+        func stringSet(_ value: JSONValue?) throws(RegistryError) -> Set<String> {
             guard let value else { return [] }
             guard let texts = value.array?.compactMap(\.scalarText),
                 texts.count == value.array?.count
             else { throw .malformed("metadata", expected: "an object whose lists contain strings") }
             return Set(texts)
         }
-        _ = try members(json)
-        for member in try members(json.field("tags")) {
-            tags[member.name] = try strings(member.value)
+        _ = try objectMembers(json)
+        for member in try objectMembers(json.field("tags")) {
+            tags[member.name] = try stringSet(member.value)
         }
-        for member in try members(json.field("properties")) where member.value != .null {
+        for member in try objectMembers(json.field("properties")) where member.value != .null {
             guard let text = member.value.scalarText else {
                 throw .malformed("metadata.properties", expected: "an object of strings")
             }
             properties[member.name] = text
         }
-        sensitive = try strings(json.field("sensitive"))
+        sensitive = try stringSet(json.field("sensitive"))
     }
 
     var json: JSONValue {
-        func object(_ members: [JSONValue.Member]) -> JSONValue? {
+        func sortedObject(_ members: [JSONValue.Member]) -> JSONValue? {
             members.isEmpty ? nil : .object(members.sorted { $0.name < $1.name })
         }
         return JSONValue(fields: [
-            "tags": object(
+            "tags": sortedObject(
                 tags.map { .init(name: $0, value: .array($1.sorted().map(JSONValue.string))) }),
-            "properties": object(properties.map { .init(name: $0, value: .string($1)) }),
+            "properties": sortedObject(properties.map { .init(name: $0, value: .string($1)) }),
             "sensitive": .nonEmpty(sensitive.sorted().map(JSONValue.string)),
         ])
     }

@@ -59,7 +59,7 @@ struct SubjectConfig: Hashable, Sendable {
     ///
     /// - Parameter levelName: `compatibility` in a request, and `compatibilityLevel` in the log.
     mutating func update(from json: JSONValue, levelName: String) throws(RegistryError) {
-        func read<Value>(
+        func updateMember<Value>(
             _ name: String, into value: inout Value?,
             _ parse: (JSONValue) throws(RegistryError) -> Value?
         ) throws(RegistryError) {
@@ -69,23 +69,23 @@ struct SubjectConfig: Hashable, Sendable {
                 throw RegistryError(.unprocessable, "The member '\(name)' has an invalid value.")
             }
         }
-        func flag(_ value: JSONValue) -> Bool? { value.scalarText.flatMap { Bool($0) } }
-        try read("alias", into: &alias) { $0.string }
-        try read("normalize", into: &normalize, flag)
-        try read("validateFields", into: &validateFields, flag)
-        try read("validateRules", into: &validateRules, flag)
-        try read(levelName, into: &level, Self.level)
-        try read("compatibilityPolicy", into: &policy) {
+        func parseBoolean(_ value: JSONValue) -> Bool? { value.scalarText.flatMap { Bool($0) } }
+        try updateMember("alias", into: &alias) { $0.string }
+        try updateMember("normalize", into: &normalize, parseBoolean)
+        try updateMember("validateFields", into: &validateFields, parseBoolean)
+        try updateMember("validateRules", into: &validateRules, parseBoolean)
+        try updateMember(levelName, into: &level, Self.parseLevel)
+        try updateMember("compatibilityPolicy", into: &policy) {
             CompatibilityPolicy(rawValue: $0.string?.uppercased() ?? "")
         }
-        try read("compatibilityGroup", into: &group) { $0.string }
-        try read("defaultMetadata", into: &defaultMetadata, SchemaMetadata.init)
-        try read("overrideMetadata", into: &overrideMetadata, SchemaMetadata.init)
-        try read("defaultRuleSet", into: &defaultRuleSet, RuleSet.init)
-        try read("overrideRuleSet", into: &overrideRuleSet, RuleSet.init)
+        try updateMember("compatibilityGroup", into: &group) { $0.string }
+        try updateMember("defaultMetadata", into: &defaultMetadata, SchemaMetadata.init)
+        try updateMember("overrideMetadata", into: &overrideMetadata, SchemaMetadata.init)
+        try updateMember("defaultRuleSet", into: &defaultRuleSet, RuleSet.init)
+        try updateMember("overrideRuleSet", into: &overrideRuleSet, RuleSet.init)
     }
 
-    private static func level(_ json: JSONValue) throws(RegistryError) -> CompatibilityLevel {
+    private static func parseLevel(_ json: JSONValue) throws(RegistryError) -> CompatibilityLevel {
         guard let level = CompatibilityLevel(rawValue: json.string?.uppercased() ?? "") else {
             throw RegistryError(
                 .invalidCompatibilityLevel,

@@ -51,10 +51,10 @@ final class ClusterUserAuthenticator {
         let attempt = errors.count
         guard attempt < logins.count else {
             guard let outage = errors.last(where: { $0.code != .unauthorized }) else {
-                return finish(credentials, .rejected)
+                return completeLogin(credentials, .rejected)
             }
             let wasRejected = errors.contains { $0.code == .unauthorized }
-            return finish(
+            return completeLogin(
                 credentials, .unavailable(cause: outage.description, countsAsFailure: wasRejected))
         }
         var client = logins[attempt].client
@@ -66,13 +66,15 @@ final class ClusterUserAuthenticator {
         }
         let session = UserSession(LoopAdmin(client, runtime: runtime))
         session.loadPermissions(of: []) { [self] result in
-            guard case .failure(let error) = result else { return add(session, for: credentials) }
+            guard case .failure(let error) = result else {
+                return cacheSession(session, for: credentials)
+            }
             session.close()
             logIn(credentials, errors: errors + [error])
         }
     }
 
-    private func add(_ session: UserSession, for credentials: Credentials) {
+    private func cacheSession(_ session: UserSession, for credentials: Credentials) {
         if sessions.count >= Self.sessionsMax,
             let oldest = sessions.min(by: { $0.value.createdAt < $1.value.createdAt })
         {
@@ -85,10 +87,10 @@ final class ClusterUserAuthenticator {
             // Requests that have started may still need the connection.
             loop.scheduleTimer(at: loop.now + Self.sessionLifetime) { session.close() }
         }
-        finish(credentials, .accepted(session))
+        completeLogin(credentials, .accepted(session))
     }
 
-    private func finish(_ credentials: Credentials, _ verdict: Verdict) {
+    private func completeLogin(_ credentials: Credentials, _ verdict: Verdict) {
         for completion in pending.removeValue(forKey: credentials) ?? [] { completion(verdict) }
     }
 }
@@ -124,7 +126,7 @@ final class UserSession {
         request.includeTopicAuthorizedOperations = true
         client.send(request, versions: 8...13, within: Self.requestTimeout) { [self] result in
             guard let response = result.value?.message else {
-                return then(.failure(fail(result.error)))
+                return then(.failure(invalidateSession(result.error)))
             }
             var loaded = loaded
             for name in names { loaded[name] = 0 }
@@ -143,7 +145,7 @@ final class UserSession {
 
     func close() { client.close() }
 
-    private func fail(_ error: ClientError?) -> RegistryError {
+    private func invalidateSession(_ error: ClientError?) -> RegistryError {
         isUsable = false
         if case .authenticationFailed? = error {
             return RegistryError(

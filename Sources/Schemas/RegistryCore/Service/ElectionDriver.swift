@@ -26,7 +26,7 @@ final class ElectionDriver {
             groupID: groupID, protocolType: WriterElection.protocolType, sessionTimeout: timeout,
             rebalanceTimeout: timeout, client: configuration.client, runtime: runtime, log: log)
         member.instanceID = configuration.election.instanceID
-        advance()
+        performNextEffect()
     }
 
     /// The URL of the writer, or nil if there is none.
@@ -54,7 +54,7 @@ final class ElectionDriver {
             election, within: limit, then: then)
     }
 
-    private func advance() {
+    private func performNextEffect() {
         guard !isClosed else { return }
         isWriterGauge.set(isWriter ? 1 : 0)
         switch election.advance(now: loop.now) {
@@ -62,57 +62,57 @@ final class ElectionDriver {
             member.disconnect()
             member.findCoordinator { [self] endpoint in
                 election.coordinatorFound(endpoint, now: loop.now)
-                advance()
+                performNextEffect()
             }
-        case .join(let metadata)?: join(metadata)
-        case .sync(let members, let assignment)?: sync(members, assignment)
-        case .heartbeat?: heartbeat()
+        case .join(let metadata)?: sendJoinGroup(metadata)
+        case .sync(let members, let assignment)?: sendSyncGroup(members, assignment)
+        case .heartbeat?: sendHeartbeat()
         case nil:
             if let deadline = election.nextDeadline {
-                loop.scheduleTimer(at: deadline) { self.advance() }
+                loop.scheduleTimer(at: deadline) { self.performNextEffect() }
             }
         }
     }
 
-    private func join(_ metadata: SharedBytes) {
+    private func sendJoinGroup(_ metadata: SharedBytes) {
         member.join(election, protocols: [(WriterElection.protocolName, metadata)]) {
             [self] result in
-            guard let response = result.value else { return fail(result.error) }
+            guard let response = result.value else { return handleRequestFailure(result.error) }
             election.joined(
                 as: response.memberID, generation: response.generationID,
                 members: response.members.map { ($0.memberID, $0.metadata) })
-            advance()
+            performNextEffect()
         }
     }
 
-    private func sync(_ members: [Identifier], _ assignment: SharedBytes) {
+    private func sendSyncGroup(_ members: [Identifier], _ assignment: SharedBytes) {
         member.sync(
             election, protocolName: WriterElection.protocolName,
             assignments: members.map { ($0, assignment) }
         ) { [self] result in
-            guard let response = result.value else { return fail(result.error) }
+            guard let response = result.value else { return handleRequestFailure(result.error) }
             election.synced(assignment: response.assignment, now: loop.now)
             log.info(
                 "writerElected",
                 ["writer": response.assignment.utf8 ?? "", "generation": election.generation])
-            advance()
+            performNextEffect()
         }
     }
 
-    private func heartbeat() {
+    private func sendHeartbeat() {
         member.heartbeat(election) { [self] result in
-            guard result.error == nil else { return fail(result.error) }
+            guard result.error == nil else { return handleRequestFailure(result.error) }
             election.heartbeatSucceeded(now: loop.now)
-            advance()
+            performNextEffect()
         }
     }
 
-    private func fail(_ failure: ClassicGroupMember.Failure?) {
+    private func handleRequestFailure(_ failure: ClassicGroupMember.Failure?) {
         election.requestFailed(failure?.code, assignedID: failure?.assignedID ?? "", now: loop.now)
         if let code = failure?.code, code == election.lastError {
             log.write(.warn, "writerElectionBlocked", peer: groupID.text, ["cause": diagnosis])
         }
-        advance()
+        performNextEffect()
     }
 }
 

@@ -29,7 +29,9 @@ final class FencedBatchProducer {
         _ batch: FencedBatch, until deadline: Instant,
         then: @escaping LoopAdmin.Completion<Offset>
     ) {
-        client.sendToLeaders(.produce(encode(batch), to: partition), within: Self.attemptTimeout) {
+        client.sendToLeaders(
+            .produce(encodeBatch(batch), to: partition), within: Self.attemptTimeout
+        ) {
             [self] results in
             switch results.flatMap({ $0[partition] ?? .failure(.closed) }) {
             case .success(let base):
@@ -46,7 +48,7 @@ final class FencedBatchProducer {
 
     func close() { client.close() }
 
-    private func encode(_ batch: FencedBatch) -> SharedBytes {
+    private func encodeBatch(_ batch: FencedBatch) -> SharedBytes {
         var options = RecordBatchBuilder.Options()
         (options.producerID, options.producerEpoch) = (batch.producerID, batch.producerEpoch)
         options.baseSequence = batch.baseSequence

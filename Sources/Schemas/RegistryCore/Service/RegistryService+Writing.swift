@@ -14,7 +14,7 @@ extension RegistryService {
     private static let batchBytesMax = 512 << 10
 
     /// Queues a change if this instance is the writer, and otherwise forwards its request or waits for an election.
-    func route(_ pending: PendingRequest, _ change: PendingWrite) {
+    func routeWrite(_ pending: PendingRequest, _ change: PendingWrite) {
         guard !pending.isDone else { return }
         let election = joinGroup()
         if election.isWriter {
@@ -27,18 +27,19 @@ extension RegistryService {
         if pending.isForwarded {
             pending.fail(pending.timeoutError)
         } else if let url = election.writerURL {
-            forward(pending, change, to: url)
+            forwardToWriter(pending, change, to: url)
         } else {
-            routeLater(pending, change)
+            routeWriteAfterBackoff(pending, change)
         }
     }
 
-    private func routeLater(_ pending: PendingRequest, _ change: PendingWrite) {
-        loop.scheduleTimer(at: loop.now + Self.retryBackoff) { self.route(pending, change) }
+    private func routeWriteAfterBackoff(_ pending: PendingRequest, _ change: PendingWrite) {
+        loop.scheduleTimer(at: loop.now + Self.retryBackoff) { self.routeWrite(pending, change) }
     }
 
     /// Sends the request to the writer with the client's credentials. The writer authenticates and authorizes it again.
-    private func forward(_ pending: PendingRequest, _ change: PendingWrite, to url: String) {
+    private func forwardToWriter(_ pending: PendingRequest, _ change: PendingWrite, to url: String)
+    {
         let original = pending.request.http
         let path = original.segments.map(PercentEncoding.encode)
         let query = original.query.map {
@@ -64,7 +65,7 @@ extension RegistryService {
                         response.status == 500
                         ? JSONValue(bytes: response.body)?["error_code"]?.number?.int64 : nil
                     guard code != Int64(RegistryError.Code.unknownLeader.rawValue) else {
-                        return routeLater(pending, change)
+                        return routeWriteAfterBackoff(pending, change)
                     }
                     pending.finish(status: response.status, body: response.body)
                 case .failure(let error):
@@ -75,7 +76,7 @@ extension RegistryService {
                     guard error.isRetriable, pending.request.isIdempotent else {
                         return pending.fail(pending.timeoutError)
                     }
-                    routeLater(pending, change)
+                    routeWriteAfterBackoff(pending, change)
                 }
             }, on: loop)
         http.send(request) { result in finish.post { $0(result) } }
@@ -90,14 +91,16 @@ extension RegistryService {
     private func processNextWrite() {
         writeQueue.removeFirst(writeQueue.prefix { $0.request.isDone }.count)
         guard let (pending, change) = writeQueue.first else { return }
-        guard isWriter else { return finishCurrentWrite { routeLater(pending, change) } }
+        guard isWriter else {
+            return finishCurrentWrite { routeWriteAfterBackoff(pending, change) }
+        }
         pending.timeoutError = RegistryError(
             .timeout,
             "The write timed out, and may still take effect. Check the brokers, and retry.")
         let (isHeld, revision) = store.read { (fence.isHeld(in: $0), $0.revision) }
-        guard isHeld else { return claim(for: pending) }
+        guard isHeld else { return claimWriterFence(for: pending) }
         guard revision != change.revision else {
-            return append(change.records[...], of: change, for: pending)
+            return appendInBatches(change.records[...], of: change, for: pending)
         }
         decide(pending) { [self] decision, revision in
             switch decision {
@@ -124,7 +127,7 @@ extension RegistryService {
     }
 
     /// Appends a claim that fences all earlier writers, and reads the topic up to that claim.
-    private func claim(for pending: PendingRequest) {
+    private func claimWriterFence(for pending: PendingRequest) {
         topicReader.createsTopic = true
         topicReader.catchUp(until: pending.deadline) { [self] error in
             if let error { pending.fail(error) }
@@ -134,14 +137,14 @@ extension RegistryService {
                 switch error {
                 case nil: fence.claimAcknowledged()
                 case let error? where error.isFencing: fence.claimRejected()
-                case let error?: pending.fail(storeError(error))
+                case let error?: pending.fail(writeFailure(error))
                 }
                 continueWriting(after: error == nil ? .zero : .milliseconds(1))
             }
         }
     }
 
-    private func append(
+    private func appendInBatches(
         _ records: ArraySlice<EncodedRecord>, of change: PendingWrite, for pending: PendingRequest
     ) {
         guard !records.isEmpty else {
@@ -158,11 +161,11 @@ extension RegistryService {
         }
         appendAndRead(batch, for: pending) { [self] error in
             guard let error else {
-                return append(records.dropFirst(next.count), of: change, for: pending)
+                return appendInBatches(records.dropFirst(next.count), of: change, for: pending)
             }
             // After the next claim, the log shows whether the batch was written, and the request is evaluated again.
             guard error.isFencing, pending.request.isIdempotent else {
-                return finishCurrentWrite { pending.fail(storeError(error)) }
+                return finishCurrentWrite { pending.fail(writeFailure(error)) }
             }
             continueWriting(after: Self.retryBackoff)
         }
@@ -183,7 +186,7 @@ extension RegistryService {
         }
     }
 
-    private func storeError(_ error: ClientError) -> RegistryError {
+    private func writeFailure(_ error: ClientError) -> RegistryError {
         let topic = configuration.settings.topic
         switch error {
         case .rejected(.messageTooLarge, _), .rejected(.recordListTooLarge, _):

@@ -117,7 +117,7 @@ public final class RegistryService {
                     .warn, "requestFailed", peer: http.peer,
                     ["path": http.target, "response": response.bytes?.utf8 ?? ""])
             }
-            count(response.status)
+            countResponse(response.status)
             respond(response)
         }
         let request: RegistryRequest
@@ -125,23 +125,23 @@ public final class RegistryService {
             return send(Self.response(to: http, error.code.status, SharedBytes(utf8: error.body)))
         }
         guard !configuration.logins.isEmpty, !request.isProbe else {
-            return begin(makePending(request, of: nil, send))
+            return evaluateAfterCatchUp(makePendingRequest(request, of: nil, send))
         }
         authenticator.authenticate(http, now: loop.now, verify: users.verify) { [self] result in
             switch result {
             case .failure(let rejection): send(Self.response(to: rejection))
             case .success(let login):
-                let pending = makePending(request, of: login.user, send)
+                let pending = makePendingRequest(request, of: login.user, send)
                 (pending.session, pending.permissions) = (
                     login.session, login.session.recentPermissions
                 )
-                begin(pending)
+                evaluateAfterCatchUp(pending)
             }
         }
     }
 
     /// Starts the timeout of a request. A change and a denied request are written to the audit log when they end.
-    private func makePending(
+    private func makePendingRequest(
         _ request: RegistryRequest, of user: Identifier?, _ send: @escaping (HTTPResponse) -> Void
     ) -> PendingRequest {
         PendingRequest(request, timeout: configuration.requestTimeout, on: loop) {
@@ -162,35 +162,40 @@ public final class RegistryService {
     }
 
     /// Evaluates a request after a short wait for the latest records. A look-up by ID waits only if the ID is unknown.
-    private func begin(_ pending: PendingRequest) {
-        guard !pending.request.isProbe else { return run(pending, isCurrent: true) }
-        guard topicReader.hasLoaded else { return runWhenCurrent(pending) }
+    private func evaluateAfterCatchUp(_ pending: PendingRequest) {
+        guard !pending.request.isProbe else { return evaluateAndRespond(pending, isCurrent: true) }
+        guard topicReader.hasLoaded else { return evaluateWhenCurrent(pending) }
         let deadline = (topicReader.behindSince ?? loop.now) + Self.staleReadDelay
         guard !pending.request.isImmutable, loop.now < deadline else {
-            return run(pending, isCurrent: false)
+            return evaluateAndRespond(pending, isCurrent: false)
         }
         topicReader.catchUp(until: loop.now + Self.staleReadDelay) { [self] in
-            run(pending, isCurrent: $0 == nil)
+            evaluateAndRespond(pending, isCurrent: $0 == nil)
         }
     }
 
-    private func runWhenCurrent(_ pending: PendingRequest) {
+    private func evaluateWhenCurrent(_ pending: PendingRequest) {
         topicReader.catchUp(until: pending.deadline) { [self] error in
-            if let error { pending.fail(error) } else { run(pending, isCurrent: true) }
+            if let error {
+                pending.fail(error)
+            } else {
+                evaluateAndRespond(pending, isCurrent: true)
+            }
         }
     }
 
     /// Evaluates a request and responds. If the store may be outdated (`isCurrent` is false), a failed request is
     /// evaluated again after the store has caught up.
-    private func run(_ pending: PendingRequest, isCurrent: Bool) {
+    private func evaluateAndRespond(_ pending: PendingRequest, isCurrent: Bool) {
         decide(pending) { [self] decision, revision in
             switch decision {
             case .success(let success) where isCurrent || pending.request.isIdempotent:
                 pending.succeed(success)
             case .failure(let error) where isCurrent: pending.fail(error)
             case .write(let records, let success):
-                route(pending, PendingWrite(records: records, success: success, revision: revision))
-            case .success, .failure, .needsPermissions: runWhenCurrent(pending)
+                routeWrite(
+                    pending, PendingWrite(records: records, success: success, revision: revision))
+            case .success, .failure, .needsPermissions: evaluateWhenCurrent(pending)
             }
         }
     }
@@ -252,7 +257,7 @@ public final class RegistryService {
         return election
     }
 
-    private func count(_ status: Int) {
+    private func countResponse(_ status: Int) {
         let counter =
             responseCounts[status]
             ?? metrics.counter(MetricCatalog.registryResponses, String(status))

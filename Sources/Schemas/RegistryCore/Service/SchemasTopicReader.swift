@@ -9,7 +9,7 @@ internal import Telemetry
 final class SchemasTopicReader {
     typealias Completion = (RegistryError?) -> Void
 
-    private struct Waiter {
+    private struct CatchUpWaiter {
         let timer: TimerID
         /// The offset that must have been applied, or nil to wait until the reader has reached the end of the topic.
         let offset: Offset?
@@ -37,7 +37,7 @@ final class SchemasTopicReader {
     private let reader: CompactedTopic
     private var topic: InternalTopic
     private var nextOffset = Offset.zero
-    private var waiters: [Int: Waiter] = [:]
+    private var waiters: [Int: CatchUpWaiter] = [:]
     private var waiterCount = 0
     private var lastFailure: ClientError?
 
@@ -65,7 +65,7 @@ final class SchemasTopicReader {
     /// to the end of the topic.
     func catchUp(until deadline: Instant, then: @escaping Completion) {
         addWaiter(for: nil, until: deadline, then: then)
-        if behindSince == nil { startRound() }
+        if behindSince == nil { startCatchUp() }
     }
 
     /// Calls `then` once the record at `offset` has been applied.
@@ -90,10 +90,12 @@ final class SchemasTopicReader {
                     "Topic \(topic.name) could not be read in time. Check the brokers, and retry.\(cause)"
                 ))
         }
-        waiters[waiterCount] = Waiter(timer: timer, offset: offset, then: then)
+        waiters[waiterCount] = CatchUpWaiter(timer: timer, offset: offset, then: then)
     }
 
-    private func complete(_ error: RegistryError?, where isComplete: (Int, Waiter) -> Bool) {
+    private func completeWaiters(
+        _ error: RegistryError?, where isComplete: (Int, CatchUpWaiter) -> Bool
+    ) {
         for id in waiters.filter(isComplete).keys.sorted() {
             guard let waiter = waiters.removeValue(forKey: id) else { continue }
             loop.cancelTimer(waiter.timer)
@@ -101,13 +103,13 @@ final class SchemasTopicReader {
         }
     }
 
-    private func startRound() {
+    private func startCatchUp() {
         behindSince = behindSince ?? loop.now
         let finish = { [self, last = waiterCount] (error: ClientError?) in
             lastFailure = error
             if let error, error.isTransient, reader.deletion == nil {
                 log.write(.warn, "schemasTopicUnavailable", peer: topic.name.text, ["cause": error])
-                loop.scheduleTimer(at: loop.now + Self.retryBackoff) { self.startRound() }
+                loop.scheduleTimer(at: loop.now + Self.retryBackoff) { self.startCatchUp() }
                 return
             }
             hasLoaded = hasLoaded || error == nil
@@ -115,17 +117,17 @@ final class SchemasTopicReader {
             let failure = error.map {
                 RegistryError(.storeFailure, "Topic \(topic.name) cannot be used: \($0)")
             }
-            complete(failure) { $0 <= last && $1.offset == nil }
+            completeWaiters(failure) { $0 <= last && $1.offset == nil }
             if waiters.values.contains(where: { $0.offset == nil }) {
-                startRound()
+                startCatchUp()
             } else {
                 behindSince = nil
             }
         }
-        if isOpen { reader.readToEnd(then: finish) } else { open(then: finish) }
+        if isOpen { reader.readToEnd(then: finish) } else { openTopic(then: finish) }
     }
 
-    private func open(then: @escaping CompactedTopic.Completion) {
+    private func openTopic(then: @escaping CompactedTopic.Completion) {
         admin.metadata(of: [topic.name]) { [self] result in
             guard let metadata = result.value else { return then(result.error) }
             clusterID = metadata.clusterID
@@ -134,13 +136,13 @@ final class SchemasTopicReader {
                 return startReader(then: then)
             }
             guard createsTopic else { return then(nil) }
-            create(brokerCount: metadata.brokers.count) { [self] error in
+            createTopic(brokerCount: metadata.brokers.count) { [self] error in
                 if let error { then(error) } else { startReader(then: then) }
             }
         }
     }
 
-    private func create(brokerCount: Int, then: @escaping CompactedTopic.Completion) {
+    private func createTopic(brokerCount: Int, then: @escaping CompactedTopic.Completion) {
         var created = topic
         if !configuration.requiresReplicationFactor, brokerCount < topic.replicationFactor {
             created.replicationFactor = Int16(max(brokerCount, 1))
@@ -156,14 +158,14 @@ final class SchemasTopicReader {
 
     private func startReader(then: @escaping CompactedTopic.Completion) {
         reader.start(
-            receive: { [weak self] in self?.apply(key: $0, value: $1, at: $2) },
+            receive: { [weak self] in self?.applyRecord(key: $0, value: $1, at: $2) },
             then: { [self] error in
                 isOpen = error == nil
                 then(error)
             })
     }
 
-    private func apply(key: SharedBytes, value: SharedBytes?, at offset: Offset) {
+    private func applyRecord(key: SharedBytes, value: SharedBytes?, at offset: Offset) {
         let record = ReplayableRecord(key: key, value: value)
         do {
             try store.state.withLock { store throws(RegistryError) in try store.replay(record) }
@@ -179,7 +181,7 @@ final class SchemasTopicReader {
         }
         // The completion runs after the rest of the fetched records have been applied.
         loop.scheduleTimer(at: loop.now) { [self] in
-            complete(nil) { $1.offset.map { $0 <= offset } == true }
+            completeWaiters(nil) { $1.offset.map { $0 <= offset } == true }
         }
     }
 }

@@ -54,28 +54,28 @@ enum RegistryRecord: Hashable, Sendable {
     }
 
     private var json: (key: JSONValue, value: JSONValue?) {
-        func key(_ type: String, _ fields: KeyValuePairs<String, JSONValue?>, magic: Int = 0)
+        func makeKey(_ type: String, _ fields: KeyValuePairs<String, JSONValue?>, magic: Int = 0)
             -> JSONValue
         {
             JSONValue(fields: ["keytype": .string(type)]).adding(fields).adding([
                 "magic": .integer(magic)
             ])
         }
-        func name(_ subject: Subject) -> JSONValue? {
+        func subjectName(_ subject: Subject) -> JSONValue? {
             subject == .root ? nil : .string(subject.description)
         }
-        func scoped(_ type: String, _ subject: Subject, _ value: JSONValue?) -> (
+        func subjectKeyAndValue(_ type: String, _ subject: Subject, _ value: JSONValue?) -> (
             JSONValue, JSONValue?
         ) {
             (
-                key(type, ["subject": name(subject) ?? .null]),
-                value.map(JSONValue(fields: ["subject": name(subject)]).merging)
+                makeKey(type, ["subject": subjectName(subject) ?? .null]),
+                value.map(JSONValue(fields: ["subject": subjectName(subject)]).merging)
             )
         }
         switch self {
         case .schema(let place, let schema):
             let fields: KeyValuePairs = [
-                "subject": name(place.subject), "version": .integer(place.version),
+                "subject": subjectName(place.subject), "version": .integer(place.version),
             ]
             let value = schema.map {
                 JSONValue(fields: fields).adding(["id": .integer($0.id)])
@@ -83,28 +83,30 @@ enum RegistryRecord: Hashable, Sendable {
                         "deleted": .bool($0.isDeleted)
                     ])
             }
-            return (key("SCHEMA", fields, magic: 1), value)
-        case .config(let subject, let config): return scoped("CONFIG", subject, config?.json())
+            return (makeKey("SCHEMA", fields, magic: 1), value)
+        case .config(let subject, let config):
+            return subjectKeyAndValue("CONFIG", subject, config?.json())
         case .mode(let subject, let mode):
-            return scoped(
+            return subjectKeyAndValue(
                 "MODE", subject, mode.map { JSONValue(fields: ["mode": .string($0.rawValue)]) })
         case .deleteSubject(let subject, let version):
-            return scoped(
+            return subjectKeyAndValue(
                 "DELETE_SUBJECT", subject, JSONValue(fields: ["version": .integer(version)]))
-        case .clearSubject(let subject): return scoped("CLEAR_SUBJECT", subject, .object([]))
+        case .clearSubject(let subject):
+            return subjectKeyAndValue("CLEAR_SUBJECT", subject, .object([]))
         case .context(let context, let exists):
             let fields: KeyValuePairs<String, JSONValue?> = [
                 "tenant": .string("default"), "context": .string(context.text),
             ]
-            return (key("CONTEXT", fields), exists ? JSONValue(fields: fields) : nil)
+            return (makeKey("CONTEXT", fields), exists ? JSONValue(fields: fields) : nil)
         case .claim(let claim):
             let value = JSONValue(fields: [
                 "token": .integer(claim.token), "nonce": .integer(claim.nonce),
             ])
-            return (key("NOOP", [:]), value)
+            return (makeKey("NOOP", [:]), value)
         case .highestID(let context, let id):
             return (
-                key("NOOP", ["subject": .string(":\(context):")]),
+                makeKey("NOOP", ["subject": .string(":\(context):")]),
                 JSONValue(fields: ["maxId": .integer(id)])
             )
         }
@@ -117,25 +119,28 @@ extension RegistryRecord {
         -> RegistryRecord?
     {
         guard let key = JSONValue(bytes: key), let type = key["keytype"]?.string else {
-            throw corrupt("The key is not a JSON object with a keytype.")
+            throw corruptRecordError("The key is not a JSON object with a keytype.")
         }
         let json = value.flatMap(JSONValue.init(bytes:))
         let subject = Subject(key["subject"]?.string ?? "")
         if type == "NOOP" {
-            guard key["subject"]?.string?.isEmpty == false else { return json.flatMap(claim(in:)) }
+            guard key["subject"]?.string?.isEmpty == false else {
+                return json.flatMap(decodeClaim(in:))
+            }
             // Compaction lets any record with this key replace the highest ID, so a tombstone is read as the ID 0.
             return subject.name.isEmpty
                 ? .highestID(context: subject.context, json?["maxId"]?.int32 ?? 0) : nil
         }
         guard value == nil || json?.members != nil else {
-            throw corrupt("The value is not a JSON object.")
+            throw corruptRecordError("The value is not a JSON object.")
         }
         switch type {
         case "SCHEMA":
             guard let version = key["version"]?.int32, version > 0, !subject.name.isEmpty else {
-                throw corrupt("The key has no valid subject and version.")
+                throw corruptRecordError("The key has no valid subject and version.")
             }
-            return .schema(SubjectVersion(subject: subject, version: version), try json.map(schema))
+            return .schema(
+                SubjectVersion(subject: subject, version: version), try json.map(decodeSchema))
         case "CONFIG":
             guard let json else { return .config(subject, nil) }
             var config = SubjectConfig()
@@ -143,12 +148,14 @@ extension RegistryRecord {
             return .config(subject, config)
         case "MODE":
             let mode = SubjectMode(rawValue: json?["mode"]?.string ?? "")
-            guard mode != nil || json == nil else { throw corrupt("The mode is unknown.") }
+            guard mode != nil || json == nil else {
+                throw corruptRecordError("The mode is unknown.")
+            }
             return .mode(subject, mode)
         case "DELETE_SUBJECT":
             guard let json else { return nil }
             guard let version = json["version"]?.int32 else {
-                throw corrupt("The value has no version.")
+                throw corruptRecordError("The value has no version.")
             }
             return .deleteSubject(subject, through: version)
         case "CLEAR_SUBJECT": return json.map { _ in .clearSubject(subject) }
@@ -158,9 +165,9 @@ extension RegistryRecord {
         }
     }
 
-    private static func schema(_ json: JSONValue) throws(RegistryError) -> Schema {
+    private static func decodeSchema(_ json: JSONValue) throws(RegistryError) -> Schema {
         guard let id = json["id"]?.int32, id >= 0, json["schema"]?.string != nil else {
-            throw corrupt("The value has no valid id and schema.")
+            throw corruptRecordError("The value has no valid id and schema.")
         }
         let content = try SchemaContent(json)
         return Schema(
@@ -168,7 +175,7 @@ extension RegistryRecord {
             guid: json["guid"]?.string.flatMap(UUID.init(guidText:)) ?? content.makeGUID())
     }
 
-    private static func claim(in json: JSONValue) -> RegistryRecord? {
+    private static func decodeClaim(in json: JSONValue) -> RegistryRecord? {
         guard let token = json["token"]?.number?.int64,
             (0..<WriterClaim.tokenLimit).contains(token),
             let nonce = json["nonce"]?.number?.uint64
@@ -176,7 +183,7 @@ extension RegistryRecord {
         return .claim(WriterClaim(token: token, nonce: nonce))
     }
 
-    private static func corrupt(_ cause: String) -> RegistryError {
+    private static func corruptRecordError(_ cause: String) -> RegistryError {
         RegistryError(.storeFailure, cause)
     }
 }

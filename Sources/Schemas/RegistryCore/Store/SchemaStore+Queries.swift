@@ -77,14 +77,14 @@ extension SchemaStore {
 
     /// Returns the configuration that applies to a subject or a context.
     func effectiveConfig(of scope: Subject, defaults: SubjectConfig) -> SubjectConfig {
-        Self.scopes(around: scope).reversed().reduce(defaults) {
+        Self.enclosingScopes(around: scope).reversed().reduce(defaults) {
             (configs[$1] ?? SubjectConfig()).inheriting($0)
         }
     }
 
     /// Returns the mode that applies to a subject or a context.
     func effectiveMode(of scope: Subject) -> SubjectMode {
-        let layers = Self.scopes(around: scope).compactMap { modes[$0] }
+        let layers = Self.enclosingScopes(around: scope).compactMap { modes[$0] }
         if layers.contains(.readOnlyOverride) || modes[.root] == .readOnlyOverride {
             return .readOnlyOverride
         }
@@ -92,7 +92,7 @@ extension SchemaStore {
     }
 
     /// Returns `scope` and the scopes that enclose it, from the narrowest to the widest.
-    private static func scopes(around scope: Subject) -> [Subject] {
+    private static func enclosingScopes(around scope: Subject) -> [Subject] {
         [scope, scope.contextScope, Subject(context: Subject.globalContext, name: "")]
     }
 }

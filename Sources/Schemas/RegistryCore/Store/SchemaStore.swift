@@ -56,7 +56,7 @@ public struct SchemaStore: Sendable {
     private(set) var configs: [Subject: SubjectConfig] = [:]
     private(set) var modes: [Subject: SubjectMode] = [:]
     private(set) var contexts: Set<Identifier> = [Subject.defaultContext]
-    /// The highest ID that each context has ever used, without the IDs that `reserve` ignores.
+    /// The highest ID that each context has ever used, without the IDs that `reserveID` ignores.
     private(set) var highestIDs: [Identifier: Int32] = [:]
     /// The contexts whose highest schema ID would be lost by compaction, because no retained record contains the ID.
     /// The next write adds a record for each of these contexts.
@@ -78,7 +78,7 @@ public struct SchemaStore: Sendable {
     ///   its ID will not be assigned.
     public mutating func replay(_ decoded: ReplayableRecord) throws(RegistryError) {
         if let (id, context) = decoded.salvagedID {
-            reserve(id, in: context)
+            reserveID(id, in: context)
             revision += 1
         }
         if let record = try decoded.result.get() { try apply(record) }
@@ -86,15 +86,17 @@ public struct SchemaStore: Sendable {
 
     mutating func apply(_ record: RegistryRecord) throws(RegistryError) {
         switch record {
-        case .schema(let place, let schema?): try put(schema, at: place)
-        case .schema(let place, nil): remove(place)
+        case .schema(let place, let schema?): try insertVersion(schema, at: place)
+        case .schema(let place, nil): removeVersion(place)
         case .config(let scope, let config): configs[scope] = config
         case .mode(let scope, let mode): modes[scope] = mode
         case .deleteSubject(let subject, let last):
             let count = subjects[subject]?.count { $0.version <= last } ?? 0
             for index in 0..<count { subjects[subject]?[index].isDeleted = true }
         case .clearSubject(let scope):
-            for version in versions(in: scope) where version.isDeleted { remove(version.place) }
+            for version in versions(in: scope) where version.isDeleted {
+                removeVersion(version.place)
+            }
         case .context(let context, true): contexts.insert(context)
         case .context(let context, false):
             if context != Subject.defaultContext { contexts.remove(context) }
@@ -118,7 +120,7 @@ public struct SchemaStore: Sendable {
 
     /// Raises the ID counter of a context to `id`. Returns false if the counter must not jump that far.
     @discardableResult
-    private mutating func reserve(_ id: Int32, in context: Identifier) -> Bool {
+    private mutating func reserveID(_ id: Int32, in context: Identifier) -> Bool {
         let highest = highestIDs[context] ?? 0
         guard id <= Self.counterJumpMax || id - 1 <= highest else { return false }
         highestIDs[context] = max(highest, id)
@@ -129,7 +131,7 @@ public struct SchemaStore: Sendable {
     /// the record again if this record is wrong.
     private mutating func recordHighestID(_ id: Int32, of context: Identifier) throws(RegistryError)
     {
-        let isAccepted = id <= 0 || reserve(id, in: context)
+        let isAccepted = id <= 0 || reserveID(id, in: context)
         recordedHighestIDs[context] = isAccepted ? id : nil
         if let highest = highestIDs[context], highest != id {
             unrecordedContexts.insert(context)
@@ -143,7 +145,7 @@ public struct SchemaStore: Sendable {
         }
     }
 
-    private mutating func put(_ record: RegistryRecord.Schema, at place: SubjectVersion)
+    private mutating func insertVersion(_ record: RegistryRecord.Schema, at place: SubjectVersion)
         throws(RegistryError)
     {
         let (context, id) = (place.subject.context, record.id)
@@ -158,7 +160,7 @@ public struct SchemaStore: Sendable {
             subjects[place.subject]?[index] = stored
             return
         }
-        remove(place)
+        removeVersion(place)
         subjects[place.subject, default: []].insert(stored, at: index)
         if known == nil {
             registrations[id, default: []].append(Registration(context: context, schema: schema))
@@ -171,10 +173,10 @@ public struct SchemaStore: Sendable {
         }
         for target in stored.referencedVersions { referrers[target, default: []].insert(place) }
         contexts.insert(context)
-        reserve(id, in: context)
+        reserveID(id, in: context)
     }
 
-    private mutating func remove(_ place: SubjectVersion) {
+    private mutating func removeVersion(_ place: SubjectVersion) {
         guard let stored = version(at: place) else { return }
         let (subject, schema, index) = (place.subject, stored.schema, position(of: place))
         subjects[subject]?.remove(at: index)

@@ -9,16 +9,16 @@ struct ShardedDictionary<Key: Hashable & Sendable, Value: Sendable>: Sendable {
     var count: Int { shards.reduce(0) { $0 + $1.count } }
 
     subscript(key: Key) -> Value? {
-        get { shards[Self.shard(of: key)][key] }
-        _modify { yield &shards[Self.shard(of: key)][key] }
+        get { shards[Self.shardIndex(of: key)][key] }
+        _modify { yield &shards[Self.shardIndex(of: key)][key] }
     }
 
     subscript(key: Key, default defaultValue: @autoclosure () -> Value) -> Value {
         get { self[key] ?? defaultValue() }
-        _modify { yield &shards[Self.shard(of: key)][key, default: defaultValue()] }
+        _modify { yield &shards[Self.shardIndex(of: key)][key, default: defaultValue()] }
     }
 
-    private static func shard(of key: Key) -> Int { key.hashValue & 255 }
+    private static func shardIndex(of key: Key) -> Int { key.hashValue & 255 }
 }
 
 extension ShardedDictionary where Value: Collection {

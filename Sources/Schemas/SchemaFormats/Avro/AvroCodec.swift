@@ -11,7 +11,7 @@ public enum AvroCodec: String, CaseIterable, Sendable {
             switch self {
             case .null: return bytes
             case .deflate: return try RawCompression.deflate(input).array
-            case .snappy: return try RawCompression.snappy(input).array + Self.checksum(input)
+            case .snappy: return try RawCompression.snappy(input).array + Self.snappyChecksum(input)
             case .zstandard: return try CompressionCodec.zstd.compress(input).array
             }
         } catch {
@@ -20,7 +20,7 @@ public enum AvroCodec: String, CaseIterable, Sendable {
     }
 
     /// Returns the big-endian CRC-32 that follows a Snappy block.
-    private static func checksum(_ bytes: SharedBytes) -> [UInt8] {
+    private static func snappyChecksum(_ bytes: SharedBytes) -> [UInt8] {
         let checksum = RawCompression.crc32(bytes)
         return [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: checksum >> $0) }
     }

@@ -4,18 +4,18 @@ public import TextFormats
 ///
 /// All values that one decoder returns share the limit `AvroLimits.defaultValuesMax`.
 public struct AvroDefaultDecoder {
-    private var decoder: JSONDecoder
+    private var decoder: AvroJSONDecoder
 
     public init(_ schema: AvroSchema) {
-        decoder = JSONDecoder(
+        decoder = AvroJSONDecoder(
             types: schema.types, readsDefaults: true,
-            budget: ValueBudget(schemaBytes: schema.textBytes))
+            budget: AvroValueBudget(schemaBytes: schema.textBytes))
     }
 
     /// Decodes a value of one of the schema's types.
     public mutating func value(_ json: JSONValue, as id: AvroTypeID) throws(PayloadError)
         -> AvroValue
     {
-        return try decoder.value(json, as: id)
+        return try decoder.decodeValue(json, as: id)
     }
 }

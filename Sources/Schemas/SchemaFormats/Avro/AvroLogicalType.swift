@@ -26,7 +26,7 @@ public enum AvroLogicalType: Hashable, Sendable {
         guard let name = type.property("logicalType")?.string else { return nil }
         switch (name, type.kind) {
         case ("decimal", .bytes), ("decimal", .fixed):
-            guard let decimal = Self.decimal(of: type) else { return nil }
+            guard let decimal = Self.parseDecimalType(of: type) else { return nil }
             self = decimal
         case ("uuid", .string), ("uuid", .fixed(size: 16)): self = .uuid
         case ("date", .int): self = .date
@@ -41,12 +41,12 @@ public enum AvroLogicalType: Hashable, Sendable {
         }
     }
 
-    private static func decimal(of type: AvroType) -> Self? {
-        func integer(_ json: JSONValue?) -> Int? {
+    private static func parseDecimalType(of type: AvroType) -> Self? {
+        func parseInteger(_ json: JSONValue?) -> Int? {
             json?.number.flatMap { Int32($0.text) }.map(Int.init)
         }
-        guard let precision = integer(type.property("precision")), precision > 0,
-            let scale = type.property("scale") == nil ? 0 : integer(type.property("scale")),
+        guard let precision = parseInteger(type.property("precision")), precision > 0,
+            let scale = type.property("scale") == nil ? 0 : parseInteger(type.property("scale")),
             (0...precision).contains(scale)
         else { return nil }
         if case .fixed(let size) = type.kind {

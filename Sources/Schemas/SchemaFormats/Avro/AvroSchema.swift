@@ -18,7 +18,7 @@ public struct AvroSchema: ParsedSchema {
     public init(
         parsing text: String, references: [ResolvedReference] = [], isNew: Bool = true
     ) throws(SchemaError) {
-        var parser = SchemaParser()
+        var parser = AvroSchemaParser()
         var parsed: Set<String> = []
         for reference in references where parsed.insert(reference.text).inserted {
             do {
@@ -39,8 +39,8 @@ public struct AvroSchema: ParsedSchema {
     private mutating func decodeDefaults(validatingFrom first: Int)
         throws(SchemaError)
     {
-        var decoder = JSONDecoder(
-            types: types, readsDefaults: true, budget: ValueBudget(schemaBytes: textBytes))
+        var decoder = AvroJSONDecoder(
+            types: types, readsDefaults: true, budget: AvroValueBudget(schemaBytes: textBytes))
         for index in types.indices {
             guard case .record(var fields) = types[index].kind else { continue }
             for (position, field) in fields.enumerated() {
@@ -48,7 +48,7 @@ public struct AvroSchema: ParsedSchema {
                 try SchemaCancellation.throwIfCancelled()
                 let before = decoder.budget.remaining
                 do {
-                    fields[position].defaultValue = try decoder.value(json, as: field.type)
+                    fields[position].defaultValue = try decoder.decodeValue(json, as: field.type)
                     fields[position].defaultCost = before - decoder.budget.remaining
                 } catch {
                     guard index >= first else { continue }
@@ -69,16 +69,17 @@ public struct AvroSchema: ParsedSchema {
 
     // MARK: Text
 
-    public var canonicalText: String { SchemaPrinter(types: types).text(of: root).text }
+    public var canonicalText: String { AvroSchemaPrinter(types: types).text(of: root).text }
 
     public var normalizedText: String {
-        SchemaPrinter(types: types, sortsAttributes: true).text(of: root).text
+        AvroSchemaPrinter(types: types, sortsAttributes: true).text(of: root).text
     }
 
     /// The canonical text with the referenced types defined inline, as a container file requires. The value is nil if
     /// that text is nested more deeply than `AvroLimits.schemaDepthMax`.
     public var selfContainedText: String? {
-        let (text, isComplete) = SchemaPrinter(types: types, inlinesImports: true).text(of: root)
+        let (text, isComplete) = AvroSchemaPrinter(types: types, inlinesImports: true).text(
+            of: root)
         return isComplete ? text : nil
     }
 
@@ -97,7 +98,7 @@ public struct AvroSchema: ParsedSchema {
 
     /// Appends the binary encoding of `value`. After an error, `output` ends with an incomplete value.
     public func append(_ value: AvroValue, to output: inout [UInt8]) throws(PayloadError) {
-        try BinaryEncoder(types: types).write(value, as: root, to: &output)
+        try AvroBinaryEncoder(types: types).write(value, as: root, to: &output)
     }
 
     /// Returns `prefix` followed by the payload for `value`. Throws if the value does not match the schema.
@@ -112,9 +113,9 @@ public struct AvroSchema: ParsedSchema {
     /// Decodes a payload that was written with this schema.
     public func value(fromPayload payload: ArraySlice<UInt8>) throws(PayloadError) -> AvroValue {
         if hasRawPayloads { return .bytes(Array(payload)) }
-        var decoder = BinaryDecoder(types: types, bytes: payload)
-        let value = try decoder.value(of: root)
-        try decoder.finish()
+        var decoder = AvroBinaryDecoder(types: types, bytes: payload)
+        let value = try decoder.decodeValue(of: root)
+        try decoder.checkInputIsConsumed()
         return value
     }
 
@@ -123,38 +124,38 @@ public struct AvroSchema: ParsedSchema {
     public func value(fromPayload payload: ArraySlice<UInt8>, writer: AvroSchema)
         throws(PayloadError) -> AvroValue
     {
-        try resolve(payload, writer: writer, rejectsMisreading: false)
+        try decodeAndResolve(payload, writer: writer, rejectsMisreading: false)
     }
 
-    private func resolve(
+    private func decodeAndResolve(
         _ payload: ArraySlice<UInt8>, writer: AvroSchema, rejectsMisreading: Bool
     ) throws(PayloadError) -> AvroValue {
         let written = try writer.value(fromPayload: payload)
         var resolver = AvroValueResolver(
-            ResolutionRules(reader: types, writer: writer.types), inputBytes: payload.count,
+            AvroResolutionRules(reader: types, writer: writer.types), inputBytes: payload.count,
             rejectsMisreading: rejectsMisreading)
-        return try resolver.resolve(written, TypePair(reader: root, writer: writer.root))
+        return try resolver.resolve(written, AvroTypePair(reader: root, writer: writer.root))
     }
 
     /// Returns Avro's JSON encoding of `value`.
     public func json(for value: AvroValue) throws(PayloadError) -> JSONValue {
-        var encoder = JSONEncoder(types: types)
-        return try encoder.json(value, as: root)
+        var encoder = AvroJSONEncoder(types: types)
+        return try encoder.encodeValue(value, as: root)
     }
 
     /// Decodes a payload as `decode(payload:)` does, but shows logical types in a human-readable form.
     package func decodeForDisplay(payload: ArraySlice<UInt8>) throws(PayloadError) -> JSONValue {
-        var encoder = JSONEncoder(types: types)
+        var encoder = AvroJSONEncoder(types: types)
         encoder.displaysLogicalTypes = true
-        return try encoder.json(value(fromPayload: payload), as: root)
+        return try encoder.encodeValue(value(fromPayload: payload), as: root)
     }
 
     /// Decodes Avro's JSON encoding. A missing field takes its default, and an unknown field is an error.
     public func value(fromJSON json: JSONValue) throws(PayloadError) -> AvroValue {
-        var decoder = JSONDecoder(
+        var decoder = AvroJSONDecoder(
             types: types, readsDefaults: false,
-            budget: ValueBudget(inputBytes: json.text().utf8.count))
-        return try decoder.value(json, as: root)
+            budget: AvroValueBudget(inputBytes: json.text().utf8.count))
+        return try decoder.decodeValue(json, as: root)
     }
 
     // MARK: ParsedSchema
@@ -170,14 +171,16 @@ public struct AvroSchema: ParsedSchema {
     /// Throws if resolution fails, if a value's decimal scale or time unit differs between the schemas, or if bytes
     /// that are not UTF-8 would be read as a string.
     public func checkReadable(payload: ArraySlice<UInt8>, writer: AvroSchema) throws(PayloadError) {
-        _ = try resolve(payload, writer: writer, rejectsMisreading: true)
+        _ = try decodeAndResolve(payload, writer: writer, rejectsMisreading: true)
     }
 
     public func incompatibilities(
         reading writer: AvroSchema, policy: CompatibilityPolicy = .strict
     ) -> [Incompatibility] {
-        let rules = ResolutionRules(reader: types, writer: writer.types)
-        return CompatibilityChecker(rules, root: TypePair(reader: root, writer: writer.root))
-            .findings()
+        let rules = AvroResolutionRules(reader: types, writer: writer.types)
+        return AvroCompatibilityChecker(
+            rules, root: AvroTypePair(reader: root, writer: writer.root)
+        )
+        .findings()
     }
 }

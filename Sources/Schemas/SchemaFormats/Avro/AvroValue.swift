@@ -53,7 +53,7 @@ public enum AvroLimits {
 }
 
 /// A limit on the number of values that one decoding or resolution may create.
-struct ValueBudget {
+struct AvroValueBudget {
     private(set) var remaining: Int
 
     init(inputBytes: Int) { remaining = AvroLimits.valuesMax(inputBytes: inputBytes) }

@@ -1,20 +1,21 @@
 /// A converter of values from the writer's Avro schema to the reader's Avro schema.
 struct AvroValueResolver {
-    private let rules: ResolutionRules
+    private let rules: AvroResolutionRules
     /// Whether to reject a conversion that the specification allows but that changes the meaning of the value.
     private let rejectsMisreading: Bool
-    private var budget: ValueBudget
+    private var budget: AvroValueBudget
     /// For each pair of records, the writer's position of each of the reader's fields.
-    private var sources: [TypePair: [Int?]] = [:]
+    private var sources: [AvroTypePair: [Int?]] = [:]
 
-    init(_ rules: ResolutionRules, inputBytes: Int, rejectsMisreading: Bool) {
+    init(_ rules: AvroResolutionRules, inputBytes: Int, rejectsMisreading: Bool) {
         self.rules = rules
         self.rejectsMisreading = rejectsMisreading
-        budget = ValueBudget(inputBytes: inputBytes)
+        budget = AvroValueBudget(inputBytes: inputBytes)
     }
 
     /// Converts `value`, which must be valid for the writer's type.
-    mutating func resolve(_ value: AvroValue, _ pair: TypePair, depth: Int = 0) throws(PayloadError)
+    mutating func resolve(_ value: AvroValue, _ pair: AvroTypePair, depth: Int = 0)
+        throws(PayloadError)
         -> AvroValue
     {
         var (value, writer) = (value, pair.writer)
@@ -23,60 +24,65 @@ struct AvroValueResolver {
         {
             (value, writer) = (inner, branches[branch])
         }
-        let pair = TypePair(reader: pair.reader, writer: writer)
+        let pair = AvroTypePair(reader: pair.reader, writer: writer)
         guard case .union(let branches) = rules.reader[pair.reader.index].kind else {
-            return try convert(value, pair, depth: depth)
+            return try resolveNonUnion(value, pair, depth: depth)
         }
-        guard let branch = rules.branch(of: pair, among: branches) else { throw mismatch(pair) }
-        let selected = TypePair(reader: branches[branch], writer: writer)
-        return .union(branch, try convert(value, selected, depth: depth + 1))
+        guard let branch = rules.readerBranchIndex(of: pair, among: branches) else {
+            throw typeMismatchError(pair)
+        }
+        let selected = AvroTypePair(reader: branches[branch], writer: writer)
+        return .union(branch, try resolveNonUnion(value, selected, depth: depth + 1))
     }
 
-    private mutating func convert(_ value: AvroValue, _ pair: TypePair, depth: Int)
+    private mutating func resolveNonUnion(_ value: AvroValue, _ pair: AvroTypePair, depth: Int)
         throws(PayloadError) -> AvroValue
     {
         try budget.charge(depth: depth)
-        guard rules.kindsMatch(pair), rules.namesMatch(pair) else { throw mismatch(pair) }
+        guard rules.kindsMatch(pair), rules.namesMatch(pair) else { throw typeMismatchError(pair) }
         switch (rules.reader[pair.reader.index].kind, rules.writer[pair.writer.index].kind, value) {
         case (.array(let to), .array(let from), .array(var elements)):
             for index in elements.indices {
                 elements[index] = try resolve(
-                    elements[index], TypePair(reader: to, writer: from), depth: depth + 1)
+                    elements[index], AvroTypePair(reader: to, writer: from), depth: depth + 1)
             }
             return .array(elements)
         case (.map(let to), .map(let from), .map(var entries)):
             for index in entries.indices {
                 entries[index].value = try resolve(
-                    entries[index].value, TypePair(reader: to, writer: from), depth: depth + 1)
+                    entries[index].value, AvroTypePair(reader: to, writer: from), depth: depth + 1)
             }
             return .map(entries)
         case (.record(let fields), .record(let written), .record(let values)):
-            return try record(values, pair, fields: fields, written: written, depth: depth + 1)
+            return try resolveRecord(
+                values, pair, fields: fields, written: written, depth: depth + 1)
         case (.enumeration, .enumeration(let symbols), .enumeration(let position)):
-            guard let symbol = rules.symbol(symbols[position], in: pair.reader) else {
+            guard let symbol = rules.readerSymbolIndex(symbols[position], in: pair.reader) else {
                 throw PayloadError(
                     "The reader's enum has no symbol \(symbols[position]) and no default.")
             }
             return .enumeration(symbol)
-        default: return try scalar(value, pair)
+        default: return try promoteScalar(value, pair)
         }
     }
 
-    private mutating func record(
-        _ values: [AvroValue], _ pair: TypePair, fields: [AvroField], written: [AvroField],
+    private mutating func resolveRecord(
+        _ values: [AvroValue], _ pair: AvroTypePair, fields: [AvroField], written: [AvroField],
         depth: Int
     ) throws(PayloadError) -> AvroValue {
         if sources[pair] == nil {
             try budget.charge(fields.reduce(0) { $0 + $1.aliases.count } / 8, depth: depth)
         }
-        let positions = sources[pair] ?? fields.map { rules.source(of: $0, in: pair.writer) }
+        let positions =
+            sources[pair] ?? fields.map { rules.writerFieldIndex(of: $0, in: pair.writer) }
         sources[pair] = positions
         var resolved: [AvroValue] = []
         resolved.reserveCapacity(fields.count)
         for index in fields.indices {
             do throws(PayloadError) {
                 if let source = positions[index] {
-                    let types = TypePair(reader: fields[index].type, writer: written[source].type)
+                    let types = AvroTypePair(
+                        reader: fields[index].type, writer: written[source].type)
                     resolved.append(try resolve(values[source], types, depth: depth))
                 } else {
                     resolved.append(try fields[index].takeDefault(from: &budget))
@@ -88,7 +94,9 @@ struct AvroValueResolver {
         return .record(resolved)
     }
 
-    private func scalar(_ value: AvroValue, _ pair: TypePair) throws(PayloadError) -> AvroValue {
+    private func promoteScalar(_ value: AvroValue, _ pair: AvroTypePair) throws(PayloadError)
+        -> AvroValue
+    {
         if rejectsMisreading, let change = rules.logicalTypeChange(pair) {
             throw PayloadError(
                 "The value was written as \(change.writer.summary) and would be misread as \(change.reader.summary)."
@@ -115,7 +123,7 @@ struct AvroValueResolver {
         }
     }
 
-    private func mismatch(_ pair: TypePair) -> PayloadError {
+    private func typeMismatchError(_ pair: AvroTypePair) -> PayloadError {
         PayloadError(
             "The writer's \(rules.writer[pair.writer.index].label) cannot be read as "
                 + "\(rules.reader[pair.reader.index].label).")

@@ -59,7 +59,7 @@ extension JSONValue {
         return strings.count == array.count ? strings : nil
     }
 
-    func required(_ name: String) throws(SchemaError) -> JSONValue {
+    func requiredMember(_ name: String) throws(SchemaError) -> JSONValue {
         guard let value = self[name] else { throw SchemaError("\(excerpt) has no \"\(name)\".") }
         return value
     }

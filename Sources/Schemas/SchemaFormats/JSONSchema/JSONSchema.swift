@@ -17,10 +17,10 @@ public struct JSONSchema: ParsedSchema {
         throws(SchemaError)
     {
         var compiler = SchemaCompiler(references: references, isStrict: isNew)
-        document = try compiler.parse(text)
+        document = try compiler.parseDocument(text)
         self.references = references
         let root = try compiler.addDocument(document, name: "", draft: .draft7)
-        graph = try compiler.link(root: root)
+        graph = try compiler.linkReferences(root: root)
     }
 
     public var canonicalText: String { document.text() }
@@ -33,7 +33,7 @@ public struct JSONSchema: ParsedSchema {
 
     /// Throws if the schema rejects `value`, or if the validation exceeds its step limit.
     public func validate(_ value: JSONValue) throws(PayloadError) {
-        var validator = Validator(graph)
+        var validator = JSONSchemaValidator(graph)
         guard let violation = try validator.validate(value, against: graph.root) else { return }
         let path = violation.reversedPath.reversed().map {
             "/" + JSONPointer.escape(String($0.prefix(80)))
@@ -47,7 +47,7 @@ public struct JSONSchema: ParsedSchema {
     public func incompatibilities(reading writer: Self, policy: CompatibilityPolicy)
         -> [Incompatibility]
     {
-        let schemas = SchemaPair(writer: writer.graph, reader: graph)
+        let schemas = ComparedSchemas(writer: writer.graph, reader: graph)
         var comparison = SchemaComparison(schemas, policy: policy)
         let found: FacetDifferences
         do {
@@ -62,7 +62,7 @@ public struct JSONSchema: ParsedSchema {
             )
             return [tooComplex]
         }
-        var search = ExampleSearch(schemas)
+        var search = ExampleRecordSearch(schemas)
         return (found.isCompatible ? found.warnings : found.errors).compactMap { difference in
             let example = search.example(for: difference)
             guard difference.severity == .error || example != nil else { return nil }

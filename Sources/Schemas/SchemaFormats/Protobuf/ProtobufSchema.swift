@@ -18,7 +18,7 @@ public struct ProtobufSchema: ParsedSchema {
         throws(SchemaError)
     {
         let compiler = ProtobufCompiler()
-        for reference in references { try compiler.add(reference) }
+        for reference in references { try compiler.addReference(reference) }
         // Clients that build a descriptor pool expect this file name from the registry.
         let name = references.contains { $0.name == "default" } ? "default.proto" : "default"
         (file, descriptor) = try compiler.compile(text, name: name)
@@ -30,15 +30,15 @@ public struct ProtobufSchema: ParsedSchema {
 
     public var fullName: String? { file.messages.first?.fullName ?? file.enums.first?.fullName }
 
-    public var canonicalText: String { text(isNormalized: false, options: .canonical) }
+    public var canonicalText: String { printSchema(isNormalized: false, options: .canonical) }
 
-    public var normalizedText: String { text(isNormalized: true, options: .normalized) }
+    public var normalizedText: String { printSchema(isNormalized: true, options: .normalized) }
 
     public func comparisonText(isNormalized: Bool) -> String {
-        text(isNormalized: isNormalized, options: .comparable)
+        printSchema(isNormalized: isNormalized, options: .comparable)
     }
 
-    private func text(isNormalized: Bool, options form: OptionRewriter.Form) -> String {
+    private func printSchema(isNormalized: Bool, options form: OptionRewriter.Form) -> String {
         let rewriter = OptionRewriter(
             form: form, extensionNames: types.extensionNames, scope: file.package)
         return ProtobufPrinter(types: types, isNormalized: isNormalized, rewriter: rewriter).text(
@@ -52,7 +52,8 @@ public struct ProtobufSchema: ParsedSchema {
     public func incompatibilities(reading writer: Self, policy: CompatibilityPolicy)
         -> [Incompatibility]
     {
-        ProtobufCompatibility.check(writer: (writer.file, writer.types), reader: (file, types))
+        ProtobufCompatibility.findIncompatibilities(
+            writer: (writer.file, writer.types), reader: (file, types))
     }
 
     // MARK: Payloads
@@ -61,7 +62,7 @@ public struct ProtobufSchema: ParsedSchema {
     public func decodeMessage(
         payload: ArraySlice<UInt8>
     ) throws(PayloadError) -> (message: ProtobufMessage, fields: ProtobufValue.Fields) {
-        let (message, bytes) = try splitIndexes(payload)
+        let (message, bytes) = try splitMessageIndexes(payload)
         var codec = ProtobufCodec(types: types, payloadSize: bytes.count)
         return (message, try codec.decode(bytes, as: message))
     }
@@ -70,7 +71,7 @@ public struct ProtobufSchema: ParsedSchema {
     public func encode(_ fields: ProtobufValue.Fields, as message: ProtobufMessage)
         throws(PayloadError) -> [UInt8]
     {
-        guard let indexes = Self.indexes(of: message.fullName, in: file.messages) else {
+        guard let indexes = Self.messageIndexes(of: message.fullName, in: file.messages) else {
             throw PayloadError("The schema does not declare the message \(message.fullName).")
         }
         var writer = ProtobufWireWriter()
@@ -94,7 +95,7 @@ public struct ProtobufSchema: ParsedSchema {
         var printer = ProtobufJSONPrinter(
             codec: ProtobufCodec(types: types, payloadSize: payload.count))
         printer.displaysDecimals = displaysDecimals
-        return try printer.json(fields, as: message)
+        return try printer.printMessage(fields, as: message)
     }
 
     /// Returns the payload for the JSON mapping of the file's first message.
@@ -109,22 +110,23 @@ public struct ProtobufSchema: ParsedSchema {
     public func encode(json: JSONValue, as message: ProtobufMessage) throws(PayloadError) -> [UInt8]
     {
         let parser = ProtobufJSONParser(codec: ProtobufCodec(types: types, payloadSize: 0))
-        return try encode(try parser.fields(json, as: message), as: message)
+        return try encode(try parser.parseMessage(json, as: message), as: message)
     }
 
     public func checkReadable(payload: ArraySlice<UInt8>, writer: Self) throws(PayloadError) {
-        let (written, bytes) = try writer.splitIndexes(payload)
+        let (written, bytes) = try writer.splitMessageIndexes(payload)
         guard let message = types.message(named: written.fullName) else {
             throw PayloadError(
                 "The record is a \(written.fullName), which the reader's schema does not declare.")
         }
         var codec = ProtobufCodec(types: types, payloadSize: bytes.count)
-        try ProtobufReadCheck(writerTypes: writer.types, readerTypes: types).compare(
-            try writer.decodeMessage(payload: payload).fields, as: written,
-            with: try codec.decode(bytes, as: message), as: message)
+        try ProtobufReadCheck(writerTypes: writer.types, readerTypes: types)
+            .checkValuesArePreserved(
+                try writer.decodeMessage(payload: payload).fields, as: written,
+                with: try codec.decode(bytes, as: message), as: message)
     }
 
-    private func splitIndexes(_ payload: ArraySlice<UInt8>) throws(PayloadError) -> (
+    private func splitMessageIndexes(_ payload: ArraySlice<UInt8>) throws(PayloadError) -> (
         ProtobufMessage, ArraySlice<UInt8>
     ) {
         var reader = ProtobufWireReader(payload)
@@ -142,10 +144,14 @@ public struct ProtobufSchema: ParsedSchema {
         return (message, reader.rest)
     }
 
-    private static func indexes(of fullName: String, in messages: [ProtobufMessage]) -> [Int]? {
+    private static func messageIndexes(of fullName: String, in messages: [ProtobufMessage])
+        -> [Int]?
+    {
         for (index, message) in messages.lazy.filter({ !$0.isGenerated }).enumerated() {
             if message.fullName == fullName { return [index] }
-            if let nested = indexes(of: fullName, in: message.messages) { return [index] + nested }
+            if let nested = messageIndexes(of: fullName, in: message.messages) {
+                return [index] + nested
+            }
         }
         return nil
     }

@@ -3,7 +3,7 @@ internal import Model
 /// A constraint by which a reader's JSON subschema accepts fewer values than the writer's subschema.
 struct JSONSchemaDifference {
     /// The position of a value inside its parent.
-    enum Step {
+    enum PathStep {
         case property(Identifier)
         case item(Int)
     }
@@ -21,7 +21,7 @@ struct JSONSchemaDifference {
     /// record is found.
     var severity = Incompatibility.Severity.error
     /// The path from the differing value up to the whole record. Each step has the writer's schema of the parent.
-    var reversedPath: [(parent: NodeID, step: Step)] = []
+    var reversedPath: [(parent: NodeID, step: PathStep)] = []
 
     /// The start of the message, which names the differing value, such as "The field address.city".
     var subject: String {
@@ -68,7 +68,7 @@ struct FacetDifferences {
 
     /// Adds the differences of a subschema. `step` is the property or item that the subschema applies to, or nil if the
     /// subschema applies to the same value.
-    mutating func add(_ nested: FacetDifferences, at step: JSONSchemaDifference.Step? = nil) {
+    mutating func add(_ nested: FacetDifferences, at step: JSONSchemaDifference.PathStep? = nil) {
         for var difference in nested.errors + nested.warnings {
             if let step { difference.reversedPath.append((writer.node, step)) }
             add(difference)

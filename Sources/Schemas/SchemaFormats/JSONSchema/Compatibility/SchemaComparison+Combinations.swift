@@ -2,21 +2,21 @@ extension SchemaComparison {
     /// Compares two facets, of which at least one is an `allOf`, `anyOf` or `oneOf`.
     mutating func compareCombinations(_ found: inout FacetDifferences) throws(PayloadError) {
         let (old, new) = (schemas.branches(of: found.writer), schemas.branches(of: found.reader))
-        try validator.spend(old.count + new.count)
+        try validator.spendSteps(old.count + new.count)
         switch (found.writer.criterion, found.reader.criterion) {
         case (let oldCriterion?, let newCriterion?):
-            try compare((oldCriterion, old), (newCriterion, new), &found)
+            try compareBranchLists((oldCriterion, old), (newCriterion, new), &found)
         case (nil, let criterion):
             let candidates = criterion != .allOf || new.count == 1 ? new : []
-            try requireAny(of: candidates.map { (found.writer, $0) }, &found)
+            try requireAnyCompatiblePair(of: candidates.map { (found.writer, $0) }, &found)
         case (let criterion, nil):
             let candidates = criterion == .allOf || old.count == 1 ? old : []
-            try requireAny(of: candidates.map { ($0, found.reader) }, &found)
+            try requireAnyCompatiblePair(of: candidates.map { ($0, found.reader) }, &found)
         }
     }
 
     /// Reports a changed type unless one of the pairs is compatible.
-    private mutating func requireAny(
+    private mutating func requireAnyCompatiblePair(
         of pairs: [(SchemaFacet, SchemaFacet)], _ found: inout FacetDifferences
     )
         throws(PayloadError)
@@ -30,7 +30,7 @@ extension SchemaComparison {
         if let closest { found.add(closest) } else { found.addTypeChange() }
     }
 
-    private mutating func compare(
+    private mutating func compareBranchLists(
         _ old: (criterion: SchemaFacet.Criterion, branches: [SchemaFacet]),
         _ new: (criterion: SchemaFacet.Criterion, branches: [SchemaFacet]),
         _ found: inout FacetDifferences
@@ -51,7 +51,7 @@ extension SchemaComparison {
                 fix: "Keep `\(old.criterion)`, or change it to `anyOf`.")
         }
         if new.criterion == .allOf, new.branches.count > old.branches.count,
-            try distinctCount(new.branches) > old.branches.count
+            try countDistinctBranches(new.branches) > old.branches.count
         {
             found.add(
                 "PRODUCT_TYPE_EXTENDED", at: keyword, "has more constraints in the reader's schema",
@@ -65,7 +65,9 @@ extension SchemaComparison {
     }
 
     /// Returns the number of branches that are not equivalent to an earlier branch.
-    private mutating func distinctCount(_ branches: [SchemaFacet]) throws(PayloadError) -> Int {
+    private mutating func countDistinctBranches(_ branches: [SchemaFacet]) throws(PayloadError)
+        -> Int
+    {
         var distinct: [SchemaFacet] = []
         search: for branch in branches {
             for other in distinct
@@ -83,11 +85,11 @@ extension SchemaComparison {
     )
         throws(PayloadError)
     {
-        var matching = Matching(old: old, new: new)
+        var matching = BranchMatching(old: old, new: new)
         var unmatched: [Int] = []
         for index in old.indices {
             matching.visited = []
-            if try !augment(&matching, from: index) { unmatched.append(index) }
+            if try !findAugmentingPath(&matching, from: index) { unmatched.append(index) }
         }
         for (reader, writer) in matching.partners.sorted(by: { $0.key < $1.key }) {
             found.add(try compare(old[writer], new[reader]))
@@ -109,7 +111,7 @@ extension SchemaComparison {
         }
     }
 
-    private struct Matching {
+    private struct BranchMatching {
         let old: [SchemaFacet]
         let new: [SchemaFacet]
         /// The index in `old` for each matched index in `new`.
@@ -119,7 +121,9 @@ extension SchemaComparison {
 
     /// Searches for an augmenting path (Kuhn's algorithm). The branch at the same position is tried first, because it
     /// usually matches.
-    private mutating func augment(_ matching: inout Matching, from index: Int, depth: Int = 0)
+    private mutating func findAugmentingPath(
+        _ matching: inout BranchMatching, from index: Int, depth: Int = 0
+    )
         throws(PayloadError) -> Bool
     {
         guard depth < Self.depthMax else {
@@ -127,13 +131,13 @@ extension SchemaComparison {
         }
         for offset in matching.new.indices {
             let candidate = (index + offset) % matching.new.count
-            try validator.spend(1)
+            try validator.spendSteps(1)
             guard !matching.visited.contains(candidate),
                 try compare(matching.old[index], matching.new[candidate]).isCompatible
             else { continue }
             matching.visited.insert(candidate)
             if let partner = matching.partners[candidate],
-                try !augment(&matching, from: partner, depth: depth + 1)
+                try !findAugmentingPath(&matching, from: partner, depth: depth + 1)
             {
                 continue
             }

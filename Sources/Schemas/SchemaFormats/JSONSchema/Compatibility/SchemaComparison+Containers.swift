@@ -13,19 +13,19 @@ extension SchemaComparison {
             ? .open : facet.kind == .nothing ? .closed : .partiallyOpen(facet.node)
     }
 
-    mutating func compare(
+    mutating func compareObjects(
         _ old: ObjectKeywords, _ new: ObjectKeywords, _ found: inout FacetDifferences
     )
         throws(PayloadError)
     {
-        try spend(
+        try spendSteps(
             hashing: old.required + new.required + (old.properties + new.properties).map(\.name))
         let newlyRequired = Set(new.required).subtracting(old.required)
         for (name, node) in old.properties {
             if let other = new.propertiesByName[name] {
                 found.add(try compare(node, other, in: found), at: .property(name))
             } else if policy == .strict {
-                try compareRemoved(
+                try compareRemovedMember(
                     .property(name), node,
                     with: try contentModel(for: name, in: new, found.reader.side), &found)
             }
@@ -35,7 +35,7 @@ extension SchemaComparison {
             let isMissing = newlyRequired.contains(name) && !hasDefault(node, found.reader.side)
             let model = isAdded ? try contentModel(for: name, in: old, found.writer.side) : .closed
             if isAdded, policy == .strict {
-                try compareAdded(
+                try compareAddedMember(
                     .property(name), node, with: model, isRequired: newlyRequired.contains(name),
                     &found)
             }
@@ -49,7 +49,8 @@ extension SchemaComparison {
                 "may lack the property \"\(name)\", which the reader's schema requires",
                 fix: "Give \"\(name)\" a default, or remove it from `required`.")
         }
-        try compareRemaining(old.additional, new.additional, at: .property("additional"), &found)
+        try compareUndeclaredMembers(
+            old.additional, new.additional, at: .property("additional"), &found)
         try compareDependencies(old, new, &found)
         found.compareBound(
             "maxProperties", kind: "MAX_PROPERTIES", old.maxProperties, new.maxProperties)
@@ -64,7 +65,7 @@ extension SchemaComparison {
         }
     }
 
-    mutating func compare(
+    mutating func compareArrays(
         _ old: ArrayKeywords, _ new: ArrayKeywords, _ found: inout FacetDifferences
     )
         throws(PayloadError)
@@ -72,11 +73,11 @@ extension SchemaComparison {
         let count = max(old.prefix.count, new.prefix.count)
         for index in 0..<count {
             if index >= old.prefix.count {
-                try compareAdded(
+                try compareAddedMember(
                     .item(index), new.prefix[index],
                     with: contentModel(old.rest, found.writer.side), &found)
             } else if index >= new.prefix.count {
-                try compareRemoved(
+                try compareRemovedMember(
                     .item(index), old.prefix[index],
                     with: contentModel(new.rest, found.reader.side), &found)
             } else {
@@ -94,8 +95,8 @@ extension SchemaComparison {
                 "is a list in the writer's schema and a tuple in the reader's",
                 fix: "Keep one schema for all items.")
         }
-        try compareRemaining(old.rest, new.rest, at: .item(count), &found)
-        try compareRemaining(old.ignoredRest, new.ignoredRest, at: .item(count), &found)
+        try compareUndeclaredMembers(old.rest, new.rest, at: .item(count), &found)
+        try compareUndeclaredMembers(old.ignoredRest, new.ignoredRest, at: .item(count), &found)
         found.compareBound("maxContains", kind: "MAX_CONTAINS", old.maxContains, new.maxContains)
         found.compareBound("minContains", kind: "MIN_CONTAINS", old.minContains, new.minContains)
         found.compareBound("maxItems", kind: "MAX_ITEMS", old.maxItems, new.maxItems)
@@ -111,9 +112,9 @@ extension SchemaComparison {
         }
     }
 
-    private mutating func spend(hashing names: [Identifier]) throws(PayloadError) {
-        try validator.spend(
-            names.reduce(0) { $0 + 1 + $1.utf8.count / Validator.instructionsPerStep })
+    private mutating func spendSteps(hashing names: [Identifier]) throws(PayloadError) {
+        try validator.spendSteps(
+            names.reduce(0) { $0 + 1 + $1.utf8.count / JSONSchemaValidator.instructionsPerStep })
     }
 
     private func hasDefault(_ node: NodeID, _ side: SchemaRole) -> Bool {
@@ -131,8 +132,8 @@ extension SchemaComparison {
     }
 
     /// Checks a property or an item that only the reader declares against the writer's content model.
-    private mutating func compareAdded(
-        _ step: JSONSchemaDifference.Step, _ node: NodeID, with model: ContentModel,
+    private mutating func compareAddedMember(
+        _ step: JSONSchemaDifference.PathStep, _ node: NodeID, with model: ContentModel,
         isRequired: Bool = false,
         _ found: inout FacetDifferences
     ) throws(PayloadError) {
@@ -154,8 +155,8 @@ extension SchemaComparison {
     }
 
     /// Checks a property or an item that only the writer declares against the reader's content model.
-    private mutating func compareRemoved(
-        _ step: JSONSchemaDifference.Step, _ node: NodeID, with model: ContentModel,
+    private mutating func compareRemovedMember(
+        _ step: JSONSchemaDifference.PathStep, _ node: NodeID, with model: ContentModel,
         _ found: inout FacetDifferences
     ) throws(PayloadError) {
         let cover: NodeID? = if case .partiallyOpen(let cover) = model { cover } else { nil }
@@ -175,8 +176,8 @@ extension SchemaComparison {
     }
 
     /// Compares the schemas of the undeclared properties or items.
-    private mutating func compareRemaining(
-        _ old: NodeID?, _ new: NodeID?, at step: JSONSchemaDifference.Step,
+    private mutating func compareUndeclaredMembers(
+        _ old: NodeID?, _ new: NodeID?, at step: JSONSchemaDifference.PathStep,
         _ found: inout FacetDifferences
     ) throws(PayloadError) {
         let result = try compare(old, new, in: found)
@@ -199,8 +200,8 @@ extension SchemaComparison {
         _ old: ObjectKeywords, _ new: ObjectKeywords, _ found: inout FacetDifferences
     ) throws(PayloadError) {
         let lists = old.dependentRequired + new.dependentRequired
-        try spend(hashing: lists.flatMap { [$0.name] + $0.required })
-        try spend(hashing: (old.dependentSchemas + new.dependentSchemas).map(\.name))
+        try spendSteps(hashing: lists.flatMap { [$0.name] + $0.required })
+        try spendSteps(hashing: (old.dependentSchemas + new.dependentSchemas).map(\.name))
         let oldLists = Dictionary(old.dependentRequired.map { ($0.name, Set($0.required)) }) {
             $0.union($1)
         }
@@ -229,7 +230,7 @@ extension SchemaComparison {
     }
 }
 
-extension JSONSchemaDifference.Step {
+extension JSONSchemaDifference.PathStep {
     fileprivate var noun: String { if case .property = self { "PROPERTY" } else { "ITEM" } }
 
     fileprivate var additionalKeyword: String {

@@ -10,25 +10,25 @@ struct SchemaComparison {
     /// The limit on the memory of the cached differences. Each pair of subschemas has its own copies.
     private static let resultBytesMax = 64 << 20
 
-    let schemas: SchemaPair
+    let schemas: ComparedSchemas
     let policy: CompatibilityPolicy
     /// The validator that matches property names against patterns and enforces the step limit of the comparison.
-    var validator: Validator
+    var validator: JSONSchemaValidator
     private var results: [[SchemaFacet]: FacetDifferences] = [:]
     /// The keys of the compatible results, in the order in which their comparisons started.
     private var compatibleKeys: [[SchemaFacet]] = []
     private var depth = 0
     private var resultBytes = 0
 
-    init(_ schemas: SchemaPair, policy: CompatibilityPolicy) {
+    init(_ schemas: ComparedSchemas, policy: CompatibilityPolicy) {
         (self.schemas, self.policy) = (schemas, policy)
-        validator = Validator(schemas.reader, stepsMax: 3_000_000)
+        validator = JSONSchemaValidator(schemas.reader, stepsMax: 3_000_000)
     }
 
     mutating func compare(_ writer: SchemaFacet, _ reader: SchemaFacet) throws(PayloadError)
         -> FacetDifferences
     {
-        try validator.spend(10)
+        try validator.spendSteps(10)
         let key = [writer, reader]
         if let known = results[key] { return known }
         guard depth < Self.depthMax else {
@@ -72,7 +72,7 @@ struct SchemaComparison {
         where old == new || Set([old, new]) == [.integer, .number]:
             try compareKeywords(from: old, to: new, &found)
         case (.values(let old), .values(let new)):
-            try compareValues(
+            try compareAllowedValues(
                 schemas[writer].keywords.allowedValues[old],
                 schemas[reader].keywords.allowedValues[new], &found)
         case (.not, .not):
@@ -101,20 +101,20 @@ struct SchemaComparison {
         switch new {
         case .null, .boolean: break
         case .string:
-            found.compare(
+            found.compareStrings(
                 writer.keywords.string ?? StringKeywords(),
                 reader.keywords.string ?? StringKeywords())
         case .array:
-            try compare(
+            try compareArrays(
                 writer.keywords.comparedArray, reader.keywords.comparedArray,
                 &found)
         case .object:
-            try compare(
+            try compareObjects(
                 writer.keywords.comparedObject, reader.keywords.comparedObject, &found)
         case .integer, .number:
             let bounds = [writer, reader].flatMap { $0.keywords.number?.bounds ?? [] }
-            try validator.spend(bounds.reduce(0) { $0 + $1.value.digits.count } / 16)
-            found.compare(
+            try validator.spendSteps(bounds.reduce(0) { $0 + $1.value.digits.count } / 16)
+            found.compareNumbers(
                 writer.keywords.number ?? NumberKeywords(),
                 reader.keywords.number ?? NumberKeywords())
             guard old == .number, new == .integer else { return }
@@ -125,16 +125,17 @@ struct SchemaComparison {
         }
     }
 
-    private mutating func compareValues(
+    private mutating func compareAllowedValues(
         _ old: AllowedValues, _ new: AllowedValues, _ found: inout FacetDifferences
     ) throws(PayloadError) {
         var missing: [JSONValue] = []
-        for value in old.values where !new.keys.contains(try validator.key(of: value)) {
+        for value in old.values where !new.keys.contains(try validator.instanceKey(of: value)) {
             missing.append(value)
         }
         guard let first = missing.first else { return }
-        try validator.spend(
-            min(new.keys.count, old.keys.count) + new.keyBytes / Validator.instructionsPerStep)
+        try validator.spendSteps(
+            min(new.keys.count, old.keys.count) + new.keyBytes
+                / JSONSchemaValidator.instructionsPerStep)
         found.add(
             new.keys.isSubset(of: old.keys) ? "ENUM_ARRAY_NARROWED" : "ENUM_ARRAY_CHANGED",
             at: "enum",
@@ -143,7 +144,7 @@ struct SchemaComparison {
     }
 }
 
-extension Keywords {
+extension SubschemaKeywords {
     /// Whether no other subschema applies to the same value. The `unevaluated` keywords then act like the `additional`
     /// keywords.
     private var isSelfContained: Bool {
@@ -192,7 +193,7 @@ extension FacetDifferences {
             fix: "Keep or loosen `\(keyword)`.")
     }
 
-    fileprivate mutating func compare(_ old: StringKeywords, _ new: StringKeywords) {
+    fileprivate mutating func compareStrings(_ old: StringKeywords, _ new: StringKeywords) {
         compareBound("maxLength", kind: "MAX_LENGTH", old.maxLength, new.maxLength)
         compareBound("minLength", kind: "MIN_LENGTH", old.minLength, new.minLength)
         guard let pattern = new.pattern,
@@ -204,7 +205,7 @@ extension FacetDifferences {
             fix: "Keep the pattern, or remove it.")
     }
 
-    fileprivate mutating func compare(_ old: NumberKeywords, _ new: NumberKeywords) {
+    fileprivate mutating func compareNumbers(_ old: NumberKeywords, _ new: NumberKeywords) {
         compareBound("maximum", kind: "MAXIMUM", old.maximum?.value, new.maximum?.value)
         compareBound("minimum", kind: "MINIMUM", old.minimum?.value, new.minimum?.value)
         compareBound(

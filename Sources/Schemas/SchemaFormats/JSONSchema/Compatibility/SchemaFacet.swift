@@ -6,7 +6,7 @@ struct SchemaFacet: Hashable {
     enum Kind: Hashable {
         case anything, nothing
         case type(InstanceType)
-        /// The element of `Keywords.allowedValues` at this position.
+        /// The element of `SubschemaKeywords.allowedValues` at this position.
         case values(Int)
         case not, condition
         case allOf, anyOf, oneOf
@@ -54,7 +54,7 @@ enum SchemaRole {
 }
 
 /// The writer's and the reader's schema of a comparison.
-struct SchemaPair {
+struct ComparedSchemas {
     let writer: SchemaGraph
     let reader: SchemaGraph
 
@@ -68,7 +68,7 @@ struct SchemaPair {
         // A longer chain of references counts as a conjunction, whose comparison has a depth limit.
         for _ in 0..<32 {
             let keywords = self[side].nodes[node].keywords
-            let kinds = Self.kinds(of: keywords)
+            let kinds = Self.facetKinds(of: keywords)
             if keywords.references.isEmpty, kinds.count <= 1 {
                 return SchemaFacet(side: side, node: node, kind: kinds.first ?? .anything)
             }
@@ -81,24 +81,25 @@ struct SchemaPair {
     /// Returns the branches of an `allOf`, `anyOf` or `oneOf` facet.
     func branches(of parent: SchemaFacet) -> [SchemaFacet] {
         let keywords = self[parent].keywords
-        func facets(_ nodes: [NodeID]?) -> [SchemaFacet] {
+        func subschemaFacets(_ nodes: [NodeID]?) -> [SchemaFacet] {
             (nodes ?? []).map { facet($0, parent.side) }
         }
-        func parts(_ kinds: [SchemaFacet.Kind]) -> [SchemaFacet] {
+        func facetsOfParent(_ kinds: [SchemaFacet.Kind]) -> [SchemaFacet] {
             kinds.map { SchemaFacet(side: parent.side, node: parent.node, kind: $0) }
         }
         return switch parent.kind {
-        case .allOf: facets(keywords.allOf)
-        case .anyOf: facets(keywords.anyOf)
-        case .oneOf: facets(keywords.oneOf)
+        case .allOf: subschemaFacets(keywords.allOf)
+        case .anyOf: subschemaFacets(keywords.anyOf)
+        case .oneOf: subschemaFacets(keywords.oneOf)
         case .conjunction:
-            parts(Self.kinds(of: keywords)) + facets(keywords.references.map(\.target))
-        case .typeList: parts((keywords.types ?? []).map { .type($0) })
+            facetsOfParent(Self.facetKinds(of: keywords))
+                + subschemaFacets(keywords.references.map(\.target))
+        case .typeList: facetsOfParent((keywords.types ?? []).map { .type($0) })
         case .anything, .nothing, .type, .values, .not, .condition: []
         }
     }
 
-    private static func kinds(of keywords: Keywords) -> [SchemaFacet.Kind] {
+    private static func facetKinds(of keywords: SubschemaKeywords) -> [SchemaFacet.Kind] {
         guard !keywords.rejectsEverything else { return [.nothing] }
         var kinds: [SchemaFacet.Kind] = keywords.allowedValues.indices.map { .values($0) }
         if keywords.allOf != nil { kinds.append(.allOf) }
@@ -113,7 +114,7 @@ struct SchemaPair {
     }
 }
 
-extension Keywords {
+extension SubschemaKeywords {
     /// The types that the subschema has keywords for.
     var impliedTypes: [InstanceType] {
         [

@@ -3,13 +3,13 @@ internal import TextFormats
 
 extension SchemaCompiler {
     /// Resolves the references that validation can reach from `root`, and returns the finished graph.
-    mutating func link(root: NodeID) throws(SchemaError) -> SchemaGraph {
+    mutating func linkReferences(root: NodeID) throws(SchemaError) -> SchemaGraph {
         var reached: Set<NodeID> = [root]
         var enteredResources: Set<Int> = []
         var pending = [root]
         while let id = pending.popLast() {
             for index in nodes[id].references.indices {
-                nodes[id].references[index] = try resolved(
+                nodes[id].references[index] = try resolveReference(
                     nodes[id].references[index], in: nodes[id])
             }
             var next = nodes[id].children
@@ -25,31 +25,34 @@ extension SchemaCompiler {
             hasUnevaluatedKeywords: hasUnevaluatedKeywords)
     }
 
-    private mutating func resolved(_ reference: Reference, in node: Keywords) throws(SchemaError)
-        -> Reference
+    private mutating func resolveReference(
+        _ reference: SubschemaReference, in node: SubschemaKeywords
+    ) throws(SchemaError)
+        -> SubschemaReference
     {
         var reference = reference
         let (address, fragment) = URIReference.split(reference.uri)
         try checkAddress(fragment)
-        let uri = try resolve(address, in: node.resource)
+        let uri = try resolveAddress(address, in: node.resource)
         let subject = "\(node.location): the reference \"\(reference.uri.prefix(200))\""
         guard
             let resource = address.isEmpty
-                ? node.resource : try resource([uri, address], draft: node.draft)
+                ? node.resource : try findResource([uri, address], draft: node.draft)
         else {
-            guard let draft = Draft(uri: uri), fragment.isEmpty else {
+            guard let draft = JSONSchemaDraft(uri: uri), fragment.isEmpty else {
                 throw SchemaError(
                     "\(subject) is not among the schema's references. The registry never fetches a schema. "
                         + "Register it under a subject, and add a reference with this name.")
             }
             reference.target = nodes.count
-            nodes.append(Keywords(location: uri, draft: draft, isMetaSchema: true))
+            nodes.append(SubschemaKeywords(location: uri, draft: draft, isMetaSchema: true))
             return reference
         }
         let isPointer = fragment.isEmpty || fragment.hasPrefix("/")
         guard
             let target = isPointer
-                ? try self.node(at: fragment, in: resource) : resources[resource].anchors[fragment]
+                ? try self.findSubschema(at: fragment, in: resource)
+                : resources[resource].anchors[fragment]
         else {
             throw SchemaError("\(subject) points to nothing")
         }
@@ -61,7 +64,8 @@ extension SchemaCompiler {
     }
 
     /// Returns the resource with one of these addresses. A referenced document is compiled when it is first needed.
-    private mutating func resource(_ addresses: [String], draft: Draft) throws(SchemaError) -> Int?
+    private mutating func findResource(_ addresses: [String], draft: JSONSchemaDraft)
+        throws(SchemaError) -> Int?
     {
         for address in addresses {
             if let index = resourcesByURI[address] { return index }
@@ -69,7 +73,7 @@ extension SchemaCompiler {
                 return try compileDocument(named: address, draft: draft)
             }
         }
-        guard Draft(uri: addresses[0]) == nil else { return nil }
+        guard JSONSchemaDraft(uri: addresses[0]) == nil else { return nil }
         // The address may be the `$id` of a document that has another name.
         for name in documents.keys.sorted() {
             let index = try compileDocument(named: name, draft: draft)
@@ -79,11 +83,12 @@ extension SchemaCompiler {
         return nil
     }
 
-    private mutating func compileDocument(named name: String, draft: Draft) throws(SchemaError)
+    private mutating func compileDocument(named name: String, draft: JSONSchemaDraft)
+        throws(SchemaError)
         -> Int
     {
         do {
-            let json = try parse(documents.removeValue(forKey: name) ?? "")
+            let json = try parseDocument(documents.removeValue(forKey: name) ?? "")
             let resource = nodes[try addDocument(json, name: name, draft: draft)].resource
             resourcesByURI[name] = resource
             return resource
@@ -93,13 +98,14 @@ extension SchemaCompiler {
     }
 
     /// Returns the subschema at a JSON pointer. The pointer may lead into a keyword that the draft does not define.
-    private mutating func node(at pointer: String, in resource: Int) throws(SchemaError) -> NodeID?
+    private mutating func findSubschema(at pointer: String, in resource: Int) throws(SchemaError)
+        -> NodeID?
     {
         let location = resources[resource].location + pointer
         if let id = nodesByLocation[Identifier(location)] { return id }
         var json = resources[resource].json
         for segment in JSONPointer.segments(of: pointer) {
-            try spend(json.members?.count ?? 1)
+            try spendSteps(json.members?.count ?? 1)
             let element = Int(segment).flatMap {
                 json.array?.indices.contains($0) == true ? json.array?[$0] : nil
             }
@@ -112,7 +118,7 @@ extension SchemaCompiler {
                 "the references point to more than \(Self.sizeMax) bytes inside unknown keywords. "
                     + "Move their targets to `definitions`.")
         }
-        return try add(json, at: location, resource: resource)
+        return try compileSubschema(json, at: location, resource: resource)
     }
 
     /// Throws if a schema applies itself to the same instance through `$ref` and `allOf`. Validation against such a

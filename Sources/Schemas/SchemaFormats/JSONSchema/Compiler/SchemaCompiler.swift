@@ -15,11 +15,11 @@ struct SchemaCompiler {
     static let workMax = 20_000_000
 
     /// A document, or a subschema with an `$id`.
-    struct Resource {
+    struct SchemaResource {
         let uri: String
         let json: JSONValue
         let location: String
-        var draft: Draft
+        var draft: JSONSchemaDraft
         /// False if the meta-schema omits the validation vocabulary.
         var validates = true
         var anchors: [String: NodeID] = [:]
@@ -28,8 +28,8 @@ struct SchemaCompiler {
 
     /// Whether a keyword with an invalid value is an error. If false, such a keyword is ignored.
     let isStrict: Bool
-    var nodes = [Keywords()]
-    var resources: [Resource] = []
+    var nodes = [SubschemaKeywords()]
+    var resources: [SchemaResource] = []
     var resourcesByURI: [String: Int] = [:]
     var nodesByLocation: [Identifier: NodeID] = [:]
     /// The texts of the references that have not been compiled, by name.
@@ -52,7 +52,7 @@ struct SchemaCompiler {
         self.isStrict = isStrict
     }
 
-    mutating func parse(_ text: String) throws(SchemaError) -> JSONValue {
+    mutating func parseDocument(_ text: String) throws(SchemaError) -> JSONValue {
         size += text.utf8.count
         guard size <= Self.sizeMax else {
             throw SchemaError("the schema and its references are larger than \(Self.sizeMax) bytes")
@@ -65,7 +65,7 @@ struct SchemaCompiler {
         }
     }
 
-    mutating func spend(_ steps: Int) throws(SchemaError) {
+    mutating func spendSteps(_ steps: Int) throws(SchemaError) {
         work += steps
         if SchemaCancellation.isCancelled {
             // Errors in a stored schema's keywords are ignored unless the work limit is exceeded, so exceeding the
@@ -79,10 +79,11 @@ struct SchemaCompiler {
     }
 
     /// Compiles a document. The document uses `draft` unless it has a `$schema` keyword.
-    mutating func addDocument(_ json: JSONValue, name: String, draft: Draft) throws(SchemaError)
+    mutating func addDocument(_ json: JSONValue, name: String, draft: JSONSchemaDraft)
+        throws(SchemaError)
         -> NodeID
     {
-        var resource = Resource(
+        var resource = SchemaResource(
             uri: URIReference.resolve(name, against: ""), json: json, location: name + "#",
             draft: draft)
         try applyMetaSchema(to: &resource)
@@ -90,21 +91,23 @@ struct SchemaCompiler {
         for uri in [name, resource.uri] {
             resourcesByURI[uri] = resourcesByURI[uri] ?? resources.count - 1
         }
-        return try add(json, at: resource.location, resource: resources.count - 1)
+        return try compileSubschema(json, at: resource.location, resource: resources.count - 1)
     }
 
-    private mutating func applyMetaSchema(to resource: inout Resource) throws(SchemaError) {
+    private mutating func applyMetaSchema(to resource: inout SchemaResource) throws(SchemaError) {
         guard let uri = resource.json["$schema"]?.string else { return }
-        resource.draft = Draft(uri: uri) ?? resource.draft
+        resource.draft = JSONSchemaDraft(uri: uri) ?? resource.draft
         guard let text = documents[uri] else { return }
-        let metaSchema = try parse(text)
-        resource.draft = metaSchema["$schema"]?.string.flatMap(Draft.init) ?? resource.draft
+        let metaSchema = try parseDocument(text)
+        resource.draft =
+            metaSchema["$schema"]?.string.flatMap(JSONSchemaDraft.init) ?? resource.draft
         resource.validates =
             metaSchema["$vocabulary"]?.members?.contains { $0.name.hasSuffix("/validation") }
             != false
     }
 
-    mutating func add(_ json: JSONValue, at location: String, resource: Int) throws(SchemaError)
+    mutating func compileSubschema(_ json: JSONValue, at location: String, resource: Int)
+        throws(SchemaError)
         -> NodeID
     {
         guard nodes.count < Self.nodesMax else {
@@ -117,23 +120,23 @@ struct SchemaCompiler {
         guard json.bool != nil || json.members != nil else {
             throw SchemaError("\(location): a schema must be an object or a boolean")
         }
-        try spend(1)
+        try spendSteps(1)
         let id = nodes.count
-        nodes.append(Keywords())
+        nodes.append(SubschemaKeywords())
         nodesByLocation[Identifier(location)] = id
-        let source = KeywordSource(json, location: location)
-        let resource = try identify(id, source, json: json, enclosing: resource)
-        var keywords = Keywords(
+        let source = KeywordReader(json, location: location)
+        let resource = try registerIDAndAnchors(id, source, json: json, enclosing: resource)
+        var keywords = SubschemaKeywords(
             location: location, resource: resource, draft: resources[resource].draft)
         keywords.rejectsEverything = json.bool == false
-        try read(source, into: &keywords)
+        try readKeywords(source, into: &keywords)
         nodes[id] = keywords
         return id
     }
 
     /// Registers the `$id` and the anchors of a subschema, and returns its resource.
-    private mutating func identify(
-        _ node: NodeID, _ source: KeywordSource, json: JSONValue, enclosing: Int
+    private mutating func registerIDAndAnchors(
+        _ node: NodeID, _ source: KeywordReader, json: JSONValue, enclosing: Int
     ) throws(SchemaError) -> Int {
         // Only four fields are copied. A copy of the whole resource would force a copy of its anchors at each change.
         let parent = (
@@ -147,8 +150,8 @@ struct SchemaCompiler {
             let (address, anchor) = URIReference.split(id)
             try checkAddress(anchor)
             if !address.isEmpty {
-                let uri = try resolve(address, in: enclosing)
-                var resource = Resource(
+                let uri = try resolveAddress(address, in: enclosing)
+                var resource = SchemaResource(
                     uri: uri, json: json, location: source.location, draft: parent.draft)
                 resource.validates = parent.validates
                 try applyMetaSchema(to: &resource)
@@ -175,7 +178,8 @@ struct SchemaCompiler {
         return index
     }
 
-    mutating func resolve(_ address: String, in resource: Int) throws(SchemaError) -> String {
+    mutating func resolveAddress(_ address: String, in resource: Int) throws(SchemaError) -> String
+    {
         let uri = URIReference.resolve(address, against: resources[resource].uri)
         try checkAddress(uri)
         return uri
@@ -186,28 +190,29 @@ struct SchemaCompiler {
         guard text.utf8.count <= Self.locationLengthMax else {
             throw SchemaError("an address is longer than \(Self.locationLengthMax) bytes")
         }
-        try spend(text.utf8.count)
+        try spendSteps(text.utf8.count)
         guard normalization.charge(text) else {
             throw SchemaError(
                 "the addresses have too many combining marks or other non-ASCII characters")
         }
     }
 
-    mutating func pattern(_ text: String, at location: String) throws(SchemaError) -> SchemaPattern
+    mutating func compilePattern(_ text: String, at location: String) throws(SchemaError)
+        -> SchemaPattern
     {
         if let pattern = patterns[Identifier(text)] { return pattern }
         // A short text such as `\p{L}` stands for hundreds of ranges of characters.
-        try spend(4_000 + 20 * min(text.utf8.count, SearchPattern.lengthMax))
+        try spendSteps(4_000 + 20 * min(text.utf8.count, SearchPattern.lengthMax))
         let pattern: SchemaPattern
         do {
             pattern = SchemaPattern(text: text, compiled: try SearchPattern(text))
         } catch {
             // A pattern can fail at the memory limit, after as much work as the largest valid pattern needs.
-            try spend(40_000)
+            try spendSteps(40_000)
             throw SchemaError(
                 "\(location): \"\(text.prefix(80))\" is not a valid regular expression: \(error)")
         }
-        try spend(
+        try spendSteps(
             min(pattern.compiled.size * 20, 200_000) + (pattern.compiled.isLarge ? 40_000 : 0))
         patterns[Identifier(text)] = pattern
         return pattern

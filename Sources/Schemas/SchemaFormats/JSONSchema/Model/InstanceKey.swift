@@ -5,9 +5,9 @@ internal import TextFormats
 struct InstanceKey: Hashable, Sendable {
     private(set) var bytes: [UInt8] = []
 
-    init(_ value: JSONValue) { append(value) }
+    init(_ value: JSONValue) { appendEncoding(value) }
 
-    private mutating func append(_ value: JSONValue) {
+    private mutating func appendEncoding(_ value: JSONValue) {
         switch value {
         case .null, .bool: bytes += value.text().utf8
         case .number(let number):
@@ -18,12 +18,12 @@ struct InstanceKey: Hashable, Sendable {
             bytes += text.utf8
         case .array(let elements):
             bytes += "[\(elements.count),".utf8
-            for element in elements { append(element) }
+            for element in elements { appendEncoding(element) }
         case .object(let members):
             bytes += "{\(members.count),".utf8
             for member in members.sortedByName {
-                append(.string(member.name))
-                append(member.value)
+                appendEncoding(.string(member.name))
+                appendEncoding(member.value)
             }
         }
     }

@@ -3,7 +3,7 @@ internal import Patterns
 internal import TextFormats
 
 /// A version of the JSON Schema specification.
-enum Draft: Comparable, Sendable {
+enum JSONSchemaDraft: Comparable, Sendable {
     case draft4, draft6, draft7, draft2019, draft2020
 
     /// Returns nil if `uri` is not the address of a known meta-schema.
@@ -30,18 +30,18 @@ typealias NodeID = Int
 
 /// The keywords of one schema or subschema, in a form that is the same for all drafts.
 final class SchemaNode: Sendable {
-    let keywords: Keywords
+    let keywords: SubschemaKeywords
 
-    init(_ keywords: Keywords) { self.keywords = keywords }
+    init(_ keywords: SubschemaKeywords) { self.keywords = keywords }
 }
 
 /// The keywords of a `SchemaNode`. An absent keyword is nil or empty.
-struct Keywords: Sendable {
+struct SubschemaKeywords: Sendable {
     /// The JSON pointer of the subschema, after the name of its document.
     var location = "#"
     /// The position in `SchemaGraph.resources` of the nearest enclosing schema with an `$id`.
     var resource = 0
-    var draft = Draft.draft7
+    var draft = JSONSchemaDraft.draft7
     /// True for the schema `false`.
     var rejectsEverything = false
     /// True for the stand-in for a meta-schema, which accepts the valid schemas of `draft`.
@@ -53,7 +53,7 @@ struct Keywords: Sendable {
     var defaultValue: JSONValue?
     var examples: [JSONValue] = []
 
-    var references: [Reference] = []
+    var references: [SubschemaReference] = []
     var allOf: [NodeID]?
     var anyOf: [NodeID]?
     var oneOf: [NodeID]?
@@ -94,7 +94,7 @@ struct AllowedValues: Sendable {
 }
 
 /// A `$ref`, `$recursiveRef` or `$dynamicRef`.
-struct Reference: Sendable {
+struct SubschemaReference: Sendable {
     let uri: String
     let isDynamic: Bool
     var target: NodeID = SchemaGraph.anything

@@ -23,29 +23,29 @@ struct ProtobufCompatibility {
     private var pending: [(writer: ProtobufMessage, reader: ProtobufMessage, path: String)] = []
     private var scheduled: Set<[String]> = []
 
-    static func check(
+    static func findIncompatibilities(
         writer: (file: ProtobufFile, types: ProtobufTypes),
         reader: (file: ProtobufFile, types: ProtobufTypes)
     ) -> [Incompatibility] {
         var check = ProtobufCompatibility(writerTypes: writer.types, readerTypes: reader.types)
         if writer.file.package != reader.file.package {
             let (old, new) = (writer.file.package ?? "(none)", reader.file.package ?? "(none)")
-            check.report(
+            check.addFinding(
                 "PACKAGE_CHANGED", at: "#/",
                 "The package is \(old) in the writer's schema and \(new) in the reader's.",
                 example: writer.file.messages.first.map {
-                    check.example(of: $0, with: Array($0.fields.prefix(3)))
+                    check.exampleJSON(of: $0, with: Array($0.fields.prefix(3)))
                 },
                 fix: "Keep the package, or register the schema under a new subject.")
         }
-        check.match(writer.file.messages, reader.file.messages, path: "#")
+        check.matchMessagesByName(writer.file.messages, reader.file.messages, path: "#")
         var (next, comparisons) = (0, 0)
         while next < check.pending.count, check.findings.count < findingsMax {
             let (writer, reader, path) = check.pending[next]
             next += 1
             comparisons += [writer, reader].reduce(1) { $0 + $1.fields.count + $1.messages.count }
             guard comparisons <= comparisonsMax, !SchemaCancellation.isCancelled else {
-                check.report(
+                check.addFinding(
                     "SCHEMA_TOO_COMPLEX", at: "#/",
                     "The schemas have too many combinations of messages to be compared.",
                     example: nil,
@@ -54,7 +54,7 @@ struct ProtobufCompatibility {
                 )
                 break
             }
-            check.compare(writer, reader, path: path)
+            check.compareMessages(writer, reader, path: path)
         }
         return check.findings
     }
@@ -64,26 +64,26 @@ struct ProtobufCompatibility {
         self.readerTypes = readerTypes
     }
 
-    private mutating func match(
+    private mutating func matchMessagesByName(
         _ writers: [ProtobufMessage], _ readers: [ProtobufMessage], path: String
     ) {
         let readersByName = Dictionary(readers.map { ($0.name, $0) }) { first, _ in first }
         for writer in writers where !writer.isMapEntry {
             guard let reader = readersByName[writer.name] else {
-                report(
+                addFinding(
                     "MESSAGE_REMOVED", at: "\(path)/\(writer.name)",
                     "The reader's schema is missing the message \(writer.fullName).",
-                    example: example(of: writer, with: Array(writer.fields.prefix(3))),
+                    example: exampleJSON(of: writer, with: Array(writer.fields.prefix(3))),
                     fix:
                         "Keep the message, and mark it with `option deprecated = true;` if it is no longer used."
                 )
                 continue
             }
-            schedule(writer, reader, path: "\(path)/\(writer.name)")
+            scheduleComparison(writer, reader, path: "\(path)/\(writer.name)")
         }
     }
 
-    private mutating func schedule(
+    private mutating func scheduleComparison(
         _ writer: ProtobufMessage, _ reader: ProtobufMessage, path: String
     ) {
         if scheduled.insert([writer.fullName, reader.fullName]).inserted {
@@ -91,10 +91,10 @@ struct ProtobufCompatibility {
         }
     }
 
-    private mutating func compare(
+    private mutating func compareMessages(
         _ writer: ProtobufMessage, _ reader: ProtobufMessage, path: String
     ) {
-        match(writer.messages, reader.messages, path: path)
+        matchMessagesByName(writer.messages, reader.messages, path: path)
         // A oneof continues to exist if the reader has its name, or has one of its members in a oneof.
         let readerOneofs = Set(reader.oneofs.map(\.name)).union(
             writer.oneofs.filter {
@@ -106,24 +106,24 @@ struct ProtobufCompatibility {
                 compareTypes(field, other, at: site)
                 compareLabels(other, at: site)
             } else if field.label == .required {
-                report(
+                addFinding(
                     "REQUIRED_FIELD_REMOVED", site,
                     "is required, but the reader's schema does not have it",
                     fix: "Keep the field. Readers with the other schema reject records without it.")
             } else if let oneof = field.oneof.map({ writer.oneofs[$0].name }),
                 readerOneofs.contains(oneof)
             {
-                report(
+                addFinding(
                     "ONEOF_FIELD_REMOVED", site,
                     "is missing from the reader's oneof \(oneof), which would appear unset",
                     fix: "Keep the field in the oneof, and mark it with `[deprecated = true]`.")
             }
         }
         for field in reader.requiredFields where writer.field(number: field.number) == nil {
-            report(
+            addFinding(
                 "REQUIRED_FIELD_ADDED", at: "\(path)/\(field.number)",
                 "The reader's schema requires the field \(reader.fullName).\(field.name), which the writer's lacks.",
-                example: example(of: writer, with: []), fix: "Declare the field as optional.")
+                example: exampleJSON(of: writer, with: []), fix: "Declare the field as optional.")
         }
         compareOneofs(writer, reader, path: path)
     }
@@ -142,7 +142,7 @@ struct ProtobufCompatibility {
         if let oldMessage, let newMessage, oldEntry == nil, newEntry == nil, old.kind == new.kind {
             // A message may move to another file or package.
             guard oldMessage.localName != newMessage.localName else {
-                return schedule(oldMessage, newMessage, path: "#/\(oldMessage.fullName)")
+                return scheduleComparison(oldMessage, newMessage, path: "#/\(oldMessage.fullName)")
             }
             kind = "FIELD_NAMED_TYPE_CHANGED"
         } else if oldMessage != nil || newMessage != nil {
@@ -158,7 +158,7 @@ struct ProtobufCompatibility {
             oldEntry == nil ? old.typeDescription : "map",
             newEntry == nil ? new.typeDescription : "map"
         )
-        report(
+        addFinding(
             kind, site, "has the type \(from) in the writer's schema and \(to) in the reader's",
             fix:
                 "Add a field with a new number for the new type, and reserve the number \(site.field.number)."
@@ -169,14 +169,14 @@ struct ProtobufCompatibility {
         let old = site.field
         let isExplicitChange = old.label != new.label && old.label != .none && new.label != .none
         if isExplicitChange, old.kind.isPackable, new.kind.isPackable {
-            report(
+            addFinding(
                 "FIELD_NUMERIC_LABEL_CHANGED", site,
                 "is \(old.label) in the writer's schema and \(new.label) in the reader's",
                 fix: "Keep the label, or add a field with a new number.")
         }
         let (oldScale, newScale) = (Self.decimalScale(of: old), Self.decimalScale(of: new))
         if let oldScale, let newScale, oldScale != newScale {
-            report(
+            addFinding(
                 "DECIMAL_SCALE_CHANGED", site,
                 "has the scale \(oldScale) in the writer's schema and \(newScale) in the reader's",
                 fix: "Add a field with a new number for the new scale.", severity: .warning)
@@ -206,13 +206,13 @@ struct ProtobufCompatibility {
                     $0.number != other.number && ($0.oneof == nil || $0.oneof != other.oneof)
                 })
             else { continue }
-            report(
+            addFinding(
                 group == nil
                     ? "MULTIPLE_FIELDS_MOVED_TO_ONEOF" : "FIELD_MOVED_TO_EXISTING_ONEOF",
                 at: "\(path)/\(oneof.name)",
                 "The writer can set both \(first.name) and \(other.name) of \(writer.fullName), but the reader's oneof "
                     + "\(oneof.name) keeps only one field.",
-                example: example(of: writer, with: [first, other]),
+                example: exampleJSON(of: writer, with: [first, other]),
                 fix:
                     "Leave \(first.name) outside the oneof, and give the members of the oneof new numbers."
             )
@@ -228,7 +228,7 @@ struct ProtobufCompatibility {
         let path: String
     }
 
-    private mutating func report(
+    private mutating func addFinding(
         _ kind: String, _ site: FieldLocation, _ predicate: String, fix: String,
         severity: Incompatibility.Severity = .error
     ) {
@@ -241,11 +241,11 @@ struct ProtobufCompatibility {
         findings.append(
             Incompatibility(
                 kind: kind, path: site.path, description: "\(subject) \(predicate).",
-                example: example(of: site.message, with: [site.field]), suggestion: fix,
+                example: exampleJSON(of: site.message, with: [site.field]), suggestion: fix,
                 severity: severity))
     }
 
-    private mutating func report(
+    private mutating func addFinding(
         _ kind: String, at path: String, _ description: String, example: String?, fix: String
     ) {
         guard findings.count < Self.findingsMax else { return }
@@ -256,8 +256,9 @@ struct ProtobufCompatibility {
     }
 
     /// Returns a record of the writer's `message` in which `fields` and the required fields are set.
-    private func example(of message: ProtobufMessage, with fields: [ProtobufField]) -> String {
+    private func exampleJSON(of message: ProtobufMessage, with fields: [ProtobufField]) -> String {
         findings.count < Self.findingsMax
-            ? ProtobufSample(types: writerTypes).message(message, with: fields).text() : ""
+            ? ProtobufSampleGenerator(types: writerTypes).sampleMessage(message, with: fields)
+                .text() : ""
     }
 }

@@ -4,7 +4,7 @@ struct ProtobufReadCheck {
     let readerTypes: ProtobufTypes
 
     /// Throws if the reader has a field for a written value, but does not receive that value.
-    func compare(
+    func checkValuesArePreserved(
         _ written: ProtobufValue.Fields, as writer: ProtobufMessage,
         with read: ProtobufValue.Fields, as reader: ProtobufMessage
     ) throws(PayloadError) {
@@ -17,10 +17,12 @@ struct ProtobufReadCheck {
                 let newType = readerTypes.message(of: new)
             {
                 for (a, b) in zip(before, after) {
-                    try compare(a.fields, as: oldType, with: b.fields, as: newType)
+                    try checkValuesArePreserved(a.fields, as: oldType, with: b.fields, as: newType)
                 }
             } else if isPreserved {
-                isPreserved = before.elementsEqual(after) { Self.meaning($0) == Self.meaning($1) }
+                isPreserved = before.elementsEqual(after) {
+                    Self.comparableValue($0) == Self.comparableValue($1)
+                }
             }
             guard isPreserved else {
                 throw PayloadError(
@@ -31,7 +33,7 @@ struct ProtobufReadCheck {
     }
 
     /// Returns a form in which equal values of interchangeable types are equal.
-    private static func meaning(_ value: ProtobufValue) -> ProtobufValue {
+    private static func comparableValue(_ value: ProtobufValue) -> ProtobufValue {
         switch value {
         case .bool(let value): .uint(value ? 1 : 0)
         case .int(let number): number < 0 ? value : .uint(UInt64(number))

@@ -18,7 +18,7 @@ internal import CProtobuf
     deinit { unsafe cprotobuf_free(handle) }
 
     /// Compiles a reference. A name that has been compiled before is skipped.
-    func add(_ reference: ResolvedReference) throws(SchemaError) {
+    func addReference(_ reference: ResolvedReference) throws(SchemaError) {
         guard !compiledNames.contains(reference.name) else { return }
         do {
             _ = try compile(reference.text, name: reference.name)
@@ -38,7 +38,7 @@ internal import CProtobuf
         // Text that defines anything contains a space or a brace, so it is never valid Base64.
         if !text.isEmpty, let descriptor = SharedBytes(base64: text)?.array {
             try addBuiltInImports(of: descriptor)
-            return try link(try run(.decompile, descriptor), name: name)
+            return try linkFile(try runLibraryStep(.decompile, descriptor), name: name)
         }
         let isEdition = text.drop(while: \.isWhitespace).hasPrefix("edition")
         guard !isEdition else {
@@ -47,15 +47,15 @@ internal import CProtobuf
         // Confluent's Java library does not escape NUL in a string, and libprotobuf rejects that byte.
         var bytes = Array(text.utf8)
         if bytes.contains(0) { bytes = bytes.flatMap { $0 == 0 ? Array(#"\000"#.utf8) : [$0] } }
-        return try link(try run(.parse, bytes), name: name)
+        return try linkFile(try runLibraryStep(.parse, bytes), name: name)
     }
 
-    private func link(_ parsed: [UInt8], name: String) throws(SchemaError) -> (
+    private func linkFile(_ parsed: [UInt8], name: String) throws(SchemaError) -> (
         ProtobufFile, [UInt8]
     ) {
         compiledNames.insert(name)
         try addBuiltInImports(of: parsed)
-        let linked = try run(.link, parsed, name: name)
+        let linked = try runLibraryStep(.link, parsed, name: name)
         try SchemaCancellation.throwIfCancelled()
         let file = ProtobufFile(
             DescriptorPair(
@@ -70,28 +70,31 @@ internal import CProtobuf
         guard budget.charge(String(decoding: descriptor, as: UTF8.self)) else {
             throw SchemaError("the strings of the file have too many combining marks")
         }
-        for name in DescriptorProto(descriptor[...]).strings(3) where !compiledNames.contains(name)
-        {
-            if let text = BuiltInFiles.text(of: name) {
+        for name in DescriptorProto(descriptor[...]).stringFields(3)
+        where !compiledNames.contains(name) {
+            if let text = BuiltInProtoFiles.text(of: name) {
                 _ = try compile(text, name: name)
             } else if name.hasPrefix("google/protobuf/"),
-                case .success(let file) = result(.wellKnown, [], name: name)
+                case .success(let file) = resultOfLibraryStep(.wellKnown, [], name: name)
             {
-                _ = try link(file, name: name)
+                _ = try linkFile(file, name: name)
             }
         }
     }
 
-    private func run(_ step: CProtobufStep, _ input: [UInt8], name: String = "") throws(SchemaError)
+    private func runLibraryStep(_ step: CProtobufStep, _ input: [UInt8], name: String = "")
+        throws(SchemaError)
         -> [UInt8]
     {
         try SchemaCancellation.throwIfCancelled()
-        return try result(step, input, name: name).get()
+        return try resultOfLibraryStep(step, input, name: name).get()
     }
 
-    private func result(_ step: CProtobufStep, _ input: [UInt8], name: String) -> Result<
-        [UInt8], SchemaError
-    > {
+    private func resultOfLibraryStep(_ step: CProtobufStep, _ input: [UInt8], name: String)
+        -> Result<
+            [UInt8], SchemaError
+        >
+    {
         // SAFETY: the call reads `input.count` bytes. Its output is copied before the next call.
         let succeeded = unsafe cprotobuf_run(handle, step, name, input, input.count) == 1
         var count = 0

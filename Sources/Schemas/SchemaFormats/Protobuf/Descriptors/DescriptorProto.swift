@@ -17,23 +17,27 @@ struct DescriptorProto {
         }
     }
 
-    func message(_ number: Int32) -> DescriptorProto { DescriptorProto(bytes(number).last ?? []) }
-
-    func messages(_ number: Int32) -> [DescriptorProto] { bytes(number).map(DescriptorProto.init) }
-
-    func string(_ number: Int32) -> String? { strings(number).last }
-
-    func strings(_ number: Int32) -> [String] {
-        bytes(number).map { String(decoding: $0, as: UTF8.self) }
+    func messageField(_ number: Int32) -> DescriptorProto {
+        DescriptorProto(bytesFields(number).last ?? [])
     }
 
-    func bytes(_ number: Int32) -> [ArraySlice<UInt8>] {
+    func messageFields(_ number: Int32) -> [DescriptorProto] {
+        bytesFields(number).map(DescriptorProto.init)
+    }
+
+    func stringField(_ number: Int32) -> String? { stringFields(number).last }
+
+    func stringFields(_ number: Int32) -> [String] {
+        bytesFields(number).map { String(decoding: $0, as: UTF8.self) }
+    }
+
+    func bytesFields(_ number: Int32) -> [ArraySlice<UInt8>] {
         fields[number, default: []].compactMap {
             if case .bytes(let bytes) = $0 { bytes } else { nil }
         }
     }
 
-    func bits(_ number: Int32) -> [UInt64] {
+    func numericFields(_ number: Int32) -> [UInt64] {
         fields[number, default: []].compactMap { value in
             switch value {
             case .varint(let bits), .fixed64(let bits): bits
@@ -42,9 +46,11 @@ struct DescriptorProto {
         }
     }
 
-    func int32(_ number: Int32) -> Int32? { bits(number).last.map(Int32.init(truncatingIfNeeded:)) }
+    func int32Field(_ number: Int32) -> Int32? {
+        numericFields(number).last.map(Int32.init(truncatingIfNeeded:))
+    }
 
-    func bool(_ number: Int32) -> Bool? { bits(number).last.map { $0 != 0 } }
+    func boolField(_ number: Int32) -> Bool? { numericFields(number).last.map { $0 != 0 } }
 }
 
 /// One element of a file in two forms: as the parser produced it, and as the linker resolved it.
@@ -55,10 +61,10 @@ struct DescriptorPair {
     let linked: DescriptorProto
 
     /// The name, which is field 1 of every kind of element.
-    var name: String { parsed.string(1) ?? "" }
+    var name: String { parsed.stringField(1) ?? "" }
 
-    func children(_ number: Int32) -> [DescriptorPair] {
-        zip(parsed.messages(number), linked.messages(number)).map {
+    func childElements(_ number: Int32) -> [DescriptorPair] {
+        zip(parsed.messageFields(number), linked.messageFields(number)).map {
             DescriptorPair(parsed: $0, linked: $1)
         }
     }
@@ -66,12 +72,14 @@ struct DescriptorPair {
     /// Returns the options that the element's field `number` contains.
     func options(_ number: Int32) -> [ProtobufOption] {
         let uninterpretedOption: Int32 = 999
-        return parsed.message(number).messages(uninterpretedOption).map(ProtobufOption.init)
+        return parsed.messageField(number).messageFields(uninterpretedOption).map(
+            ProtobufOption.init)
     }
 
     /// Returns the type name in the element's field `number`, or nil if there is none.
     func typeName(_ number: Int32) -> ProtobufTypeName? {
-        guard let written = parsed.string(number), let resolved = linked.string(number) else {
+        guard let written = parsed.stringField(number), let resolved = linked.stringField(number)
+        else {
             return nil
         }
         return ProtobufTypeName(written: written, fullName: String(resolved.dropFirst()))

@@ -46,38 +46,40 @@ public struct ProtobufField: Sendable {
 
     /// Reads a `FieldDescriptorProto`.
     init(_ pair: DescriptorPair, isProto3: Bool) {
-        guard let kind = pair.linked.int32(5).flatMap(Kind.init) else {
+        guard let kind = pair.linked.int32Field(5).flatMap(Kind.init) else {
             preconditionFailure("the linker gives every field a type")
         }
         // The parser puts each optional field of proto3 in a oneof of its own.
-        let isProto3Optional = pair.parsed.bool(17) == true
+        let isProto3Optional = pair.parsed.boolField(17) == true
         name = pair.name
-        jsonName = pair.parsed.string(10) ?? Self.camelCase(name)
-        number = pair.parsed.int32(3) ?? 0
+        jsonName = pair.parsed.stringField(10) ?? Self.camelCase(name)
+        number = pair.parsed.int32Field(3) ?? 0
         self.kind = kind
         self.isProto3 = isProto3
-        oneof = isProto3Optional ? nil : pair.parsed.int32(9).map(Int.init)
+        oneof = isProto3Optional ? nil : pair.parsed.int32Field(9).map(Int.init)
         label =
-            switch pair.linked.int32(4) {
+            switch pair.linked.int32Field(4) {
             case 2: .required
             case 3: .repeated
             default: isProto3Optional || (!isProto3 && oneof == nil) ? .optional : .none
             }
         type = pair.typeName(6)
         extendee = pair.typeName(2)
-        isPacked = kind.isPackable && pair.linked.message(8).bool(2) ?? isProto3
+        isPacked = kind.isPackable && pair.linked.messageField(8).boolField(2) ?? isProto3
         options = pair.options(8) + Self.pseudoOptions(pair.parsed, kind: kind)
     }
 
     /// Returns `default` and `json_name`, which the parser stores separately from the other options.
     private static func pseudoOptions(_ proto: DescriptorProto, kind: Kind) -> [ProtobufOption] {
-        let defaultValue = proto.bytes(7).map { bytes -> ProtobufOption.Value in
+        let defaultValue = proto.bytesFields(7).map { bytes -> ProtobufOption.Value in
             if kind == .string { return .string(Array(bytes)) }
             return kind == .bytes
                 ? .string(CEscapes.decode(bytes)) : .token(String(decoding: bytes, as: UTF8.self))
         }
         return defaultValue.map { ProtobufOption(name: "default", value: $0) }
-            + proto.bytes(10).map { ProtobufOption(name: "json_name", value: .string(Array($0))) }
+            + proto.bytesFields(10).map {
+                ProtobufOption(name: "json_name", value: .string(Array($0)))
+            }
     }
 
     static func camelCase(_ name: some StringProtocol) -> String {

@@ -28,24 +28,26 @@ struct ProtobufFile: Sendable {
 
     /// Reads a `FileDescriptorProto`.
     init(_ pair: DescriptorPair) {
-        syntax = pair.parsed.string(12)
-        package = pair.parsed.string(2)
+        syntax = pair.parsed.stringField(12)
+        package = pair.parsed.stringField(2)
         let (scope, isProto3) = (package.map { $0 + "." } ?? "", syntax == "proto3")
-        let publicIndexes = Set(pair.parsed.bits(10))
-        let allImports = zip(UInt64(0)..., pair.parsed.strings(3))
+        let publicIndexes = Set(pair.parsed.numericFields(10))
+        let allImports = zip(UInt64(0)..., pair.parsed.stringFields(3))
         imports = allImports.filter { !publicIndexes.contains($0.0) }.map(\.1)
         publicImports = allImports.filter { publicIndexes.contains($0.0) }.map(\.1)
         options = pair.options(8)
-        messages = pair.children(4).map { ProtobufMessage($0, package: scope, isProto3: isProto3) }
-        enums = pair.children(5).map { ProtobufEnum($0, scope: scope) }
-        extensions = pair.children(7).map { ProtobufField($0, isProto3: isProto3) }
-        services = pair.children(6).map { service in
-            let methods = service.children(2).map {
+        messages = pair.childElements(4).map {
+            ProtobufMessage($0, package: scope, isProto3: isProto3)
+        }
+        enums = pair.childElements(5).map { ProtobufEnum($0, scope: scope) }
+        extensions = pair.childElements(7).map { ProtobufField($0, isProto3: isProto3) }
+        services = pair.childElements(6).map { service in
+            let methods = service.childElements(2).map {
                 Method(
                     name: $0.name, options: $0.options(4), input: $0.typeName(2),
                     output: $0.typeName(3),
-                    streamsInput: $0.parsed.bool(5) == true,
-                    streamsOutput: $0.parsed.bool(6) == true)
+                    streamsInput: $0.parsed.boolField(5) == true,
+                    streamsOutput: $0.parsed.boolField(6) == true)
             }
             return Service(name: service.name, options: service.options(3), methods: methods)
         }

@@ -38,13 +38,13 @@ public final class ProtobufMessage: Sendable {
         let localName = enclosing + pair.name
         let fullName = package + localName
         self.localName = localName
-        let fields = pair.children(2).map { ProtobufField($0, isProto3: isProto3) }
+        let fields = pair.childElements(2).map { ProtobufField($0, isProto3: isProto3) }
         let members = Dictionary(grouping: fields, by: \.oneof)
         name = pair.name
         self.fullName = fullName
         self.fields = fields
         // The synthetic oneofs of proto3's optional fields have no members here, and come after all declared oneofs.
-        oneofs = pair.children(8).enumerated().compactMap { index, oneof in
+        oneofs = pair.childElements(8).enumerated().compactMap { index, oneof in
             members[index].map { Oneof(name: oneof.name, options: oneof.options(2), fields: $0) }
         }
         let options = pair.options(7)
@@ -53,19 +53,20 @@ public final class ProtobufMessage: Sendable {
         let hasEntryFields =
             fields.map(\.number).sorted() == [1, 2] && !fields.contains { $0.label == .repeated }
         isMapEntry =
-            pair.linked.message(7).bool(7) == true
+            pair.linked.messageField(7).boolField(7) == true
             || hasEntryFields
                 && options.contains(ProtobufOption(name: "map_entry", value: .token("true")))
-        isGenerated = pair.parsed.message(7).bool(7) == true
-        messages = pair.children(3).map {
+        isGenerated = pair.parsed.messageField(7).boolField(7) == true
+        messages = pair.childElements(3).map {
             ProtobufMessage($0, package: package, enclosing: localName + ".", isProto3: isProto3)
         }
-        enums = pair.children(4).map { ProtobufEnum($0, scope: fullName + ".") }
-        extensions = pair.children(6).map { ProtobufField($0, isProto3: isProto3) }
-        extensionRanges = ReservedFields.ranges(pair.parsed.messages(5), includesEnd: false)
+        enums = pair.childElements(4).map { ProtobufEnum($0, scope: fullName + ".") }
+        extensions = pair.childElements(6).map { ProtobufField($0, isProto3: isProto3) }
+        extensionRanges = ReservedFields.decodeRanges(
+            pair.parsed.messageFields(5), includesEnd: false)
         reserved = ReservedFields(
-            ranges: ReservedFields.ranges(pair.parsed.messages(9), includesEnd: false),
-            names: pair.parsed.strings(10))
+            ranges: ReservedFields.decodeRanges(pair.parsed.messageFields(9), includesEnd: false),
+            names: pair.parsed.stringFields(10))
         requiredFields = fields.filter { $0.label == .required }
         indexByNumber = Dictionary(zip(fields.map(\.number), 0...)) { first, _ in first }
         let names = Array(zip(fields.map(\.jsonName), 0...)) + zip(fields.map(\.name), 0...)
@@ -105,13 +106,13 @@ public final class ProtobufEnum: Sendable {
     init(_ pair: DescriptorPair, scope: String) {
         name = pair.name
         fullName = scope + pair.name
-        constants = pair.children(2).map {
-            Constant(name: $0.name, number: $0.parsed.int32(2) ?? 0, options: $0.options(3))
+        constants = pair.childElements(2).map {
+            Constant(name: $0.name, number: $0.parsed.int32Field(2) ?? 0, options: $0.options(3))
         }
         options = pair.options(3)
         reserved = ReservedFields(
-            ranges: ReservedFields.ranges(pair.parsed.messages(4), includesEnd: true),
-            names: pair.parsed.strings(5))
+            ranges: ReservedFields.decodeRanges(pair.parsed.messageFields(4), includesEnd: true),
+            names: pair.parsed.stringFields(5))
         names = Dictionary(constants.map { ($0.number, $0.name) }) { first, _ in first }
         numbers = Dictionary(constants.map { ($0.name, $0.number) }) { first, _ in first }
     }
@@ -129,10 +130,11 @@ struct ReservedFields: Sendable {
     let names: [String]
 
     /// Reads range messages. The ranges of a message exclude their end, and the ranges of an enum include their end.
-    static func ranges(_ protos: [DescriptorProto], includesEnd: Bool) -> [ClosedRange<Int32>] {
+    static func decodeRanges(_ protos: [DescriptorProto], includesEnd: Bool) -> [ClosedRange<Int32>]
+    {
         protos.map { range in
-            let start = range.int32(1) ?? 0
-            return start...max(start, (range.int32(2) ?? 0) &- (includesEnd ? 0 : 1))
+            let start = range.int32Field(1) ?? 0
+            return start...max(start, (range.int32Field(2) ?? 0) &- (includesEnd ? 0 : 1))
         }
     }
 }

@@ -40,22 +40,23 @@ public struct ProtobufOption: Hashable, Sendable {
 extension ProtobufOption {
     /// Reads an `UninterpretedOption`.
     init(_ proto: DescriptorProto) {
-        let parts = proto.messages(2).map { part in
-            part.bool(2) == true ? "(\(part.string(1) ?? ""))" : part.string(1) ?? ""
+        let parts = proto.messageFields(2).map { part in
+            part.boolField(2) == true ? "(\(part.stringField(1) ?? ""))" : part.stringField(1) ?? ""
         }
         name = parts.joined(separator: ".")
-        if let aggregate = proto.bytes(8).last {
-            var parser = AggregateParser(rest: aggregate)
-            value = .message(parser.fields())
-        } else if let bytes = proto.bytes(7).last {
+        if let aggregate = proto.bytesFields(8).last {
+            var parser = AggregateOptionParser(rest: aggregate)
+            value = .message(parser.parseFields())
+        } else if let bytes = proto.bytesFields(7).last {
             value = .string(Array(bytes))
-        } else if let bits = proto.bits(6).last {
+        } else if let bits = proto.numericFields(6).last {
             let number = Double(bitPattern: bits)
             value = .token(number.isInfinite ? (number < 0 ? "-1e999" : "1e999") : "\(number)")
-        } else if let bits = proto.bits(5).last {
+        } else if let bits = proto.numericFields(5).last {
             value = .token("\(Int64(bitPattern: bits))")
         } else {
-            value = .token(proto.bits(4).last.map { "\($0)" } ?? proto.string(3) ?? "")
+            value = .token(
+                proto.numericFields(4).last.map { "\($0)" } ?? proto.stringField(3) ?? "")
         }
     }
 }
@@ -63,40 +64,44 @@ extension ProtobufOption {
 /// A parser for the `aggregate_value` of an option, in which libprotobuf separates the tokens by spaces.
 ///
 /// The parser accepts any input. libprotobuf validates the options whose declarations it knows.
-private struct AggregateParser {
+private struct AggregateOptionParser {
     var rest: ArraySlice<UInt8>
     private var depth = 0
 
     init(rest: ArraySlice<UInt8>) { self.rest = rest }
 
-    mutating func fields() -> [ProtobufOption] {
+    mutating func parseFields() -> [ProtobufOption] {
         var fields: [ProtobufOption] = []
-        while var name = token(), name != "}", name != ">" {
+        while var name = readToken(), name != "}", name != ">" {
             guard name != ",", name != ";" else { continue }
             // The name of an extension is in square brackets.
-            while name.hasPrefix("["), !name.hasSuffix("]"), let part = token() { name += part }
-            _ = skip(":")
-            fields.append(ProtobufOption(name: name, value: value()))
+            while name.hasPrefix("["), !name.hasSuffix("]"), let part = readToken() { name += part }
+            _ = skipSymbol(":")
+            fields.append(ProtobufOption(name: name, value: parseValue()))
         }
         return fields
     }
 
-    private mutating func value() -> ProtobufOption.Value {
+    private mutating func parseValue() -> ProtobufOption.Value {
         depth += 1
         defer { depth -= 1 }
         guard !isAtString else {
             var bytes: [UInt8] = []
-            while isAtString { bytes += CEscapes.decode(stringLiteral().dropFirst().dropLast()) }
+            while isAtString {
+                bytes += CEscapes.decode(readStringLiteral().dropFirst().dropLast())
+            }
             return .string(bytes)
         }
-        guard let first = token() else { return .string([]) }
+        guard let first = readToken() else { return .string([]) }
         guard depth < ProtobufWireReader.depthMax else { return .token(first) }
         switch first {
-        case "{", "<": return .message(fields())
-        case "-": return .token("-" + (token() ?? ""))
+        case "{", "<": return .message(parseFields())
+        case "-": return .token("-" + (readToken() ?? ""))
         case "[":
             var elements: [ProtobufOption.Value] = []
-            while !rest.isEmpty, !skip("]") { if !skip(",") { elements.append(value()) } }
+            while !rest.isEmpty, !skipSymbol("]") {
+                if !skipSymbol(",") { elements.append(parseValue()) }
+            }
             return .list(elements)
         default: return .token(first)
         }
@@ -106,27 +111,28 @@ private struct AggregateParser {
         rest.first == UInt8(ascii: "\"") || rest.first == UInt8(ascii: "'")
     }
 
-    private mutating func skip(_ symbol: Unicode.Scalar) -> Bool {
-        rest.first == UInt8(ascii: symbol) && token() != nil
+    private mutating func skipSymbol(_ symbol: Unicode.Scalar) -> Bool {
+        rest.first == UInt8(ascii: symbol) && readToken() != nil
     }
 
-    private mutating func token() -> String? {
+    private mutating func readToken() -> String? {
         guard !rest.isEmpty else { return nil }
         let bytes =
-            isAtString ? stringLiteral() : take(rest.prefix { $0 != UInt8(ascii: " ") }.count)
+            isAtString
+            ? readStringLiteral() : consumeToken(rest.prefix { $0 != UInt8(ascii: " ") }.count)
         return String(decoding: bytes, as: UTF8.self)
     }
 
-    private mutating func stringLiteral() -> ArraySlice<UInt8> {
+    private mutating func readStringLiteral() -> ArraySlice<UInt8> {
         var end = rest.startIndex + 1
         while end < rest.endIndex, rest[end] != rest.first {
             end += rest[end] == UInt8(ascii: "\\") ? 2 : 1
         }
-        return take(end + 1 - rest.startIndex)
+        return consumeToken(end + 1 - rest.startIndex)
     }
 
     /// Consumes a token of `count` bytes and the space after it.
-    private mutating func take(_ count: Int) -> ArraySlice<UInt8> {
+    private mutating func consumeToken(_ count: Int) -> ArraySlice<UInt8> {
         defer { rest = rest.dropFirst(count + 1) }
         return rest.prefix(count)
     }
@@ -140,7 +146,7 @@ enum CEscapes {
 
     static func decode(_ literal: ArraySlice<UInt8>) -> [UInt8] {
         var rest = literal
-        func number(digits: Int, radix: Int) -> UInt32 {
+        func readEscapedNumber(digits: Int, radix: Int) -> UInt32 {
             let values = rest.prefix(digits).map {
                 Character(Unicode.Scalar($0)).hexDigitValue ?? radix
             }
@@ -158,10 +164,11 @@ enum CEscapes {
             if !isOctal { rest = rest.dropFirst() }
             switch Unicode.Scalar(letter) {
             case _ where isOctal:
-                bytes.append(UInt8(truncatingIfNeeded: number(digits: 3, radix: 8)))
-            case "x", "X": bytes.append(UInt8(number(digits: 2, radix: 16)))
+                bytes.append(UInt8(truncatingIfNeeded: readEscapedNumber(digits: 3, radix: 8)))
+            case "x", "X": bytes.append(UInt8(readEscapedNumber(digits: 2, radix: 16)))
             case "u", "U":
-                let value = number(digits: letter == UInt8(ascii: "u") ? 4 : 8, radix: 16)
+                let value = readEscapedNumber(
+                    digits: letter == UInt8(ascii: "u") ? 4 : 8, radix: 16)
                 bytes += String(Unicode.Scalar(value) ?? "\u{FFFD}").utf8
             default: bytes.append(controls[letter] ?? letter)
             }
@@ -170,7 +177,7 @@ enum CEscapes {
     }
 
     /// Returns a literal with its quotes. Valid UTF-8 is not escaped.
-    static func literal(_ bytes: [UInt8]) -> String {
+    static func quotedLiteral(_ bytes: [UInt8]) -> String {
         let isText = String(validating: bytes, as: UTF8.self) != nil
         let escaped = bytes.flatMap { byte -> [UInt8] in
             switch Unicode.Scalar(byte) {

@@ -28,11 +28,11 @@ struct OptionRewriter {
     /// Creates a rewriter. `scope` is the package of the file.
     init(form: Form, extensionNames: Set<String>, scope: String?) {
         (self.form, self.extensionNames) = (form, extensionNames)
-        enter(scope ?? "")
+        enterScope(scope ?? "")
     }
 
     /// Sets the full name of the message whose options are rewritten next.
-    mutating func enter(_ scope: String) {
+    mutating func enterScope(_ scope: String) {
         guard form != .canonical, !extensionNames.isEmpty else { return }
         let ends =
             scope.utf8.indices.filter { scope.utf8[$0] == UInt8(ascii: ".") } + [scope.endIndex]
@@ -41,19 +41,22 @@ struct OptionRewriter {
 
     func rewrite(_ options: [ProtobufOption]) -> [ProtobufOption] {
         guard form != .canonical else {
-            return options.map { ProtobufOption(name: $0.name, value: Self.canonical($0.value)) }
+            return options.map {
+                ProtobufOption(name: $0.name, value: Self.canonicalValue($0.value))
+            }
         }
         // An option cannot have a list as its value, so a repeated option remains one statement for each value.
-        return merged(options.map { (path(of: $0.name)[...], $0.value) }).flatMap { name, values in
-            let statementName = name.hasPrefix("[") ? "(\(name.dropFirst().dropLast()))" : name
-            return values.map { ProtobufOption(name: statementName, value: $0) }
-        }
+        return mergeValuesByName(options.map { (splitOptionName(of: $0.name)[...], $0.value) })
+            .flatMap { name, values in
+                let statementName = name.hasPrefix("[") ? "(\(name.dropFirst().dropLast()))" : name
+                return values.map { ProtobufOption(name: statementName, value: $0) }
+            }
     }
 
-    private static func canonical(_ value: ProtobufOption.Value) -> ProtobufOption.Value {
+    private static func canonicalValue(_ value: ProtobufOption.Value) -> ProtobufOption.Value {
         switch value {
         case .token, .string: return value
-        case .list(let elements): return .list(elements.map(canonical))
+        case .list(let elements): return .list(elements.map(canonicalValue))
         case .message(let fields):
             var byName = Dictionary(grouping: fields, by: \.name)
             return .message(
@@ -61,14 +64,14 @@ struct OptionRewriter {
                     byName.removeValue(forKey: field.name).map { same in
                         let joined =
                             same.count == 1 ? field.value : .list(same.flatMap(\.value.elements))
-                        return ProtobufOption(name: field.name, value: canonical(joined))
+                        return ProtobufOption(name: field.name, value: canonicalValue(joined))
                     }
                 })
         }
     }
 
     /// Returns the normalized values of each name, sorted by name. The values of one name keep their order.
-    private func merged(_ assignments: [Assignment]) -> [(
+    private func mergeValuesByName(_ assignments: [Assignment]) -> [(
         name: String, values: [ProtobufOption.Value]
     )] {
         let byName = Dictionary(grouping: assignments) { $0.path.first ?? "" }
@@ -77,57 +80,58 @@ struct OptionRewriter {
             var nested: [Assignment] = same.filter { $0.path.count > 1 }.map {
                 ($0.path.dropFirst(), $0.value)
             }
-            guard !nested.isEmpty else { return (name, values.map(normalized)) }
+            guard !nested.isEmpty else { return (name, values.map(normalizedValue)) }
             // `(a) = { b: 1 }` and `(a).c = 2` set fields of the same message.
             if case .message(let fields)? = values.last {
                 values.removeLast()
-                nested = Self.assignments(fields) + nested
+                nested = Self.fieldAssignments(fields) + nested
             }
-            return (name, values.map(normalized) + [message(nested)])
+            return (name, values.map(normalizedValue) + [messageValue(nested)])
         }
     }
 
-    private static func assignments(_ fields: [ProtobufOption]) -> [Assignment] {
+    private static func fieldAssignments(_ fields: [ProtobufOption]) -> [Assignment] {
         fields.map { ([$0.name], $0.value) }
     }
 
-    private func message(_ assignments: [Assignment]) -> ProtobufOption.Value {
+    private func messageValue(_ assignments: [Assignment]) -> ProtobufOption.Value {
         .message(
-            merged(assignments).filter { !$0.values.isEmpty }.map { name, values in
+            mergeValuesByName(assignments).filter { !$0.values.isEmpty }.map { name, values in
                 ProtobufOption(name: name, value: values.count == 1 ? values[0] : .list(values))
             })
     }
 
-    private func normalized(_ value: ProtobufOption.Value) -> ProtobufOption.Value {
+    private func normalizedValue(_ value: ProtobufOption.Value) -> ProtobufOption.Value {
         switch value {
-        case .token(let text): .token(Self.decimal(text) ?? text)
+        case .token(let text): .token(Self.decimalText(text) ?? text)
         case .string(let bytes): .string(form == .comparable ? Self.foldingLatin1(bytes) : bytes)
-        case .list(let elements): .list(elements.map(normalized))
-        case .message(let fields): message(Self.assignments(fields))
+        case .list(let elements): .list(elements.map(normalizedValue))
+        case .message(let fields): messageValue(Self.fieldAssignments(fields))
         }
     }
 
     /// Splits the name of an option into the names of fields, as a message value spells them. For example, `(a.b).c`
     /// has the parts `[a.b]` and `c`.
-    private func path(of name: String) -> [String] {
+    private func splitOptionName(of name: String) -> [String] {
         var (parts, rest): ([String], Substring) = ([], name[...])
         while let first = rest.first {
             let part = rest.prefix { $0 != (first == "(" ? ")" : ".") }
-            parts.append(first == "(" ? "[\(qualified(part.dropFirst()))]" : String(part))
+            parts.append(
+                first == "(" ? "[\(qualifiedExtensionName(part.dropFirst()))]" : String(part))
             rest = rest[part.endIndex...].dropFirst(first == "(" ? 2 : 1)
         }
         return parts
     }
 
     /// Returns the full name of an extension. A name that no file declares stays as it was written.
-    private func qualified(_ name: Substring) -> String {
+    private func qualifiedExtensionName(_ name: Substring) -> String {
         let relative = String(name.drop { $0 == "." })
         guard name.first != "." else { return relative }
         return prefixes.lazy.map { $0 + relative }.first(where: extensionNames.contains) ?? relative
     }
 
     /// Returns the decimal form of a number, or nil if the token is not a finite number.
-    private static func decimal(_ token: String) -> String? {
+    private static func decimalText(_ token: String) -> String? {
         let sign = token.hasPrefix("-") ? "-" : ""
         let digits = String(token.dropFirst(sign.count)).lowercased()
         guard let first = digits.first, first.isNumber || first == "." else { return nil }

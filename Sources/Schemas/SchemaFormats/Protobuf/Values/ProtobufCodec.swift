@@ -1,7 +1,7 @@
 internal import Bytes
 
 /// A limit on the work for one payload. Default values and long field names can make a small payload expensive.
-struct WorkBudget {
+struct ProtobufWorkBudget {
     private var remaining: Int
     private var normalization = UnicodeNormalizationBudget()
 
@@ -39,26 +39,26 @@ struct WorkBudget {
 /// repeated occurrences of a message field.
 struct ProtobufCodec {
     let types: ProtobufTypes
-    var budget: WorkBudget
+    var budget: ProtobufWorkBudget
 
     init(types: ProtobufTypes, payloadSize: Int) {
         self.types = types
-        budget = WorkBudget(payloadSize: payloadSize)
+        budget = ProtobufWorkBudget(payloadSize: payloadSize)
     }
 
     mutating func decode(
         _ bytes: ArraySlice<UInt8>, as message: ProtobufMessage, depth: Int = 0
     ) throws(PayloadError) -> ProtobufValue.Fields {
         var fields: ProtobufValue.Fields = [:]
-        try merge(bytes, into: &fields, as: message, depth: depth)
+        try decodeAndMerge(bytes, into: &fields, as: message, depth: depth)
         return fields
     }
 
-    private mutating func merge(
+    private mutating func decodeAndMerge(
         _ bytes: ArraySlice<UInt8>, into fields: inout ProtobufValue.Fields,
         as message: ProtobufMessage, depth: Int
     ) throws(PayloadError) {
-        try WorkBudget.checkDepth(depth)
+        try ProtobufWorkBudget.checkDepth(depth)
         var reader = ProtobufWireReader(bytes)
         while let (number, wire) = try reader.read({ try $0.field() }) {
             try budget.spend(1)
@@ -68,12 +68,12 @@ struct ProtobufCodec {
             if field.label == .repeated {
                 var list = current?.elements ?? []
                 current = nil
-                list += try elements(wire, of: field, depth: depth)
+                list += try decodeRepeatedElements(wire, of: field, depth: depth)
                 fields[number] = list.isEmpty ? nil : .list(list)
                 continue
             }
             try budget.spend(current?.fields.count ?? 0)
-            let value = try value(
+            let value = try decodeFieldValue(
                 wire, of: field, mergingInto: current?.fields ?? [:], depth: depth)
             if value != nil, let oneof = field.oneof {
                 try budget.spend(message.oneofs[oneof].fields.count)
@@ -82,14 +82,16 @@ struct ProtobufCodec {
             fields[number] = value ?? current
         }
         try budget.spend(message.requiredFields.count)
-        try Self.checkRequired(fields, in: message)
+        try Self.checkRequiredFields(fields, in: message)
     }
 
-    private mutating func elements(
+    private mutating func decodeRepeatedElements(
         _ wire: ProtobufWireValue, of field: ProtobufField, depth: Int
     ) throws(PayloadError) -> [ProtobufValue] {
         guard field.kind.isPackable, case .bytes(let packed) = wire else {
-            return try value(wire, of: field, mergingInto: [:], depth: depth).map { [$0] } ?? []
+            return try decodeFieldValue(wire, of: field, mergingInto: [:], depth: depth).map {
+                [$0]
+            } ?? []
         }
         var reader = ProtobufWireReader(packed)
         var elements: [ProtobufValue] = []
@@ -107,7 +109,7 @@ struct ProtobufCodec {
         return elements
     }
 
-    private mutating func value(
+    private mutating func decodeFieldValue(
         _ wire: ProtobufWireValue, of field: ProtobufField,
         mergingInto current: ProtobufValue.Fields,
         depth: Int
@@ -123,13 +125,15 @@ struct ProtobufCodec {
         case (.message, .bytes(let bytes)), (.group, .group(let bytes)):
             guard let type = types.message(of: field) else { return nil }
             var fields = current
-            try merge(bytes, into: &fields, as: type, depth: depth + 1)
+            try decodeAndMerge(bytes, into: &fields, as: type, depth: depth + 1)
             return .message(fields)
         default: return ProtobufValue(number: wire, as: field.kind)
         }
     }
 
-    private static func checkRequired(_ fields: ProtobufValue.Fields, in message: ProtobufMessage)
+    private static func checkRequiredFields(
+        _ fields: ProtobufValue.Fields, in message: ProtobufMessage
+    )
         throws(PayloadError)
     {
         if let missing = message.requiredFields.first(where: { fields[$0.number] == nil }) {
@@ -141,8 +145,8 @@ struct ProtobufCodec {
     func encode(
         _ fields: ProtobufValue.Fields, as message: ProtobufMessage, depth: Int = 0
     ) throws(PayloadError) -> [UInt8] {
-        try WorkBudget.checkDepth(depth)
-        try Self.checkRequired(fields, in: message)
+        try ProtobufWorkBudget.checkDepth(depth)
+        try Self.checkRequiredFields(fields, in: message)
         var writer = ProtobufWireWriter()
         var usedOneofs: Set<Int> = []
         for (number, value) in fields.sorted(by: { $0.key < $1.key }) {

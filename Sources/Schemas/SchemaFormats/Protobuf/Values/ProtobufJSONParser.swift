@@ -6,12 +6,12 @@ struct ProtobufJSONParser {
     let codec: ProtobufCodec
     private var types: ProtobufTypes { codec.types }
 
-    func fields(
+    func parseMessage(
         _ json: JSONValue, as message: ProtobufMessage, depth: Int = 0
     ) throws(PayloadError) -> ProtobufValue.Fields {
-        try WorkBudget.checkDepth(depth)
+        try ProtobufWorkBudget.checkDepth(depth)
         if let type = WellKnownType(message) {
-            guard let fields = try fields(json, as: type, message, depth: depth) else {
+            guard let fields = try parseWellKnownType(json, as: type, message, depth: depth) else {
                 throw PayloadError("\(json.text().prefix(80)) is not a valid \(message.fullName).")
             }
             return fields
@@ -31,41 +31,46 @@ struct ProtobufJSONParser {
             guard member.value != .null || (acceptsNull && field.label != .repeated) else {
                 continue
             }
-            fields[field.number] = try value(member.value, of: field, depth: depth)
+            fields[field.number] = try parseFieldValue(member.value, of: field, depth: depth)
         }
         return fields
     }
 
-    private func value(_ json: JSONValue, of field: ProtobufField, depth: Int) throws(PayloadError)
+    private func parseFieldValue(_ json: JSONValue, of field: ProtobufField, depth: Int)
+        throws(PayloadError)
         -> ProtobufValue
     {
-        guard field.label == .repeated else { return try element(json, of: field, depth: depth) }
+        guard field.label == .repeated else {
+            return try parseElement(json, of: field, depth: depth)
+        }
         var elements: [ProtobufValue] = []
         guard let entry = types.mapEntry(of: field) else {
             guard let array = json.array else {
                 throw PayloadError("The field \(field.name) must be an array.")
             }
-            for item in array { elements.append(try element(item, of: field, depth: depth)) }
+            for item in array { elements.append(try parseElement(item, of: field, depth: depth)) }
             return .list(elements)
         }
         guard let members = json.members else {
             throw PayloadError("The map \(field.name) must be a JSON object.")
         }
         for member in members {
-            let key = try element(.string(member.name), of: entry.key, depth: depth)
+            let key = try parseElement(.string(member.name), of: entry.key, depth: depth)
             elements.append(
-                .message([1: key, 2: try element(member.value, of: entry.value, depth: depth + 1)]))
+                .message([
+                    1: key, 2: try parseElement(member.value, of: entry.value, depth: depth + 1),
+                ]))
         }
         return .list(elements)
     }
 
-    private func element(_ json: JSONValue, of field: ProtobufField, depth: Int)
+    private func parseElement(_ json: JSONValue, of field: ProtobufField, depth: Int)
         throws(PayloadError) -> ProtobufValue
     {
         if let type = types.message(of: field) {
-            return .message(try fields(json, as: type, depth: depth + 1))
+            return .message(try parseMessage(json, as: type, depth: depth + 1))
         }
-        guard let value = scalar(json, of: field) else {
+        guard let value = parseScalar(json, of: field) else {
             throw PayloadError(
                 "\(json.text().prefix(80)) is not a valid \(field.typeDescription) for the field \(field.name)."
             )
@@ -73,7 +78,7 @@ struct ProtobufJSONParser {
         return value
     }
 
-    private func scalar(_ json: JSONValue, of field: ProtobufField) -> ProtobufValue? {
+    private func parseScalar(_ json: JSONValue, of field: ProtobufField) -> ProtobufValue? {
         let number = json.number ?? json.string.flatMap(JSONNumber.init(text:))
         let special = json.string.flatMap {
             ["NaN": Double.nan, "Infinity": .infinity, "-Infinity": -.infinity][$0]
@@ -106,14 +111,14 @@ struct ProtobufJSONParser {
         return SharedBytes(base64URL: urlSafe)?.array
     }
 
-    private func fields(
+    private func parseWellKnownType(
         _ json: JSONValue, as type: WellKnownType, _ message: ProtobufMessage, depth: Int
     ) throws(PayloadError) -> ProtobufValue.Fields? {
         switch type {
-        case .timestamp: return json.string.flatMap(WellKnownType.timestamp)
-        case .duration: return json.string.flatMap(WellKnownType.duration)
+        case .timestamp: return json.string.flatMap(WellKnownType.parseTimestamp)
+        case .duration: return json.string.flatMap(WellKnownType.parseDuration)
         case .transparent(let field):
-            return [field.number: try value(json, of: field, depth: depth)]
+            return [field.number: try parseFieldValue(json, of: field, depth: depth)]
         case .fieldMask:
             let paths = json.string?.split(separator: ",").map { path in
                 ProtobufValue.string(
@@ -131,12 +136,14 @@ struct ProtobufJSONParser {
                 case .array: 6
                 }
             guard let field = message.field(number: number) else { return nil }
-            return [number: try value(json, of: field, depth: depth)]
-        case .any: return try any(json, depth: depth)
+            return [number: try parseFieldValue(json, of: field, depth: depth)]
+        case .any: return try parseAnyMessage(json, depth: depth)
         }
     }
 
-    private func any(_ json: JSONValue, depth: Int) throws(PayloadError) -> ProtobufValue.Fields? {
+    private func parseAnyMessage(_ json: JSONValue, depth: Int) throws(PayloadError)
+        -> ProtobufValue.Fields?
+    {
         guard let url = json["@type"]?.string else { return json == .object([]) ? [:] : nil }
         guard let packed = types.message(named: url.split(separator: "/").suffix(1).joined()) else {
             return json["value"]?.string.flatMap(Self.bytes(base64:)).map {
@@ -145,7 +152,7 @@ struct ProtobufJSONParser {
         }
         let members = JSONValue.object((json.members ?? []).filter { $0.name != "@type" })
         let content = WellKnownType(packed) == nil ? members : json["value"] ?? .null
-        let fields = try fields(content, as: packed, depth: depth + 1)
+        let fields = try parseMessage(content, as: packed, depth: depth + 1)
         return [1: .string(url), 2: .bytes(try codec.encode(fields, as: packed, depth: depth + 1))]
     }
 }

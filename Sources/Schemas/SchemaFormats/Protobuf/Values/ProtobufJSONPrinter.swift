@@ -8,17 +8,17 @@ struct ProtobufJSONPrinter {
     var displaysDecimals = false
     private var types: ProtobufTypes { codec.types }
 
-    mutating func json(
+    mutating func printMessage(
         _ fields: ProtobufValue.Fields, as message: ProtobufMessage, depth: Int = 0
     ) throws(PayloadError) -> JSONValue {
-        try WorkBudget.checkDepth(depth)
+        try ProtobufWorkBudget.checkDepth(depth)
         if displaysDecimals, message.fullName == "confluent.type.Decimal",
-            let number = Self.decimal(fields)
+            let number = Self.decimalNumber(fields)
         {
             return .number(number)
         }
         if let type = WellKnownType(message) {
-            return try json(fields, as: type, message, depth: depth)
+            return try printWellKnownType(fields, as: type, message, depth: depth)
         }
         try codec.budget.spend(message.fields.count)
         var members: [JSONValue.Member] = []
@@ -28,29 +28,29 @@ struct ProtobufJSONPrinter {
             members.append(
                 .init(
                     name: field.jsonName,
-                    value: try json(fields[field.number], of: field, depth: depth)))
+                    value: try printField(fields[field.number], of: field, depth: depth)))
         }
         return .object(members)
     }
 
     /// Returns the number in a `confluent.type.Decimal` message, or nil if `DecimalText` cannot format it.
-    private static func decimal(_ fields: ProtobufValue.Fields) -> JSONNumber? {
+    private static func decimalNumber(_ fields: ProtobufValue.Fields) -> JSONNumber? {
         guard case .bytes(let bytes) = fields[1] ?? .bytes([]),
             case .int(let scale) = fields[3] ?? .int(0)
         else { return nil }
         return DecimalText.text(unscaled: bytes, scale: Int(scale)).flatMap(JSONNumber.init(text:))
     }
 
-    private mutating func json(
+    private mutating func printField(
         _ value: ProtobufValue?, of field: ProtobufField, depth: Int
     ) throws(PayloadError) -> JSONValue {
         guard field.label == .repeated else {
-            return try element(value ?? .zero(of: field.kind), of: field, depth: depth)
+            return try printElement(value ?? .zero(of: field.kind), of: field, depth: depth)
         }
         guard let entry = types.mapEntry(of: field) else {
             var elements: [JSONValue] = []
             for item in value?.elements ?? [] {
-                elements.append(try element(item, of: field, depth: depth))
+                elements.append(try printElement(item, of: field, depth: depth))
             }
             return .array(elements)
         }
@@ -58,17 +58,18 @@ struct ProtobufJSONPrinter {
         var seen: Set<[UInt8]> = []
         // The last entry for a key wins.
         for item in (value?.elements ?? []).reversed() {
-            let key = try json(item.fields[1], of: entry.key, depth: depth)
+            let key = try printField(item.fields[1], of: entry.key, depth: depth)
             let name = key.string ?? key.text()
             guard seen.insert(Array(name.utf8)).inserted else { continue }
             members.append(
                 .init(
-                    name: name, value: try json(item.fields[2], of: entry.value, depth: depth + 1)))
+                    name: name,
+                    value: try printField(item.fields[2], of: entry.value, depth: depth + 1)))
         }
         return .object(members.reversed())
     }
 
-    private mutating func element(
+    private mutating func printElement(
         _ value: ProtobufValue, of field: ProtobufField, depth: Int
     ) throws(PayloadError) -> JSONValue {
         let is64Bit = [.int64, .uint64, .sint64, .fixed64, .sfixed64].contains(field.kind)
@@ -83,29 +84,30 @@ struct ProtobufJSONPrinter {
             }
             return is64Bit ? .string("\(number)") : .integer(number)
         case .uint(let number): return is64Bit ? .string("\(number)") : .integer(number)
-        case .float(let number): return Self.json(Double(number), text: "\(number)")
-        case .double(let number): return Self.json(number, text: "\(number)")
+        case .float(let number): return Self.printFloatingPoint(Double(number), text: "\(number)")
+        case .double(let number): return Self.printFloatingPoint(number, text: "\(number)")
         case .string(let text): return .string(text)
         case .bytes(let bytes): return .string(SharedBytes(bytes).base64)
         case .message, .list:
             guard let type = types.message(of: field) else { return .null }
-            return try json(value.fields, as: type, depth: depth + 1)
+            return try printMessage(value.fields, as: type, depth: depth + 1)
         }
     }
 
-    private static func json(_ number: Double, text: String) -> JSONValue {
+    private static func printFloatingPoint(_ number: Double, text: String) -> JSONValue {
         JSONNumber(text: text).map(JSONValue.number)
             ?? .string(number.isNaN ? "NaN" : number < 0 ? "-Infinity" : "Infinity")
     }
 
-    private mutating func json(
+    private mutating func printWellKnownType(
         _ fields: ProtobufValue.Fields, as type: WellKnownType, _ message: ProtobufMessage,
         depth: Int
     ) throws(PayloadError) -> JSONValue {
         switch type {
         case .timestamp: return .string(try WellKnownType.timestampText(fields))
         case .duration: return .string(try WellKnownType.durationText(fields))
-        case .transparent(let field): return try json(fields[field.number], of: field, depth: depth)
+        case .transparent(let field):
+            return try printField(fields[field.number], of: field, depth: depth)
         case .fieldMask:
             let paths = (fields[1]?.elements ?? []).compactMap {
                 if case .string(let path) = $0 { path } else { nil }
@@ -116,13 +118,14 @@ struct ProtobufJSONPrinter {
             guard let number = fields.keys.min(), let field = message.field(number: number) else {
                 return .null
             }
-            return try json(fields[number], of: field, depth: depth)
-        case .any: return try any(fields, depth: depth)
+            return try printField(fields[number], of: field, depth: depth)
+        case .any: return try printAnyMessage(fields, depth: depth)
         }
     }
 
     /// Returns the JSON form of an `Any` message. A packed message of an unknown type is printed in Base64.
-    private mutating func any(_ fields: ProtobufValue.Fields, depth: Int) throws(PayloadError)
+    private mutating func printAnyMessage(_ fields: ProtobufValue.Fields, depth: Int)
+        throws(PayloadError)
         -> JSONValue
     {
         guard case .string(let url) = fields[1] else { return .object([]) }
@@ -134,7 +137,7 @@ struct ProtobufJSONPrinter {
                 typeMember, .init(name: "value", value: .string(SharedBytes(bytes).base64)),
             ])
         }
-        let content = try json(
+        let content = try printMessage(
             try codec.decode(bytes[...], as: packed, depth: depth + 1), as: packed, depth: depth + 1
         )
         let members =

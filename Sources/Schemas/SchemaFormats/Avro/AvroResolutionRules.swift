@@ -1,13 +1,13 @@
 /// A type of the reader's schema and the type of the writer's schema that it reads.
-struct TypePair: Hashable {
+struct AvroTypePair: Hashable {
     let reader: AvroTypeID
     let writer: AvroTypeID
 }
 
 /// The rules of the specification's "Schema Resolution" that pair the parts of two schemas.
 ///
-/// Both `AvroValueResolver` and `CompatibilityChecker` use these rules, so a compatible schema is always readable.
-struct ResolutionRules {
+/// Both `AvroValueResolver` and `AvroCompatibilityChecker` use these rules, so a compatible schema is always readable.
+struct AvroResolutionRules {
     /// The primitive types to which each primitive type can be promoted.
     private static let promotions = [
         "int": ["long", "float", "double"], "long": ["float", "double"], "float": ["double"],
@@ -18,7 +18,7 @@ struct ResolutionRules {
     let writer: [AvroType]
 
     /// Returns true if the types are of the same kind, or if the writer's type can be promoted.
-    func kindsMatch(_ pair: TypePair) -> Bool {
+    func kindsMatch(_ pair: AvroTypePair) -> Bool {
         let (to, from) = (
             reader[pair.reader.index].kind.keyword, writer[pair.writer.index].kind.keyword
         )
@@ -26,7 +26,7 @@ struct ResolutionRules {
     }
 
     /// Returns true if the types have the same unqualified name or none, or if the reader has a matching alias.
-    func namesMatch(_ pair: TypePair) -> Bool {
+    func namesMatch(_ pair: AvroTypePair) -> Bool {
         let name = writer[pair.writer.index].name
         return reader[pair.reader.index].name?.name == name?.name
             || reader[pair.reader.index].aliases.contains { $0 == name }
@@ -34,7 +34,7 @@ struct ResolutionRules {
 
     /// Returns the branch of the reader's union that reads a writer's type which is not a union. The same type takes
     /// precedence over a type that matches by unqualified name, by alias or by promotion.
-    func branch(of pair: TypePair, among branches: [AvroTypeID]) -> Int? {
+    func readerBranchIndex(of pair: AvroTypePair, among branches: [AvroTypeID]) -> Int? {
         let (union, type) = (pair.reader.index, pair.writer.index)
         let keyword = writer[type].kind.keyword
         if let exact = reader[union].positions[writer[type].label],
@@ -50,19 +50,20 @@ struct ResolutionRules {
     }
 
     /// Returns the position of the field in the writer's record that provides the value of the reader's `field`.
-    func source(of field: AvroField, in record: AvroTypeID) -> Int? {
+    func writerFieldIndex(of field: AvroField, in record: AvroTypeID) -> Int? {
         let positions = writer[record.index].positions
         return positions[field.name] ?? field.aliases.compactMap { positions[$0] }.first
     }
 
     /// Returns the position of the reader's symbol that stands for the writer's `symbol`.
-    func symbol(_ symbol: String, in enumeration: AvroTypeID) -> Int? {
+    func readerSymbolIndex(_ symbol: String, in enumeration: AvroTypeID) -> Int? {
         reader[enumeration.index].positions[symbol] ?? reader[enumeration.index].defaultSymbol
     }
 
     /// Returns both logical types if the reader's logical type would change the meaning of the writer's values.
-    func logicalTypeChange(_ pair: TypePair) -> (reader: AvroLogicalType, writer: AvroLogicalType)?
-    {
+    func logicalTypeChange(_ pair: AvroTypePair) -> (
+        reader: AvroLogicalType, writer: AvroLogicalType
+    )? {
         guard let to = reader[pair.reader.index].logicalType,
             let from = writer[pair.writer.index].logicalType,
             to.misreads(from)

@@ -1,5 +1,5 @@
 /// A reader of the primitives of Avro's binary encoding. The reader checks every length against the remaining input.
-struct BinaryInput {
+struct AvroBinaryInput {
     private let bytes: ArraySlice<UInt8>
     private var index: Int
 
@@ -12,23 +12,23 @@ struct BinaryInput {
 
     private static let truncated = PayloadError("The data ends in the middle of a value.")
 
-    mutating func byte() throws(PayloadError) -> UInt8 {
+    mutating func readByte() throws(PayloadError) -> UInt8 {
         guard index < bytes.endIndex else { throw Self.truncated }
         index += 1
         return bytes[index - 1]
     }
 
-    mutating func take(_ count: Int) throws(PayloadError) -> ArraySlice<UInt8> {
+    mutating func readBytes(_ count: Int) throws(PayloadError) -> ArraySlice<UInt8> {
         guard count <= remaining else { throw Self.truncated }
         index += count
         return bytes[index - count..<index]
     }
 
     /// Reads a zig-zag variable-length integer.
-    mutating func long() throws(PayloadError) -> Int64 {
+    mutating func readLong() throws(PayloadError) -> Int64 {
         var (value, shift): (UInt64, UInt64) = (0, 0)
         while true {
-            let byte = try byte()
+            let byte = try readByte()
             guard shift < 63 || byte <= 1 else {
                 throw PayloadError("An integer has more than 64 bits.")
             }
@@ -38,30 +38,30 @@ struct BinaryInput {
         }
     }
 
-    mutating func littleEndian(count: Int) throws(PayloadError) -> UInt64 {
-        try take(count).reversed().reduce(0) { $0 << 8 | UInt64($1) }
+    mutating func readLittleEndian(count: Int) throws(PayloadError) -> UInt64 {
+        try readBytes(count).reversed().reduce(0) { $0 << 8 | UInt64($1) }
     }
 
-    mutating func lengthPrefixed() throws(PayloadError) -> ArraySlice<UInt8> {
-        let length = try long()
+    mutating func readLengthPrefixed() throws(PayloadError) -> ArraySlice<UInt8> {
+        let length = try readLong()
         guard length >= 0, length <= remaining else {
             throw PayloadError(
                 "A value declares a length of \(length) bytes, but \(remaining) remain.")
         }
-        return try take(Int(length))
+        return try readBytes(Int(length))
     }
 
     /// Reads a string. As in Java, invalid UTF-8 becomes U+FFFD.
-    mutating func string() throws(PayloadError) -> String {
-        String(decoding: try lengthPrefixed(), as: UTF8.self)
+    mutating func readString() throws(PayloadError) -> String {
+        String(decoding: try readLengthPrefixed(), as: UTF8.self)
     }
 
     /// Reads the number of items in the next block of an array or a map. Zero ends the collection.
-    mutating func blockCount() throws(PayloadError) -> Int {
-        let count = try long()
+    mutating func readBlockCount() throws(PayloadError) -> Int {
+        let count = try readLong()
         guard count < 0 else { return Int(count) }
         // A negative count is followed by the size of the block in bytes.
-        let size = try long()
+        let size = try readLong()
         guard count != .min, size >= 0, size <= remaining else {
             throw PayloadError("A block declares a size of \(size) bytes, but \(remaining) remain.")
         }
@@ -70,19 +70,19 @@ struct BinaryInput {
 }
 
 /// The decoder of Avro's binary encoding.
-struct BinaryDecoder {
+struct AvroBinaryDecoder {
     private let types: [AvroType]
-    private var input: BinaryInput
-    private var budget: ValueBudget
+    private var input: AvroBinaryInput
+    private var budget: AvroValueBudget
 
     init(types: [AvroType], bytes: ArraySlice<UInt8>) {
         self.types = types
-        input = BinaryInput(bytes)
-        budget = ValueBudget(inputBytes: bytes.count)
+        input = AvroBinaryInput(bytes)
+        budget = AvroValueBudget(inputBytes: bytes.count)
     }
 
     /// Throws if input remains, which means that the data was written with another schema.
-    func finish() throws(PayloadError) {
+    func checkInputIsConsumed() throws(PayloadError) {
         guard input.remaining == 0 else {
             throw PayloadError(
                 "\(input.remaining) bytes follow the value. The data was not written with this schema."
@@ -90,39 +90,39 @@ struct BinaryDecoder {
         }
     }
 
-    mutating func value(of id: AvroTypeID, depth: Int = 0) throws(PayloadError) -> AvroValue {
+    mutating func decodeValue(of id: AvroTypeID, depth: Int = 0) throws(PayloadError) -> AvroValue {
         try budget.charge(depth: depth)
         switch types[id.index].kind {
         case .null: return .null
         case .boolean:
-            let byte = try input.byte()
+            let byte = try input.readByte()
             guard byte <= 1 else { throw PayloadError(expected: types[id.index]) }
             return .boolean(byte == 1)
         case .int:
-            guard let value = Int32(exactly: try input.long()) else {
+            guard let value = Int32(exactly: try input.readLong()) else {
                 throw PayloadError(expected: types[id.index])
             }
             return .int(value)
-        case .long: return .long(try input.long())
-        case .float: return .float(Float(bitPattern: UInt32(try input.littleEndian(count: 4))))
-        case .double: return .double(Double(bitPattern: try input.littleEndian(count: 8)))
-        case .bytes: return .bytes(Array(try input.lengthPrefixed()))
-        case .fixed(let size): return .bytes(Array(try input.take(size)))
-        case .string: return .string(try input.string())
+        case .long: return .long(try input.readLong())
+        case .float: return .float(Float(bitPattern: UInt32(try input.readLittleEndian(count: 4))))
+        case .double: return .double(Double(bitPattern: try input.readLittleEndian(count: 8)))
+        case .bytes: return .bytes(Array(try input.readLengthPrefixed()))
+        case .fixed(let size): return .bytes(Array(try input.readBytes(size)))
+        case .string: return .string(try input.readString())
         case .enumeration(let symbols):
-            return .enumeration(try position(below: symbols.count, in: id))
+            return .enumeration(try readIndex(below: symbols.count, in: id))
         case .union(let branches):
-            let branch = try position(below: branches.count, in: id)
-            return .union(branch, try value(of: branches[branch], depth: depth + 1))
-        case .array(let items): return try array(of: items, depth: depth + 1)
-        case .map(let values): return try map(of: values, depth: depth + 1)
-        case .record(let fields): return try record(fields, depth: depth + 1)
+            let branch = try readIndex(below: branches.count, in: id)
+            return .union(branch, try decodeValue(of: branches[branch], depth: depth + 1))
+        case .array(let items): return try decodeArray(of: items, depth: depth + 1)
+        case .map(let values): return try decodeMap(of: values, depth: depth + 1)
+        case .record(let fields): return try decodeRecord(fields, depth: depth + 1)
         }
     }
 
-    private mutating func position(below count: Int, in id: AvroTypeID) throws(PayloadError) -> Int
+    private mutating func readIndex(below count: Int, in id: AvroTypeID) throws(PayloadError) -> Int
     {
-        let position = try input.long()
+        let position = try input.readLong()
         guard position >= 0, position < count else {
             throw PayloadError(
                 "The index \(position) is out of range for the \(types[id.index].kind.keyword).")
@@ -131,8 +131,8 @@ struct BinaryDecoder {
     }
 
     /// Reads the length of a block, and rejects an impossible one before any item is decoded.
-    private mutating func blockCount() throws(PayloadError) -> Int {
-        let count = try input.blockCount()
+    private mutating func readBlockCount() throws(PayloadError) -> Int {
+        let count = try input.readBlockCount()
         guard count <= budget.remaining else {
             throw PayloadError(
                 "A block declares \(count) items, which is too many for the size of the data.")
@@ -140,34 +140,39 @@ struct BinaryDecoder {
         return count
     }
 
-    private mutating func array(of items: AvroTypeID, depth: Int) throws(PayloadError) -> AvroValue
+    private mutating func decodeArray(of items: AvroTypeID, depth: Int) throws(PayloadError)
+        -> AvroValue
     {
         var elements: [AvroValue] = []
-        while case let count = try blockCount(), count > 0 {
-            for _ in 0..<count { elements.append(try value(of: items, depth: depth)) }
+        while case let count = try readBlockCount(), count > 0 {
+            for _ in 0..<count { elements.append(try decodeValue(of: items, depth: depth)) }
         }
         return .array(elements)
     }
 
-    private mutating func map(of values: AvroTypeID, depth: Int) throws(PayloadError) -> AvroValue {
+    private mutating func decodeMap(of values: AvroTypeID, depth: Int) throws(PayloadError)
+        -> AvroValue
+    {
         var entries: [AvroValue.Entry] = []
-        while case let count = try blockCount(), count > 0 {
+        while case let count = try readBlockCount(), count > 0 {
             for _ in 0..<count {
                 entries.append(
-                    .init(key: try input.string(), value: try value(of: values, depth: depth)))
+                    .init(
+                        key: try input.readString(),
+                        value: try decodeValue(of: values, depth: depth)))
             }
         }
         return .map(entries)
     }
 
-    private mutating func record(_ fields: [AvroField], depth: Int) throws(PayloadError)
+    private mutating func decodeRecord(_ fields: [AvroField], depth: Int) throws(PayloadError)
         -> AvroValue
     {
         var values: [AvroValue] = []
         values.reserveCapacity(fields.count)
         for index in fields.indices {
             do {
-                values.append(try value(of: fields[index].type, depth: depth))
+                values.append(try decodeValue(of: fields[index].type, depth: depth))
             } catch {
                 throw error.inside(fields[index].name)
             }

@@ -3,7 +3,7 @@ internal import TextFormats
 
 /// The parser of schema declarations. It accepts what Apache Avro's Java parser accepts, because that parser defines
 /// which schemas a registry contains.
-struct SchemaParser {
+struct AvroSchemaParser {
     private static let typeAttributes: Set = [
         "type", "name", "namespace", "doc", "aliases", "fields", "items", "values", "symbols",
         "size",
@@ -28,11 +28,11 @@ struct SchemaParser {
     ) throws(SchemaError) -> AvroTypeID {
         isImporting = isImported
         self.validatesNames = validatesNames
-        return try type(try JSONValue(schemaText: text), namespace: nil)
+        return try parseType(try JSONValue(schemaText: text), namespace: nil)
     }
 
     /// Throws if the schema has become too large, or if the operation is cancelled.
-    private func checkProgress() throws(SchemaError) {
+    private func checkSizeAndCancellation() throws(SchemaError) {
         try SchemaCancellation.throwIfCancelled()
         guard types.count + indexedAliases <= AvroLimits.typesMax else {
             throw SchemaError(
@@ -50,46 +50,48 @@ struct SchemaParser {
         }
     }
 
-    private mutating func add(_ type: AvroType) -> AvroTypeID {
+    private mutating func addType(_ type: AvroType) -> AvroTypeID {
         types.append(type)
         return AvroTypeID(index: types.count - 1)
     }
 
-    private mutating func type(_ json: JSONValue, namespace: String?) throws(SchemaError)
+    private mutating func parseType(_ json: JSONValue, namespace: String?) throws(SchemaError)
         -> AvroTypeID
     {
-        try checkProgress()
-        if let branches = json.array { return try union(branches, namespace: namespace) }
+        try checkSizeAndCancellation()
+        if let branches = json.array { return try parseUnion(branches, namespace: namespace) }
         guard let keyword = json.string ?? json["type"]?.string else {
             throw SchemaError(
                 "\(json.excerpt) is not an Avro type. "
                     + "A type is a name, a union, or an object whose \"type\" is a string."
             )
         }
-        if let kind = AvroType.Kind.primitives[keyword] { return unnamed(kind, json) }
-        guard json.string == nil else { return try lookUp(keyword, namespace: namespace) }
+        if let kind = AvroType.Kind.primitives[keyword] { return addUnnamedType(kind, json) }
+        guard json.string == nil else { return try lookUpNamedType(keyword, namespace: namespace) }
         switch keyword {
         case "array":
-            return unnamed(
-                .array(items: try type(json.required("items"), namespace: namespace)), json)
+            return addUnnamedType(
+                .array(items: try parseType(json.requiredMember("items"), namespace: namespace)),
+                json)
         case "map":
-            return unnamed(
-                .map(values: try type(json.required("values"), namespace: namespace)), json)
+            return addUnnamedType(
+                .map(values: try parseType(json.requiredMember("values"), namespace: namespace)),
+                json)
         case "record", "error", "enum", "fixed":
-            return try named(keyword, json, namespace: namespace)
+            return try parseNamedType(keyword, json, namespace: namespace)
         default:
-            return try lookUp(keyword, namespace: namespace)
+            return try lookUpNamedType(keyword, namespace: namespace)
         }
     }
 
-    private mutating func unnamed(_ kind: AvroType.Kind, _ json: JSONValue) -> AvroTypeID {
+    private mutating func addUnnamedType(_ kind: AvroType.Kind, _ json: JSONValue) -> AvroTypeID {
         var type = AvroType(kind)
         type.properties = json.properties(except: Self.typeAttributes)
         type.logicalType = AvroLogicalType(of: type)
-        return add(type)
+        return addType(type)
     }
 
-    private mutating func lookUp(_ text: String, namespace: String?) throws(SchemaError)
+    private mutating func lookUpNamedType(_ text: String, namespace: String?) throws(SchemaError)
         -> AvroTypeID
     {
         let fullName = AvroName(text, namespace: namespace).fullName
@@ -103,7 +105,8 @@ struct SchemaParser {
         return definition.id
     }
 
-    private mutating func union(_ branches: [JSONValue], namespace: String?) throws(SchemaError)
+    private mutating func parseUnion(_ branches: [JSONValue], namespace: String?)
+        throws(SchemaError)
         -> AvroTypeID
     {
         var ids: [AvroTypeID] = []
@@ -111,7 +114,7 @@ struct SchemaParser {
             guard branch.array == nil else {
                 throw SchemaError("A union cannot directly contain another union.")
             }
-            ids.append(try type(branch, namespace: namespace))
+            ids.append(try parseType(branch, namespace: namespace))
         }
         return try addUnion(of: ids)
     }
@@ -125,7 +128,7 @@ struct SchemaParser {
             }
             guard let name = branch.name else { continue }
             indexedAliases += branch.aliases.count
-            try checkProgress()
+            try checkSizeAndCancellation()
             for alias in branch.aliases { try charge(name: alias.fullName) }
             let keyword = branch.kind.keyword
             let keys: [AvroType.BranchKey] =
@@ -135,22 +138,22 @@ struct SchemaParser {
                 union.namedBranches[key] = position
             }
         }
-        return add(union)
+        return addType(union)
     }
 
     // MARK: Named types
 
-    private mutating func named(
+    private mutating func parseNamedType(
         _ keyword: String, _ json: JSONValue, namespace: String?
     ) throws(SchemaError) -> AvroTypeID {
-        let name = try name(in: json, namespace: namespace)
+        let name = try parseName(in: json, namespace: namespace)
         try charge(name: name.fullName)
         if let earlier = definitions[name.fullName] {
             // Schemas that are generated separately often repeat a shared type.
             if types[earlier.id.index].isImported, earlier.json == json { return earlier.id }
             throw SchemaError("The type \(name.fullName) is defined twice. Refer to it by name.")
         }
-        let id = add(try declaration(keyword, json, name: name))
+        let id = addType(try parseDeclaration(keyword, json, name: name))
         definitions[name.fullName] = (id, json)
         guard case .record = types[id.index].kind else { return id }
         guard let declarations = json["fields"]?.array else {
@@ -158,18 +161,18 @@ struct SchemaParser {
         }
         var fields: [AvroField] = []
         for declaration in declarations {
-            let type = try type(declaration.required("type"), namespace: name.namespace)
-            fields.append(try field(declaration, type: type, of: id, at: fields.count))
+            let type = try parseType(declaration.requiredMember("type"), namespace: name.namespace)
+            fields.append(try parseField(declaration, type: type, of: id, at: fields.count))
         }
         types[id.index].kind = .record(fields)
         return id
     }
 
-    private func name(in json: JSONValue, namespace: String?) throws(SchemaError) -> AvroName {
+    private func parseName(in json: JSONValue, namespace: String?) throws(SchemaError) -> AvroName {
         let name = AvroName(
             try json.requiredName(), namespace: json["namespace"]?.string ?? namespace)
-        try validate(name.name)
-        try checkLength(name.fullName)
+        try validateName(name.name)
+        try checkNameLength(name.fullName)
         guard AvroType.Kind.primitives[name.fullName] == nil else {
             throw SchemaError(
                 "A named type cannot have the name of the primitive \(name.fullName).")
@@ -178,12 +181,12 @@ struct SchemaParser {
     }
 
     /// Returns a named type, without the fields if it is a record.
-    private func declaration(
+    private func parseDeclaration(
         _ keyword: String, _ json: JSONValue, name: AvroName
     ) throws(SchemaError) -> AvroType {
         var type = AvroType(.record([]), name: name)
         type.doc = json["doc"]?.string
-        type.aliases = try aliases(in: json).map { AvroName($0, namespace: name.namespace) }
+        type.aliases = try parseAliases(in: json).map { AvroName($0, namespace: name.namespace) }
         type.isError = keyword == "error"
         type.isImported = isImporting
         type.properties = json.properties(
@@ -207,7 +210,7 @@ struct SchemaParser {
                 "The enum \(type.label) needs an array of strings as its \"symbols\".")
         }
         for (position, symbol) in symbols.enumerated() {
-            try validate(symbol)
+            try validateName(symbol)
             guard type.positions.updateValue(position, forKey: symbol) == nil else {
                 throw SchemaError("The enum \(type.label) has the symbol \(symbol) twice.")
             }
@@ -220,17 +223,17 @@ struct SchemaParser {
         }
     }
 
-    private mutating func field(
+    private mutating func parseField(
         _ json: JSONValue, type: AvroTypeID, of record: AvroTypeID, at position: Int
     ) throws(SchemaError) -> AvroField {
         var field = AvroField(name: try json.requiredName(), type: type)
-        try validate(field.name)
+        try validateName(field.name)
         guard types[record.index].positions.updateValue(position, forKey: field.name) == nil else {
             throw SchemaError(
                 "The record \(types[record.index].label) has the field '\(field.name)' twice.")
         }
         field.doc = json["doc"]?.string
-        field.aliases = try aliases(in: json)
+        field.aliases = try parseAliases(in: json)
         field.properties = json.properties(except: Self.fieldAttributes)
         field.defaultJSON = json["default"]
         if let text = field.defaultJSON?.string,
@@ -252,19 +255,19 @@ struct SchemaParser {
         return field
     }
 
-    private func aliases(in json: JSONValue) throws(SchemaError) -> [String] {
+    private func parseAliases(in json: JSONValue) throws(SchemaError) -> [String] {
         guard let declared = json["aliases"] else { return [] }
         guard let aliases = declared.strings, aliases.count <= AvroLimits.aliasesMax else {
             throw SchemaError(
                 "The aliases \(declared.excerpt) must be an array of at most \(AvroLimits.aliasesMax) strings."
             )
         }
-        for alias in aliases { try checkLength(alias) }
+        for alias in aliases { try checkNameLength(alias) }
         var seen: Set<String> = []
         return aliases.filter { seen.insert($0).inserted }
     }
 
-    private func checkLength(_ name: String) throws(SchemaError) {
+    private func checkNameLength(_ name: String) throws(SchemaError) {
         guard name.utf8.count > AvroLimits.nameBytesMax else { return }
         throw SchemaError(
             "The name \(JSONValue.string(name).excerpt) is longer than \(AvroLimits.nameBytesMax) bytes."
@@ -272,8 +275,8 @@ struct SchemaParser {
     }
 
     /// Checks an unqualified name. Namespaces are not checked, because Avro before 1.11.2 accepted any.
-    private func validate(_ name: String) throws(SchemaError) {
-        try checkLength(name)
+    private func validateName(_ name: String) throws(SchemaError) {
+        try checkNameLength(name)
         let isValid =
             name.first.map { $0.isLetter || $0 == "_" } == true
             && name.allSatisfy { $0.isLetter || $0.isWholeNumber || $0 == "_" }

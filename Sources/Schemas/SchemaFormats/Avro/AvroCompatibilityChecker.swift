@@ -5,7 +5,7 @@ internal import TextFormats
 ///
 /// The checker visits each pair of types once, breadth first and without recursion, because named types can form
 /// cycles and chains of any length.
-struct CompatibilityChecker {
+struct AvroCompatibilityChecker {
     /// The maximum number of reported errors, and of reported warnings.
     private static let findingsMax = 50
     /// The maximum number of types, fields, aliases and symbols that one check compares.
@@ -16,30 +16,30 @@ struct CompatibilityChecker {
     private static let pathStepsMax = 256
 
     /// The step that leads from a pair of types to a nested pair.
-    private enum Step {
+    private enum PathStep {
         case root, items, values, readerBranch
         case writerBranch(Int)
         case field(name: String, reader: Int, writer: Int)
     }
 
-    private struct Visit {
-        let pair: TypePair
-        let step: Step
+    private struct VisitedTypePair {
+        let pair: AvroTypePair
+        let step: PathStep
         let parent: Int?
     }
 
-    private let rules: ResolutionRules
-    private var visits: [Visit] = []
-    private var seen: Set<TypePair> = []
+    private let rules: AvroResolutionRules
+    private var visits: [VisitedTypePair] = []
+    private var seen: Set<AvroTypePair> = []
     /// The position in `visits` of the pair that is being compared.
     private var current = 0
     private var comparisons = 0
     private var errors: [Incompatibility] = []
     private var warnings: [Incompatibility] = []
 
-    init(_ rules: ResolutionRules, root: TypePair) {
+    init(_ rules: AvroResolutionRules, root: AvroTypePair) {
         self.rules = rules
-        visits = [Visit(pair: root, step: .root, parent: nil)]
+        visits = [VisitedTypePair(pair: root, step: .root, parent: nil)]
         seen = [root]
     }
 
@@ -52,62 +52,67 @@ struct CompatibilityChecker {
                     AvroDifference.tooComplex.incompatibility(in: [], at: "", example: nil))
                 break
             }
-            compare(visits[current].pair)
+            compareTypes(visits[current].pair)
             current += 1
         }
         return errors + warnings
     }
 
-    private mutating func enqueue(_ reader: AvroTypeID, _ writer: AvroTypeID, _ step: Step) {
-        let pair = TypePair(reader: reader, writer: writer)
+    private mutating func enqueuePair(_ reader: AvroTypeID, _ writer: AvroTypeID, _ step: PathStep)
+    {
+        let pair = AvroTypePair(reader: reader, writer: writer)
         comparisons += 1 + rules.reader[reader.index].aliases.count
         if seen.insert(pair).inserted {
-            visits.append(Visit(pair: pair, step: step, parent: current))
+            visits.append(VisitedTypePair(pair: pair, step: step, parent: current))
         }
     }
 
-    private mutating func compare(_ pair: TypePair) {
+    private mutating func compareTypes(_ pair: AvroTypePair) {
         let (reader, writer) = (rules.reader[pair.reader.index], rules.writer[pair.writer.index])
         if case .union(let branches) = writer.kind {
             for (position, branch) in branches.enumerated() {
-                enqueue(pair.reader, branch, .writerBranch(position))
+                enqueuePair(pair.reader, branch, .writerBranch(position))
             }
             return
         }
         if case .union(let branches) = reader.kind {
-            guard let branch = rules.branch(of: pair, among: branches) else {
-                return report(.missingBranch(writer: writer))
+            guard let branch = rules.readerBranchIndex(of: pair, among: branches) else {
+                return reportDifference(.missingBranch(writer: writer))
             }
-            return enqueue(branches[branch], pair.writer, .readerBranch)
+            return enqueuePair(branches[branch], pair.writer, .readerBranch)
         }
-        guard rules.kindsMatch(pair) else { return report(.type(reader: reader, writer: writer)) }
-        if !rules.namesMatch(pair) { report(.name(reader: reader, writer: writer)) }
+        guard rules.kindsMatch(pair) else {
+            return reportDifference(.type(reader: reader, writer: writer))
+        }
+        if !rules.namesMatch(pair) { reportDifference(.name(reader: reader, writer: writer)) }
         switch (reader.kind, writer.kind) {
-        case (.array(let to), .array(let from)): enqueue(to, from, .items)
-        case (.map(let to), .map(let from)): enqueue(to, from, .values)
-        case (.record(let fields), .record(let written)): compare(fields, written, of: pair)
+        case (.array(let to), .array(let from)): enqueuePair(to, from, .items)
+        case (.map(let to), .map(let from)): enqueuePair(to, from, .values)
+        case (.record(let fields), .record(let written)): compareFields(fields, written, of: pair)
         case (.fixed(let size), .fixed(let writerSize)) where size != writerSize:
-            report(.fixedSize(reader: size, writer: writerSize))
+            reportDifference(.fixedSize(reader: size, writer: writerSize))
         case (.enumeration, .enumeration(let symbols)):
             comparisons += symbols.count
             let missing = symbols.indices.filter {
-                rules.symbol(symbols[$0], in: pair.reader) == nil
+                rules.readerSymbolIndex(symbols[$0], in: pair.reader) == nil
             }
             guard let first = missing.first else { return }
-            report(.missingSymbols(missing.map { symbols[$0] }), value: .enumeration(first))
+            reportDifference(
+                .missingSymbols(missing.map { symbols[$0] }), value: .enumeration(first))
         default:
             if let change = rules.logicalTypeChange(pair) {
-                report(.meaning(reader: change.reader, writer: change.writer))
+                reportDifference(.meaning(reader: change.reader, writer: change.writer))
             }
         }
     }
 
-    private mutating func compare(_ fields: [AvroField], _ written: [AvroField], of pair: TypePair)
-    {
+    private mutating func compareFields(
+        _ fields: [AvroField], _ written: [AvroField], of pair: AvroTypePair
+    ) {
         for (position, field) in fields.enumerated() {
             comparisons += 1 + field.aliases.count
-            if let source = rules.source(of: field, in: pair.writer) {
-                enqueue(
+            if let source = rules.writerFieldIndex(of: field, in: pair.writer) {
+                enqueuePair(
                     field.type, written[source].type,
                     .field(name: field.name, reader: position, writer: source))
             } else if field.defaultJSON == nil, errors.count < Self.findingsMax {
@@ -116,13 +121,13 @@ struct CompatibilityChecker {
                     rules.reader[pair.reader.index].positions[$0.name] == nil
                         && rules.writer[$0.type.index].label == label
                 }
-                report(
+                reportDifference(
                     .missingDefault(
                         field: field.name, position: position,
                         proposal: proposedDefault(for: field),
                         formerName: removed?.name))
             } else if field.defaultJSON != nil, field.defaultValue == nil {
-                report(.invalidDefault(field: field.name, position: position))
+                reportDifference(.invalidDefault(field: field.name, position: position))
             }
         }
     }
@@ -132,7 +137,7 @@ struct CompatibilityChecker {
     /// Reports a difference in the current pair.
     ///
     /// - Parameter value: A value of the writer's type that shows the difference, or nil if every value shows it.
-    private mutating func report(_ difference: AvroDifference, value: AvroValue? = nil) {
+    private mutating func reportDifference(_ difference: AvroDifference, value: AvroValue? = nil) {
         guard (difference.severity == .error ? errors : warnings).count < Self.findingsMax else {
             return
         }
@@ -152,7 +157,7 @@ struct CompatibilityChecker {
             }
         }
         let finding = difference.incompatibility(
-            in: fields, at: path, example: example(along: chain, value: value))
+            in: fields, at: path, example: exampleJSON(along: chain, value: value))
         if difference.severity == .error {
             errors.append(finding)
         } else {
@@ -161,9 +166,9 @@ struct CompatibilityChecker {
     }
 
     /// Returns a complete value of the writer's schema that contains a value of the first pair of `chain`.
-    private func example(along chain: [Visit], value: AvroValue?) -> String? {
+    private func exampleJSON(along chain: [VisitedTypePair], value: AvroValue?) -> String? {
         guard chain.count <= AvroLimits.valueDepthMax else { return nil }
-        var generator = SampleGenerator(types: rules.writer)
+        var generator = AvroSampleGenerator(types: rules.writer)
         var example = value ?? generator.sample(of: chain[0].pair.writer)
         for (visit, parent) in zip(chain, chain.dropFirst()) {
             guard let inner = example else { return nil }
@@ -173,25 +178,28 @@ struct CompatibilityChecker {
             case .values: example = .map([.init(key: "key", value: inner)])
             case .writerBranch(let position): example = .union(position, inner)
             case .field(_, _, let position):
-                example = generator.record(parent.pair.writer, setting: (position, inner))
+                example = generator.sampleRecord(parent.pair.writer, setting: (position, inner))
             }
         }
-        return text(of: example, as: visits[0].pair.writer, JSONEncoder(types: rules.writer))
+        return jsonText(
+            of: example, as: visits[0].pair.writer, AvroJSONEncoder(types: rules.writer))
     }
 
     private func proposedDefault(for field: AvroField) -> String? {
-        var generator = SampleGenerator(types: rules.reader)
-        let encoder = JSONEncoder(types: rules.reader, labelsBranches: false)
-        return text(of: generator.sample(of: field.type), as: field.type, encoder)
+        var generator = AvroSampleGenerator(types: rules.reader)
+        let encoder = AvroJSONEncoder(types: rules.reader, labelsBranches: false)
+        return jsonText(of: generator.sample(of: field.type), as: field.type, encoder)
     }
 
     /// Returns the JSON text of a value, or nil if the value exceeds a limit. The message then has no example.
-    private func text(of value: AvroValue?, as id: AvroTypeID, _ encoder: consuming JSONEncoder)
+    private func jsonText(
+        of value: AvroValue?, as id: AvroTypeID, _ encoder: consuming AvroJSONEncoder
+    )
         -> String?
     {
         guard let value else { return nil }
         do {
-            return try encoder.json(value, as: id).text()
+            return try encoder.encodeValue(value, as: id).text()
         } catch {
             return nil
         }

@@ -1,14 +1,14 @@
 internal import Model
 internal import TextFormats
 
-extension Validator {
-    mutating func validate(
+extension JSONSchemaValidator {
+    mutating func validateItems(
         _ items: [JSONValue], against id: NodeID, _ evaluated: inout EvaluatedPositions
     )
         throws(PayloadError) -> ValidationFailure?
     {
         guard let keywords = graph.nodes[id].keywords.array else { return nil }
-        if let problem = try checkItemsTogether(items, keywords, id: id, &evaluated) {
+        if let problem = try checkArrayKeywords(items, keywords, id: id, &evaluated) {
             return ValidationFailure(node: id, problem: problem)
         }
         for (index, item) in items.enumerated() {
@@ -16,26 +16,28 @@ extension Validator {
             guard let schema = declared ?? (evaluated.contains(index) ? nil : keywords.unevaluated)
             else { continue }
             if let violation = try validate(item, against: schema) {
-                return violation.inside("\(index)")
+                return violation.addingPathSegment("\(index)")
             }
             if graph.hasUnevaluatedKeywords { evaluated.insert(index) }
         }
         return nil
     }
 
-    private mutating func checkItemsTogether(
+    private mutating func checkArrayKeywords(
         _ items: [JSONValue], _ keywords: ArrayKeywords, id: NodeID,
         _ evaluated: inout EvaluatedPositions
     ) throws(PayloadError) -> String? {
-        try spend(items.count / 16)
-        if let problem = Self.check(
+        try spendSteps(items.count / 16)
+        if let problem = Self.checkCount(
             count: items.count, of: "items", keywords.minItems, keywords.maxItems)
         {
             return problem
         }
         var seen: Set<InstanceKey> = []
         for item in items where keywords.requiresUniqueItems {
-            guard seen.insert(try key(of: item)).inserted else { return "has duplicate items" }
+            guard seen.insert(try instanceKey(of: item)).inserted else {
+                return "has duplicate items"
+            }
         }
         guard let contains = keywords.contains else { return nil }
         var matching: [Int] = []
@@ -43,7 +45,7 @@ extension Validator {
             matching.append(index)
         }
         if graph.nodes[id].keywords.draft >= .draft2020 { evaluated.formUnion(matching) }
-        return Self.check(
+        return Self.checkCount(
             count: matching.count, of: "items that match contains", keywords.minContains ?? 1,
             keywords.maxContains)
     }
@@ -56,16 +58,16 @@ extension Validator {
         guard let keywords = graph.nodes[id].keywords.object, let members = object.members else {
             return nil
         }
-        try spend(
+        try spendSteps(
             members.reduce(keywords.dependentSchemas.count) {
                 $0 + 1 + $1.name.utf8.count / Self.instructionsPerStep
             })
         let names = Set(members.map { Identifier($0.name) })
-        if let problem = try checkNames(names, keywords) {
+        if let problem = try checkPropertyNames(names, keywords) {
             return ValidationFailure(node: id, problem: problem)
         }
         for (name, schema) in keywords.dependentSchemas where names.contains(name) {
-            if let violation = try apply(schema, to: object, &evaluated) { return violation }
+            if let violation = try applySchema(schema, to: object, &evaluated) { return violation }
         }
         for (index, member) in members.enumerated() {
             if let schema = keywords.names,
@@ -74,7 +76,7 @@ extension Validator {
                 return ValidationFailure(
                     node: schema, problem: "has a name that propertyNames rejects"
                 )
-                .inside(member.name)
+                .addingPathSegment(member.name)
             }
             var schemas = try declaredSchemas(ofProperty: Identifier(member.name), in: keywords)
             if schemas.isEmpty,
@@ -85,7 +87,7 @@ extension Validator {
             }
             for schema in schemas {
                 if let violation = try validate(member.value, against: schema) {
-                    return violation.inside(member.name)
+                    return violation.addingPathSegment(member.name)
                 }
                 if graph.hasUnevaluatedKeywords { evaluated.insert(index) }
             }
@@ -98,26 +100,26 @@ extension Validator {
         throws(PayloadError) -> [NodeID]
     {
         var schemas = keywords.propertiesByName[name].map { [$0] } ?? []
-        for (pattern, schema) in keywords.patterns where try matches(name.text, pattern) {
+        for (pattern, schema) in keywords.patterns where try matchesPattern(name.text, pattern) {
             schemas.append(schema)
         }
         return schemas
     }
 
-    private mutating func checkNames(_ names: Set<Identifier>, _ keywords: ObjectKeywords)
+    private mutating func checkPropertyNames(_ names: Set<Identifier>, _ keywords: ObjectKeywords)
         throws(PayloadError) -> String?
     {
         let dependents = keywords.dependentRequired.filter { names.contains($0.name) }.flatMap(
             \.required)
         let required = keywords.required + dependents
-        try spend(
+        try spendSteps(
             required.reduce(keywords.dependentRequired.count) {
                 $0 + 1 + $1.utf8.count / Self.instructionsPerStep
             })
         if let missing = required.first(where: { !names.contains($0) }) {
             return "lacks the required property \"\(missing.text.prefix(80))\""
         }
-        return Self.check(
+        return Self.checkCount(
             count: names.count, of: "properties", keywords.minProperties, keywords.maxProperties)
     }
 }

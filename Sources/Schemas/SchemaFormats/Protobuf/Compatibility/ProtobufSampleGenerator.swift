@@ -2,7 +2,7 @@ internal import TextFormats
 
 /// A generator of example records in Protobuf's JSON mapping. No value is zero, so that every field appears in the
 /// encoding.
-struct ProtobufSample {
+struct ProtobufSampleGenerator {
     private static let depthMax = 3
     private static let fieldsMax = 8
 
@@ -10,7 +10,7 @@ struct ProtobufSample {
 
     /// Returns a message in which `fields` and the required fields are set. This method sets only one field of each
     /// oneof.
-    func message(_ message: ProtobufMessage, with fields: [ProtobufField], depth: Int = 0)
+    func sampleMessage(_ message: ProtobufMessage, with fields: [ProtobufField], depth: Int = 0)
         -> JSONValue
     {
         var (numbers, oneofs): (Set<Int32>, Set<Int>) = ([], [])
@@ -18,21 +18,24 @@ struct ProtobufSample {
             numbers.insert(field.number).inserted
                 && field.oneof.map { oneofs.insert($0).inserted } != false
         }
-        return .object(chosen.map { .init(name: $0.jsonName, value: value(of: $0, depth: depth)) })
+        return .object(
+            chosen.map { .init(name: $0.jsonName, value: sampleFieldValue(of: $0, depth: depth)) })
     }
 
-    private func value(of field: ProtobufField, depth: Int) -> JSONValue {
+    private func sampleFieldValue(of field: ProtobufField, depth: Int) -> JSONValue {
         guard let entry = types.mapEntry(of: field) else {
             return field.label == .repeated
-                ? .array([element(of: field, depth: depth)]) : element(of: field, depth: depth)
+                ? .array([sampleElement(of: field, depth: depth)])
+                : sampleElement(of: field, depth: depth)
         }
-        let key = element(of: entry.key, depth: depth)
+        let key = sampleElement(of: entry.key, depth: depth)
         return .object([
-            .init(name: key.string ?? key.text(), value: element(of: entry.value, depth: depth))
+            .init(
+                name: key.string ?? key.text(), value: sampleElement(of: entry.value, depth: depth))
         ])
     }
 
-    private func element(of field: ProtobufField, depth: Int) -> JSONValue {
+    private func sampleElement(of field: ProtobufField, depth: Int) -> JSONValue {
         switch field.kind {
         case .bool: .bool(true)
         case .string: .string("example")
@@ -42,19 +45,20 @@ struct ProtobufSample {
             .sfixed64, .float, .double:
             .integer(7)
         case .message, .group:
-            types.message(of: field).map { nested($0, depth: depth + 1) } ?? .null
+            types.message(of: field).map { sampleNestedMessage($0, depth: depth + 1) } ?? .null
         }
     }
 
-    private func nested(_ type: ProtobufMessage, depth: Int) -> JSONValue {
+    private func sampleNestedMessage(_ type: ProtobufMessage, depth: Int) -> JSONValue {
         guard depth < Self.depthMax else { return .object([]) }
         return switch WellKnownType(type) {
-        case nil: message(type, with: Array(type.fields.prefix(depth == 1 ? 1 : 0)), depth: depth)
+        case nil:
+            sampleMessage(type, with: Array(type.fields.prefix(depth == 1 ? 1 : 0)), depth: depth)
         case .timestamp: .string("2026-01-01T00:00:00Z")
         case .duration: .string("7s")
         case .fieldMask, .value: .string("example")
         case .any: .object([])
-        case .transparent(let field): value(of: field, depth: depth)
+        case .transparent(let field): sampleFieldValue(of: field, depth: depth)
         }
     }
 }

@@ -6,7 +6,7 @@ internal import TextFormats
 /// The search tries values near the bounds of both subschemas, and embeds each value in a minimal record. A record is
 /// returned only if the writer's schema accepts it and the reader's schema rejects it. The search cannot generate a
 /// string for a pattern, so it relies on `default` and `examples` there.
-struct ExampleSearch {
+struct ExampleRecordSearch {
     private static let lengthMax = 300
     private static let branchesMax = 8
     private static let examplesMax = 20
@@ -14,17 +14,17 @@ struct ExampleSearch {
         .string("example"), .integer(1), .bool(true), .null, .array([]), .object([]),
     ]
 
-    private let schemas: SchemaPair
-    private var writer: Validator
-    private var reader: Validator
+    private let schemas: ComparedSchemas
+    private var writer: JSONSchemaValidator
+    private var reader: JSONSchemaValidator
     /// The sample of each subschema and its size in bytes, or nil if the subschema has none.
     private var samples: [NodeID: (value: JSONValue, size: Int)?] = [:]
 
-    init(_ schemas: SchemaPair) {
+    init(_ schemas: ComparedSchemas) {
         self.schemas = schemas
         (writer, reader) = (
-            Validator(schemas.writer, stepsMax: 200_000),
-            Validator(schemas.reader, stepsMax: 200_000)
+            JSONSchemaValidator(schemas.writer, stepsMax: 200_000),
+            JSONSchemaValidator(schemas.reader, stepsMax: 200_000)
         )
     }
 
@@ -32,18 +32,18 @@ struct ExampleSearch {
     mutating func example(for difference: JSONSchemaDifference) -> JSONValue? {
         do {
             let limits = schemas[difference.reader].keywords
-            for var value in try candidates(difference.writer.node, near: limits, depth: 0) {
+            for var value in try candidateValues(difference.writer.node, near: limits, depth: 0) {
                 guard try writer.validate(value, against: difference.writer.node) == nil else {
                     continue
                 }
                 for (parent, step) in difference.reversedPath {
-                    value = try embed(value, at: step, in: parent)
+                    value = try embedInParent(value, at: step, in: parent)
                 }
-                if try isExample(value) { return value }
+                if try demonstratesDifference(value) { return value }
                 // The record may need members that an enclosing `allOf` requires.
-                let completed = Self.merge(
-                    try sample(schemas.writer.root, depth: 0) ?? .null, value)
-                if try isExample(completed) { return completed }
+                let completed = Self.mergeObjects(
+                    try sampleValue(schemas.writer.root, depth: 0) ?? .null, value)
+                if try demonstratesDifference(completed) { return completed }
             }
             return nil
         } catch {
@@ -51,25 +51,26 @@ struct ExampleSearch {
         }
     }
 
-    private mutating func isExample(_ record: JSONValue) throws(PayloadError) -> Bool {
+    private mutating func demonstratesDifference(_ record: JSONValue) throws(PayloadError) -> Bool {
         guard try writer.validate(record, against: schemas.writer.root) == nil else { return false }
         return try reader.validate(record, against: schemas.reader.root) != nil
     }
 
     /// Returns a small value that a subschema of the writer accepts.
-    private mutating func sample(_ id: NodeID?, depth: Int) throws(PayloadError) -> JSONValue? {
+    private mutating func sampleValue(_ id: NodeID?, depth: Int) throws(PayloadError) -> JSONValue?
+    {
         let id = id ?? SchemaGraph.anything
         if let known = samples[id] {
             // Each use adds the sample's size to the record that contains it.
-            try writer.spend((known?.size ?? 0) / 64)
+            try writer.spendSteps((known?.size ?? 0) / 64)
             return known?.value
         }
         guard depth < 12 else { return nil }
         samples[id] = .some(nil)
-        for value in try candidates(id, near: nil, depth: depth + 1)
+        for value in try candidateValues(id, near: nil, depth: depth + 1)
         where try writer.validate(value, against: id) == nil {
             // Samples contain samples, so without this limit their size could grow exponentially.
-            let size = try writer.key(of: value).bytes.count
+            let size = try writer.instanceKey(of: value).bytes.count
             guard size < 4_096 else { continue }
             samples[id] = (value, size)
             return value
@@ -79,43 +80,44 @@ struct ExampleSearch {
 
     /// Returns values that the subschema may accept. If `limits` is given, the result includes values that the keywords
     /// in `limits` may reject.
-    private mutating func candidates(_ id: NodeID, near limits: Keywords?, depth: Int)
+    private mutating func candidateValues(_ id: NodeID, near limits: SubschemaKeywords?, depth: Int)
         throws(PayloadError) -> [JSONValue]
     {
-        try writer.spend(50)
+        try writer.spendSteps(50)
         let node = schemas.writer.nodes[id].keywords
         if let allowed = node.allowedValues.first { return allowed.values }
         var values =
             Array(node.examples.prefix(Self.examplesMax)) + (node.defaultValue.map { [$0] } ?? [])
         var parts: [JSONValue] = []
         for part in (node.references.map(\.target) + (node.allOf ?? [])).prefix(Self.branchesMax) {
-            if let value = try sample(part, depth: depth) { parts.append(value) }
+            if let value = try sampleValue(part, depth: depth) { parts.append(value) }
         }
         for type in node.types ?? node.impliedTypes {
-            values += try candidates(type, node, near: limits, depth: depth)
+            values += try candidateValues(type, node, near: limits, depth: depth)
         }
         if let first = parts.first {
-            values = (values + [first]).map { parts.reduce($0) { Self.merge($1, $0) } } + parts
+            values =
+                (values + [first]).map { parts.reduce($0) { Self.mergeObjects($1, $0) } } + parts
         }
         let base = values.first ?? .null
         for branch in ((node.anyOf ?? []) + (node.oneOf ?? [])).suffix(Self.branchesMax) {
-            if let value = try sample(branch, depth: depth) {
-                values.append(Self.merge(base, value))
+            if let value = try sampleValue(branch, depth: depth) {
+                values.append(Self.mergeObjects(base, value))
             }
         }
         return values + Self.generic
     }
 
-    private mutating func candidates(
-        _ type: InstanceType, _ node: Keywords, near limits: Keywords?, depth: Int
+    private mutating func candidateValues(
+        _ type: InstanceType, _ node: SubschemaKeywords, near limits: SubschemaKeywords?, depth: Int
     ) throws(PayloadError) -> [JSONValue] {
         switch type {
         case .null: return [.null]
         case .boolean: return [.bool(true), .bool(false)]
         case .integer, .number:
-            return Self.numbers(near: [node.number, limits?.number].compactMap { $0 })
+            return Self.candidateNumbers(near: [node.number, limits?.number].compactMap { $0 })
         case .string:
-            let lengths = Self.lengths(
+            let lengths = Self.candidateLengths(
                 node.string?.minLength, limits?.string?.minLength, limits?.string?.maxLength)
             let texts = lengths.flatMap { length in
                 ["a", "A", "1", "!"].map { String(repeating: $0, count: length) }
@@ -123,21 +125,23 @@ struct ExampleSearch {
             return (["example"] + texts).map(JSONValue.string)
         case .array:
             var arrays: [JSONValue] = []
-            let lengths = Self.lengths(
+            let lengths = Self.candidateLengths(
                 node.array?.minItems, limits?.array?.minItems, limits?.array?.maxItems)
             for length in limits == nil ? Array(lengths.prefix(1)) : lengths {
-                let items = try items(of: node, count: length, depth: depth)
+                let items = try sampleItems(of: node, count: length, depth: depth)
                 arrays +=
                     [.array(items)]
                     + (limits == nil ? [] : Self.generic.map { .array(items + [$0]) })
             }
             return arrays
         case .object:
-            return try objects(node.object ?? ObjectKeywords(), near: limits, depth: depth)
+            return try candidateObjects(node.object ?? ObjectKeywords(), near: limits, depth: depth)
         }
     }
 
-    private static func lengths(_ minimum: Int?, _ otherMinimum: Int?, _ otherMaximum: Int?)
+    private static func candidateLengths(
+        _ minimum: Int?, _ otherMinimum: Int?, _ otherMaximum: Int?
+    )
         -> [Int]
     {
         let lengths = [
@@ -147,7 +151,7 @@ struct ExampleSearch {
         return lengths.compactMap { $0 }.filter { (0...lengthMax).contains($0) }
     }
 
-    private static func numbers(near keywords: [NumberKeywords]) -> [JSONValue] {
+    private static func candidateNumbers(near keywords: [NumberKeywords]) -> [JSONValue] {
         let bounds = keywords.flatMap(\.bounds)
         let step = keywords.first?.multipleOf?.written.double ?? 1
         let numbers = ([1] + bounds.compactMap(\.written.double)).flatMap { bound in
@@ -157,26 +161,29 @@ struct ExampleSearch {
             .map(JSONValue.number)
     }
 
-    private mutating func items(of node: Keywords, count: Int, depth: Int) throws(PayloadError)
+    private mutating func sampleItems(of node: SubschemaKeywords, count: Int, depth: Int)
+        throws(PayloadError)
         -> [JSONValue]
     {
         let array = node.array ?? ArrayKeywords()
-        try writer.spend(count)
+        try writer.spendSteps(count)
         var items: [JSONValue] = []
         for index in 0..<count {
             items.append(
-                try sample(
+                try sampleValue(
                     index < array.prefix.count ? array.prefix[index] : array.rest, depth: depth)
                     ?? .null)
         }
         return items
     }
 
-    private mutating func objects(_ object: ObjectKeywords, near limits: Keywords?, depth: Int)
+    private mutating func candidateObjects(
+        _ object: ObjectKeywords, near limits: SubschemaKeywords?, depth: Int
+    )
         throws(PayloadError) -> [JSONValue]
     {
         // Each of the candidates below has a copy of the required members.
-        try writer.spend(object.required.reduce(0) { $0 + 8 + $1.utf8.count / 64 })
+        try writer.spendSteps(object.required.reduce(0) { $0 + 8 + $1.utf8.count / 64 })
         let extra: [Identifier] =
             (0..<min(max(object.minProperties ?? 0, (limits?.object?.maxProperties ?? 0)), 20) + 1)
             .map {
@@ -193,7 +200,8 @@ struct ExampleSearch {
             limits == nil && object.minProperties == nil
             ? [] : dependent + object.properties.prefix(20).map(\.name) + extra
         for name in object.required + optional.prefix(40) where seen.insert(name).inserted {
-            let value = try sample(object.propertiesByName[name] ?? object.additional, depth: depth)
+            let value = try sampleValue(
+                object.propertiesByName[name] ?? object.additional, depth: depth)
             members.append(.init(name: name.text, value: value ?? .null))
         }
         let minimal = Array(members.prefix(required.count))
@@ -205,18 +213,19 @@ struct ExampleSearch {
         return ([minimal] + withOne + withMany + withUndeclared).map(JSONValue.object)
     }
 
-    private mutating func embed(
-        _ value: JSONValue, at step: JSONSchemaDifference.Step, in parent: NodeID
+    private mutating func embedInParent(
+        _ value: JSONValue, at step: JSONSchemaDifference.PathStep, in parent: NodeID
     )
         throws(PayloadError) -> JSONValue
     {
         let node = schemas.writer.nodes[parent].keywords
         switch step {
         case .property(let name):
-            let minimal = try objects(node.object ?? ObjectKeywords(), near: nil, depth: 0)[0]
-            return Self.merge(minimal, .object([.init(name: name.text, value: value)]))
+            let minimal = try candidateObjects(
+                node.object ?? ObjectKeywords(), near: nil, depth: 0)[0]
+            return Self.mergeObjects(minimal, .object([.init(name: name.text, value: value)]))
         case .item(let index):
-            var items = try items(
+            var items = try sampleItems(
                 of: node, count: max(index + 1, min(node.array?.minItems ?? 0, Self.lengthMax)),
                 depth: 0)
             items[index] = value
@@ -225,7 +234,7 @@ struct ExampleSearch {
     }
 
     /// Returns `value`. If both arguments are objects, the members that only `base` has are added.
-    private static func merge(_ base: JSONValue, _ value: JSONValue) -> JSONValue {
+    private static func mergeObjects(_ base: JSONValue, _ value: JSONValue) -> JSONValue {
         guard let old = base.members, let new = value.members else { return value }
         let names = Set(new.map(\.name))
         return .object(old.filter { !names.contains($0.name) } + new)

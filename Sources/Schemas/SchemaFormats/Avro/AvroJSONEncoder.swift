@@ -1,7 +1,7 @@
 internal import TextFormats
 
 /// The encoder of Avro's JSON encoding, and of the similar notation for defaults.
-struct JSONEncoder {
+struct AvroJSONEncoder {
     /// The maximum total size of the names in the output. A short payload can repeat a long field name many times.
     private static let nameBytesMax = 64 << 20
 
@@ -17,22 +17,23 @@ struct JSONEncoder {
         self.labelsBranches = labelsBranches
     }
 
-    mutating func json(_ value: AvroValue, as id: AvroTypeID, depth: Int = 0) throws(PayloadError)
+    mutating func encodeValue(_ value: AvroValue, as id: AvroTypeID, depth: Int = 0)
+        throws(PayloadError)
         -> JSONValue
     {
         guard depth <= AvroLimits.valueDepthMax else { throw .tooDeep }
         switch (types[id.index].kind, value) {
         case (.union(let branches), .union(let branch, let inner))
         where branches.indices.contains(branch):
-            let contents = try json(inner, as: branches[branch], depth: depth + 1)
+            let contents = try encodeValue(inner, as: branches[branch], depth: depth + 1)
             guard labelsBranches, contents != .null else { return contents }
             return .object([
-                .init(name: try counted(types[branches[branch].index].label), value: contents)
+                .init(name: try chargeName(types[branches[branch].index].label), value: contents)
             ])
         case (.array(let items), .array(let elements)):
             var converted: [JSONValue] = []
             for element in elements {
-                converted.append(try json(element, as: items, depth: depth + 1))
+                converted.append(try encodeValue(element, as: items, depth: depth + 1))
             }
             return .array(converted)
         case (.map(let values), .map(let entries)):
@@ -40,29 +41,31 @@ struct JSONEncoder {
             for entry in entries {
                 members.append(
                     .init(
-                        name: entry.key, value: try json(entry.value, as: values, depth: depth + 1))
+                        name: entry.key,
+                        value: try encodeValue(entry.value, as: values, depth: depth + 1))
                 )
             }
             return .object(members)
         case (.record(let fields), .record(let values)) where fields.count == values.count:
             var members: [JSONValue.Member] = []
             for index in fields.indices {
-                let contents = try json(values[index], as: fields[index].type, depth: depth + 1)
-                members.append(.init(name: try counted(fields[index].name), value: contents))
+                let contents = try encodeValue(
+                    values[index], as: fields[index].type, depth: depth + 1)
+                members.append(.init(name: try chargeName(fields[index].name), value: contents))
             }
             return .object(members)
-        default: return try scalar(value, as: id)
+        default: return try encodeScalar(value, as: id)
         }
     }
 
-    private mutating func scalar(_ value: AvroValue, as id: AvroTypeID) throws(PayloadError)
+    private mutating func encodeScalar(_ value: AvroValue, as id: AvroTypeID) throws(PayloadError)
         -> JSONValue
     {
-        if displaysLogicalTypes, let shown = types[id.index].logicalType?.displayed(value) {
+        if displaysLogicalTypes, let shown = types[id.index].logicalType?.displayValue(value) {
             return shown
         }
         // Java writes NaN and the infinities as strings.
-        func floatingPoint(_ text: String) -> JSONValue {
+        func encodeFloatingPoint(_ text: String) -> JSONValue {
             JSONNumber(text: text).map(JSONValue.number) ?? .string(text)
         }
         switch (types[id.index].kind, value) {
@@ -70,19 +73,19 @@ struct JSONEncoder {
         case (.boolean, .boolean(let flag)): return .bool(flag)
         case (.int, .int(let number)): return .integer(number)
         case (.long, .long(let number)): return .integer(number)
-        case (.float, .float(let number)): return floatingPoint(number.javaText)
-        case (.double, .double(let number)): return floatingPoint(number.javaText)
+        case (.float, .float(let number)): return encodeFloatingPoint(number.javaText)
+        case (.double, .double(let number)): return encodeFloatingPoint(number.javaText)
         case (.string, .string(let text)): return .string(text)
         case (.bytes, .bytes(let bytes)), (.fixed, .bytes(let bytes)):
             return .string(String(String.UnicodeScalarView(bytes.lazy.map { Unicode.Scalar($0) })))
         case (.enumeration(let symbols), .enumeration(let symbol))
         where symbols.indices.contains(symbol):
-            return .string(try counted(symbols[symbol]))
+            return .string(try chargeName(symbols[symbol]))
         default: throw PayloadError(expected: types[id.index])
         }
     }
 
-    private mutating func counted(_ name: String) throws(PayloadError) -> String {
+    private mutating func chargeName(_ name: String) throws(PayloadError) -> String {
         nameBytes += name.utf8.count
         guard nameBytes <= Self.nameBytesMax else {
             throw PayloadError(

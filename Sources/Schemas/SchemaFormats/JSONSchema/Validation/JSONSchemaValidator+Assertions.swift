@@ -1,43 +1,45 @@
 internal import Patterns
 internal import TextFormats
 
-extension Validator {
+extension JSONSchemaValidator {
     /// Checks the keywords that contain no subschema and apply to the instance as a whole. Returns the problem, if any.
     mutating func checkAssertions(_ node: SchemaNode, _ instance: JSONValue) throws(PayloadError)
         -> String?
     {
         guard !node.keywords.rejectsEverything else { return "is not allowed" }
         if node.keywords.isMetaSchema {
-            return try checkSchema(instance, draft: node.keywords.draft)
+            return try checkAgainstMetaSchema(instance, draft: node.keywords.draft)
         }
-        if let number = instance.number { try spend(number.text.utf8.count / 16) }
+        if let number = instance.number { try spendSteps(number.text.utf8.count / 16) }
         if let types = node.keywords.types,
-            !types.contains(where: { Self.is(instance, $0, draft: node.keywords.draft) })
+            !types.contains(where: { Self.hasType(instance, $0, draft: node.keywords.draft) })
         {
             return "is not of type \(types.map(\.rawValue).joined(separator: " or "))"
         }
         for allowed in node.keywords.allowedValues
-        where !allowed.keys.contains(try key(of: instance)) {
+        where !allowed.keys.contains(try instanceKey(of: instance)) {
             return "is not one of the allowed values"
         }
         if let number = instance.number, let keywords = node.keywords.number {
-            return Self.check(ExactNumber(number), keywords)
+            return Self.checkNumberKeywords(ExactNumber(number), keywords)
         }
         if let text = instance.string, let keywords = node.keywords.string {
-            return try check(text, keywords)
+            return try checkStringKeywords(text, keywords)
         }
         return nil
     }
 
-    mutating func key(of instance: JSONValue) throws(PayloadError) -> InstanceKey {
+    mutating func instanceKey(of instance: JSONValue) throws(PayloadError) -> InstanceKey {
         let key = InstanceKey(instance)
-        try spend(1 + key.bytes.count / 16)
+        try spendSteps(1 + key.bytes.count / 16)
         return key
     }
 
-    mutating func matches(_ text: String, _ pattern: SchemaPattern) throws(PayloadError) -> Bool {
+    mutating func matchesPattern(_ text: String, _ pattern: SchemaPattern) throws(PayloadError)
+        -> Bool
+    {
         let instructions = pattern.compiled.steps(forLength: text.utf8.count)
-        try spend(1 + instructions / (patternDiscount * Self.instructionsPerStep))
+        try spendSteps(1 + instructions / (patternDiscount * Self.instructionsPerStep))
         do {
             return try pattern.compiled.occurs(in: text)
         } catch {
@@ -48,13 +50,16 @@ extension Validator {
     }
 
     /// Returns the problem if `count` is outside the bounds.
-    static func check(count: Int, of unit: String, _ minimum: Int?, _ maximum: Int?) -> String? {
+    static func checkCount(count: Int, of unit: String, _ minimum: Int?, _ maximum: Int?) -> String?
+    {
         if let minimum, count < minimum { return "has fewer than \(minimum) \(unit)" }
         if let maximum, count > maximum { return "has more than \(maximum) \(unit)" }
         return nil
     }
 
-    private static func `is`(_ instance: JSONValue, _ type: InstanceType, draft: Draft) -> Bool {
+    private static func hasType(_ instance: JSONValue, _ type: InstanceType, draft: JSONSchemaDraft)
+        -> Bool
+    {
         switch instance {
         case .null: type == .null
         case .bool: type == .boolean
@@ -70,45 +75,49 @@ extension Validator {
         }
     }
 
-    private static func check(_ number: ExactNumber, _ keywords: NumberKeywords) -> String? {
-        func text(_ bound: NumericBound) -> Substring { bound.written.text.prefix(80) }
+    private static func checkNumberKeywords(_ number: ExactNumber, _ keywords: NumberKeywords)
+        -> String?
+    {
+        func boundText(_ bound: NumericBound) -> Substring { bound.written.text.prefix(80) }
         if let bound = keywords.minimum, number < bound.value {
-            return "is less than \(text(bound))"
+            return "is less than \(boundText(bound))"
         }
         if let bound = keywords.maximum, number > bound.value {
-            return "is greater than \(text(bound))"
+            return "is greater than \(boundText(bound))"
         }
         if let bound = keywords.exclusiveMinimum, number <= bound.value {
-            return "is not greater than \(text(bound))"
+            return "is not greater than \(boundText(bound))"
         }
         if let bound = keywords.exclusiveMaximum, number >= bound.value {
-            return "is not less than \(text(bound))"
+            return "is not less than \(boundText(bound))"
         }
         if let bound = keywords.multipleOf, !number.isMultiple(of: bound.value) {
-            return "is not a multiple of \(text(bound))"
+            return "is not a multiple of \(boundText(bound))"
         }
         return nil
     }
 
-    private mutating func check(_ text: String, _ keywords: StringKeywords) throws(PayloadError)
+    private mutating func checkStringKeywords(_ text: String, _ keywords: StringKeywords)
+        throws(PayloadError)
         -> String?
     {
-        try spend(text.utf8.count / Self.instructionsPerStep)
+        try spendSteps(text.utf8.count / Self.instructionsPerStep)
         let length = text.unicodeScalars.count
-        if let problem = Self.check(
+        if let problem = Self.checkCount(
             count: length, of: "characters", keywords.minLength, keywords.maxLength)
         {
             return problem
         }
-        guard let pattern = keywords.pattern, try !matches(text, pattern) else { return nil }
+        guard let pattern = keywords.pattern, try !matchesPattern(text, pattern) else { return nil }
         return "does not match the pattern \"\(pattern.text.prefix(80))\""
     }
 
     /// Validates an instance against a meta-schema. The instance is valid if it compiles as a schema.
-    private mutating func checkSchema(_ instance: JSONValue, draft: Draft) throws(PayloadError)
+    private mutating func checkAgainstMetaSchema(_ instance: JSONValue, draft: JSONSchemaDraft)
+        throws(PayloadError)
         -> String?
     {
-        _ = try key(of: instance)
+        _ = try instanceKey(of: instance)
         var compiler = SchemaCompiler(references: [], isStrict: true)
         var problem: String?
         do {
@@ -116,7 +125,7 @@ extension Validator {
         } catch {
             problem = "is not a valid schema (\(error))"
         }
-        try spend(compiler.work / 16 + 16 * compiler.nodes.count)
+        try spendSteps(compiler.work / 16 + 16 * compiler.nodes.count)
         return problem
     }
 }

@@ -1,5 +1,5 @@
 /// A generator of small values, for the examples in compatibility messages.
-struct SampleGenerator {
+struct AvroSampleGenerator {
     private static let depthMax = 32
 
     let types: [AvroType]
@@ -31,7 +31,7 @@ struct SampleGenerator {
         case .fixed(let size):
             budget -= size
             return budget > 0 ? .bytes(Array(repeating: UInt8(ascii: "a"), count: size)) : nil
-        case .record: return record(id, depth: depth)
+        case .record: return sampleRecord(id, depth: depth)
         case .union(let branches):
             // Branches that are not records are tried first, because they end a recursive type.
             let candidates = branches.indices.prefix(budget)
@@ -48,7 +48,7 @@ struct SampleGenerator {
     }
 
     /// Returns a sample record. If `given` is not nil, the field at that position has the given value.
-    mutating func record(
+    mutating func sampleRecord(
         _ id: AvroTypeID, setting given: (position: Int, value: AvroValue)? = nil, depth: Int = 0
     ) -> AvroValue? {
         guard case .record(let fields) = types[id.index].kind else { return nil }

@@ -21,7 +21,7 @@ extension [UInt8] {
 }
 
 /// The encoder of Avro's binary encoding. It checks each value against its type as it writes.
-struct BinaryEncoder {
+struct AvroBinaryEncoder {
     let types: [AvroType]
 
     func write(

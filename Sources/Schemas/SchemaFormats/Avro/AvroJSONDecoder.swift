@@ -1,19 +1,20 @@
 internal import TextFormats
 
 /// The decoder of Avro's JSON encoding, and of the similar notation for defaults.
-struct JSONDecoder {
+struct AvroJSONDecoder {
     private let types: [AvroType]
     /// True for the notation of defaults, in which a value of a union has no label and unknown members are ignored.
     private let readsDefaults: Bool
-    private(set) var budget: ValueBudget
+    private(set) var budget: AvroValueBudget
 
-    init(types: [AvroType], readsDefaults: Bool, budget: ValueBudget) {
+    init(types: [AvroType], readsDefaults: Bool, budget: AvroValueBudget) {
         self.types = types
         self.readsDefaults = readsDefaults
         self.budget = budget
     }
 
-    mutating func value(_ json: JSONValue, as id: AvroTypeID, depth: Int = 0) throws(PayloadError)
+    mutating func decodeValue(_ json: JSONValue, as id: AvroTypeID, depth: Int = 0)
+        throws(PayloadError)
         -> AvroValue
     {
         try budget.charge(
@@ -21,12 +22,12 @@ struct JSONDecoder {
         switch (types[id.index].kind, json) {
         case (.union(let branches), _):
             return readsDefaults
-                ? try firstMatch(json, among: branches, depth: depth + 1)
-                : try labelled(json, among: branches, of: id, depth: depth + 1)
+                ? try decodeFirstMatchingBranch(json, among: branches, depth: depth + 1)
+                : try decodeLabelledBranch(json, among: branches, of: id, depth: depth + 1)
         case (.array(let items), .array(let elements)):
             var values: [AvroValue] = []
             for element in elements {
-                values.append(try value(element, as: items, depth: depth + 1))
+                values.append(try decodeValue(element, as: items, depth: depth + 1))
             }
             return .array(values)
         case (.map(let values), .object(let members)):
@@ -36,27 +37,27 @@ struct JSONDecoder {
                 entries.append(
                     .init(
                         key: member.name,
-                        value: try value(member.value, as: values, depth: depth + 1)))
+                        value: try decodeValue(member.value, as: values, depth: depth + 1)))
             }
             return .map(entries)
         case (.record(let fields), .object(let members)):
-            return try record(members, fields: fields, of: id, depth: depth + 1)
+            return try decodeRecord(members, fields: fields, of: id, depth: depth + 1)
         default:
-            guard let value = scalar(json, as: id) else {
+            guard let value = decodeScalar(json, as: id) else {
                 throw PayloadError(expected: types[id.index])
             }
             return value
         }
     }
 
-    private func scalar(_ json: JSONValue, as id: AvroTypeID) -> AvroValue? {
+    private func decodeScalar(_ json: JSONValue, as id: AvroTypeID) -> AvroValue? {
         let nonFinite = ["NaN", "Infinity", "-Infinity"]
         switch (types[id.index].kind, json) {
         case (.null, .null): return .null
         case (.boolean, .bool(let flag)): return .boolean(flag)
         case (.int, .number(let number)):
-            return integer(number).flatMap(Int32.init(exactly:)).map { .int($0) }
-        case (.long, .number(let number)): return integer(number).map { .long($0) }
+            return decodeInteger(number).flatMap(Int32.init(exactly:)).map { .int($0) }
+        case (.long, .number(let number)): return decodeInteger(number).map { .long($0) }
         case (.float, .number(let number)): return Float(number.text).map { .float($0) }
         case (.double, .number(let number)): return Double(number.text).map { .double($0) }
         case (.float, .string(let text)) where nonFinite.contains(text):
@@ -64,31 +65,31 @@ struct JSONDecoder {
         case (.double, .string(let text)) where nonFinite.contains(text):
             return Double(text).map { .double($0) }
         case (.string, .string(let text)): return .string(text)
-        case (.bytes, .string(let text)): return latin1(text).map { .bytes($0) }
+        case (.bytes, .string(let text)): return latin1Bytes(text).map { .bytes($0) }
         case (.fixed(let size), .string(let text)):
-            return latin1(text).flatMap { $0.count == size ? .bytes($0) : nil }
+            return latin1Bytes(text).flatMap { $0.count == size ? .bytes($0) : nil }
         case (.enumeration, .string(let symbol)):
             return types[id.index].positions[symbol].map { .enumeration($0) }
         default: return nil
         }
     }
 
-    private func integer(_ number: JSONNumber) -> Int64? {
+    private func decodeInteger(_ number: JSONNumber) -> Int64? {
         Int64(number.text) ?? (readsDefaults ? nil : number.int64)
     }
 
-    private func latin1(_ text: String) -> [UInt8]? {
+    private func latin1Bytes(_ text: String) -> [UInt8]? {
         let bytes = text.unicodeScalars.compactMap { UInt8(exactly: $0.value) }
         return bytes.count == text.unicodeScalars.count ? bytes : nil
     }
 
     /// Decodes the default of a union, which since Avro 1.12 may belong to any branch.
-    private mutating func firstMatch(
+    private mutating func decodeFirstMatchingBranch(
         _ json: JSONValue, among branches: [AvroTypeID], depth: Int
     ) throws(PayloadError) -> AvroValue {
         for (position, branch) in branches.enumerated() {
             do {
-                return .union(position, try value(json, as: branch, depth: depth))
+                return .union(position, try decodeValue(json, as: branch, depth: depth))
             } catch {
                 if budget.remaining == 0 { throw error }
             }
@@ -96,7 +97,7 @@ struct JSONDecoder {
         throw PayloadError("The value matches no branch of the union.")
     }
 
-    private mutating func labelled(
+    private mutating func decodeLabelledBranch(
         _ json: JSONValue, among branches: [AvroTypeID], of id: AvroTypeID, depth: Int
     ) throws(PayloadError) -> AvroValue {
         let members = json == .null ? [.init(name: "null", value: .null)] : json.members ?? []
@@ -106,10 +107,11 @@ struct JSONDecoder {
                 "A value of a union must name its branch, as in {\"\(labels.last { $0 != "null" } ?? "null")\": ...}. "
                     + "The branches are \(labels.joined(separator: ", ")).")
         }
-        return .union(position, try value(members[0].value, as: branches[position], depth: depth))
+        return .union(
+            position, try decodeValue(members[0].value, as: branches[position], depth: depth))
     }
 
-    private mutating func record(
+    private mutating func decodeRecord(
         _ members: [JSONValue.Member], fields: [AvroField], of id: AvroTypeID, depth: Int
     ) throws(PayloadError) -> AvroValue {
         var given: [Int: JSONValue] = [:]
@@ -126,7 +128,7 @@ struct JSONDecoder {
         for (position, field) in fields.enumerated() {
             do throws(PayloadError) {
                 if let json = given[position] ?? (readsDefaults ? field.defaultJSON : nil) {
-                    values.append(try value(json, as: field.type, depth: depth))
+                    values.append(try decodeValue(json, as: field.type, depth: depth))
                 } else {
                     values.append(try field.takeDefault(from: &budget))
                 }
@@ -140,7 +142,7 @@ struct JSONDecoder {
 
 extension AvroField {
     /// Returns the default for a record that lacks this field.
-    func takeDefault(from budget: inout ValueBudget) throws(PayloadError) -> AvroValue {
+    func takeDefault(from budget: inout AvroValueBudget) throws(PayloadError) -> AvroValue {
         guard let defaultValue else {
             throw PayloadError("The field is missing and has no default.")
         }

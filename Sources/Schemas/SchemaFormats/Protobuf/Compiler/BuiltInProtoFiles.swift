@@ -1,7 +1,7 @@
 /// The files that a schema may import without a reference, apart from libprotobuf's own google/protobuf files.
 ///
 /// Serializers do not register these files. The definitions have the published field names and numbers.
-enum BuiltInFiles {
+enum BuiltInProtoFiles {
     /// Returns the text of the file with this import path, or nil if it is not built in.
     static func text(of path: String) -> String? {
         if let body = googleTypes[path] {
@@ -10,7 +10,7 @@ enum BuiltInFiles {
         return confluentFiles[path].map { "syntax = \"proto3\"; \($0)" }
     }
 
-    private static func importing(_ path: String) -> String { "import \"\(path)\";" }
+    private static func importStatement(_ path: String) -> String { "import \"\(path)\";" }
 
     private static let decimal = """
         package confluent.type;
@@ -42,13 +42,13 @@ enum BuiltInFiles {
           QUARTER = 5; HALF = 6; YEAR = 7; }
         """,
         "google/type/color.proto": """
-        \(importing("google/protobuf/wrappers.proto"))
+        \(importStatement("google/protobuf/wrappers.proto"))
         message Color { float red = 1; float green = 2; float blue = 3; google.protobuf.FloatValue alpha = 4; }
         """,
         "google/type/date.proto":
             "message Date { int32 year = 1; int32 month = 2; int32 day = 3; }",
         "google/type/datetime.proto": """
-        \(importing("google/protobuf/duration.proto"))
+        \(importStatement("google/protobuf/duration.proto"))
         message DateTime { int32 year = 1; int32 month = 2; int32 day = 3; int32 hours = 4; int32 minutes = 5;
           int32 seconds = 6; int32 nanos = 7;
           oneof time_offset { google.protobuf.Duration utc_offset = 8; TimeZone time_zone = 9; } }
@@ -65,7 +65,7 @@ enum BuiltInFiles {
         "google/type/fraction.proto":
             "message Fraction { int64 numerator = 1; int64 denominator = 2; }",
         "google/type/interval.proto": """
-        \(importing("google/protobuf/timestamp.proto"))
+        \(importStatement("google/protobuf/timestamp.proto"))
         message Interval { google.protobuf.Timestamp start_time = 1; google.protobuf.Timestamp end_time = 2; }
         """,
         "google/type/latlng.proto": "message LatLng { double latitude = 1; double longitude = 2; }",

@@ -3,7 +3,7 @@ internal import TextFormats
 
 /// The members of a schema object. The accessors of this type check the type of a keyword's value, and return nil if
 /// the keyword is absent.
-struct KeywordSource {
+struct KeywordReader {
     let location: String
     private let members: [Identifier: JSONValue]
 
@@ -18,7 +18,7 @@ struct KeywordSource {
 
     func hasAny(of keywords: [String]) -> Bool { keywords.contains { self[$0] != nil } }
 
-    func value<Value>(
+    func convertedValue<Value>(
         _ keyword: String, _ expected: String, _ convert: (JSONValue) -> Value?
     ) throws(SchemaError) -> Value? {
         guard let json = self[keyword] else { return nil }
@@ -29,25 +29,27 @@ struct KeywordSource {
         return value
     }
 
-    func string(_ keyword: String) throws(SchemaError) -> String? {
-        try value(keyword, "a string", \.string)
+    func stringValue(_ keyword: String) throws(SchemaError) -> String? {
+        try convertedValue(keyword, "a string", \.string)
     }
 
-    func members(_ keyword: String) throws(SchemaError) -> [JSONValue.Member] {
-        try value(keyword, "an object", \.members) ?? []
+    func objectMembers(_ keyword: String) throws(SchemaError) -> [JSONValue.Member] {
+        try convertedValue(keyword, "an object", \.members) ?? []
     }
 
-    func number(_ keyword: String) throws(SchemaError) -> NumericBound? {
-        try value(keyword, "a number") { $0.number.map(NumericBound.init) }
+    func numericBound(_ keyword: String) throws(SchemaError) -> NumericBound? {
+        try convertedValue(keyword, "a number") { $0.number.map(NumericBound.init) }
     }
 
-    func count(_ keyword: String) throws(SchemaError) -> Int? {
-        try value(keyword, "a non-negative integer") { $0.number?.uint64.map { Int(clamping: $0) } }
+    func nonNegativeInteger(_ keyword: String) throws(SchemaError) -> Int? {
+        try convertedValue(keyword, "a non-negative integer") {
+            $0.number?.uint64.map { Int(clamping: $0) }
+        }
     }
 
-    func types() throws(SchemaError) -> [InstanceType]? {
+    func declaredTypes() throws(SchemaError) -> [InstanceType]? {
         let names = InstanceType.allCases.map(\.rawValue).joined(separator: ", ")
-        return try value("type", "one or more of \(names)") { json in
+        return try convertedValue("type", "one or more of \(names)") { json in
             let names = json.array ?? [json]
             var seen: Set<InstanceType> = []
             let types = names.compactMap { $0.string.flatMap(InstanceType.init) }
@@ -56,7 +58,7 @@ struct KeywordSource {
     }
 
     /// Returns the elements of an array of strings, or nil for any other JSON value.
-    static func names(in json: JSONValue) -> [Identifier]? {
+    static func stringElements(in json: JSONValue) -> [Identifier]? {
         let names = json.array?.compactMap { $0.string.map { Identifier($0) } }
         return names?.count == json.array?.count ? names : nil
     }

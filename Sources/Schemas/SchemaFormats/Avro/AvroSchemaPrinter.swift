@@ -1,7 +1,7 @@
 internal import TextFormats
 
 /// The writer of schema text in the form of Java's `Schema.toString()`, which Confluent's registry stores.
-struct SchemaPrinter {
+struct AvroSchemaPrinter {
     private let types: [AvroType]
     private let sortsAttributes: Bool
     private let inlinesImports: Bool
@@ -20,34 +20,36 @@ struct SchemaPrinter {
 
     /// Returns the schema text, and whether the text is complete. Only inlined imports can exceed the limit on nesting.
     consuming func text(of root: AvroTypeID) -> (text: String, isComplete: Bool) {
-        write(root, namespace: nil, depth: 1)
+        writeType(root, namespace: nil, depth: 1)
         return (writer.text, !isTooDeep)
     }
 
-    private mutating func write(_ id: AvroTypeID, namespace: String?, depth: Int) {
+    private mutating func writeType(_ id: AvroTypeID, namespace: String?, depth: Int) {
         guard depth <= AvroLimits.schemaDepthMax else { return isTooDeep = true }
         let type = types[id.index]
         if case .union(let branches) = type.kind {
             writer.beginArray()
-            for branch in branches { write(branch, namespace: namespace, depth: depth + 1) }
+            for branch in branches { writeType(branch, namespace: namespace, depth: depth + 1) }
             return writer.endArray()
         }
         if let name = type.name {
             guard inlinesImports || !type.isImported, defined.insert(id).inserted else {
-                return writer.string(Self.text(of: name, in: namespace))
+                return writer.string(Self.relativeName(of: name, in: namespace))
             }
         } else if type.properties.isEmpty, AvroType.Kind.primitives[type.label] != nil {
             return writer.string(type.label)
         }
-        writeHead(of: type, namespace: namespace)
+        writeTypeHeader(of: type, namespace: namespace)
         switch type.kind {
         case .array(let element), .map(let element):
             writer.name(type.label == "array" ? "items" : "values")
-            write(element, namespace: namespace, depth: depth + 1)
+            writeType(element, namespace: namespace, depth: depth + 1)
         case .record(let fields):
             writer.name("fields")
             writer.beginArray()
-            for field in fields { write(field, namespace: type.name?.namespace, depth: depth + 2) }
+            for field in fields {
+                writeField(field, namespace: type.name?.namespace, depth: depth + 2)
+            }
             writer.endArray()
         case .enumeration(let symbols):
             writeList("symbols", symbols)
@@ -59,11 +61,11 @@ struct SchemaPrinter {
         }
         writeMembers(type.properties)
         writeAliases(
-            type.aliases.map { Self.text(of: $0, in: type.name?.namespace, isAlias: true) })
+            type.aliases.map { Self.relativeName(of: $0, in: type.name?.namespace, isAlias: true) })
         writer.endObject()
     }
 
-    private mutating func writeHead(of type: AvroType, namespace: String?) {
+    private mutating func writeTypeHeader(of type: AvroType, namespace: String?) {
         writer.beginObject()
         writeMember("type", type.isError ? "error" : type.kind.keyword)
         guard let name = type.name else { return }
@@ -72,11 +74,11 @@ struct SchemaPrinter {
         writeMember("doc", type.doc)
     }
 
-    private mutating func write(_ field: AvroField, namespace: String?, depth: Int) {
+    private mutating func writeField(_ field: AvroField, namespace: String?, depth: Int) {
         writer.beginObject()
         writeMember("name", field.name)
         writer.name("type")
-        write(field.type, namespace: namespace, depth: depth + 1)
+        writeType(field.type, namespace: namespace, depth: depth + 1)
         writeMember("doc", field.doc)
         if let value = field.defaultJSON { writeMembers([.init(name: "default", value: value)]) }
         writeMember("order", field.order)
@@ -85,7 +87,9 @@ struct SchemaPrinter {
         writer.endObject()
     }
 
-    private static func text(of name: AvroName, in namespace: String?, isAlias: Bool = false)
+    private static func relativeName(
+        of name: AvroName, in namespace: String?, isAlias: Bool = false
+    )
         -> String
     {
         if isAlias, name.namespace == nil, namespace != nil { return "." + name.name }

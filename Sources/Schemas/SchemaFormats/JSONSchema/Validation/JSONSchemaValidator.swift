@@ -8,7 +8,7 @@ struct ValidationFailure {
     /// The member names and item indexes from the offending value up to the validated instance.
     var reversedPath: [String] = []
 
-    func inside(_ segment: String) -> ValidationFailure {
+    func addingPathSegment(_ segment: String) -> ValidationFailure {
         ValidationFailure(node: node, problem: problem, reversedPath: reversedPath + [segment])
     }
 }
@@ -18,7 +18,7 @@ struct ValidationFailure {
 ///
 /// The validator's methods return a `ValidationFailure` for an invalid value, and throw if they exceed a limit. A
 /// schema of a few hundred bytes can otherwise take exponential time.
-struct Validator {
+struct JSONSchemaValidator {
     static let depthMax = 256
     /// The number of pattern instructions, or of bytes compared, that count as one step.
     static let instructionsPerStep = 256
@@ -45,7 +45,7 @@ struct Validator {
         (self.graph, remainingSteps, patternDiscount) = (graph, stepsMax, 1)
     }
 
-    mutating func spend(_ steps: Int) throws(PayloadError) {
+    mutating func spendSteps(_ steps: Int) throws(PayloadError) {
         if SchemaCancellation.isCancelled(spending: steps, of: remainingSteps) {
             remainingSteps = -1
             throw PayloadError(SchemaCancellation.message)
@@ -60,15 +60,17 @@ struct Validator {
         -> ValidationFailure?
     {
         var evaluated = EvaluatedPositions()
-        return try apply(id, to: instance, &evaluated)
+        return try applySchema(id, to: instance, &evaluated)
     }
 
     /// Evaluates a schema. If the instance is valid, this method adds the children that the schema evaluated to
     /// `evaluated`.
-    mutating func apply(_ id: NodeID, to instance: JSONValue, _ evaluated: inout EvaluatedPositions)
+    mutating func applySchema(
+        _ id: NodeID, to instance: JSONValue, _ evaluated: inout EvaluatedPositions
+    )
         throws(PayloadError) -> ValidationFailure?
     {
-        try spend(1)
+        try spendSteps(1)
         guard dynamicScope.count < Self.depthMax else {
             throw PayloadError("Validation applies schemas more than \(Self.depthMax) levels deep.")
         }
@@ -80,7 +82,7 @@ struct Validator {
         }
         var own = EvaluatedPositions()
         if let violation = try applySubschemas(id, to: instance, &own) { return violation }
-        if let items = instance.array, let violation = try validate(items, against: id, &own) {
+        if let items = instance.array, let violation = try validateItems(items, against: id, &own) {
             return violation
         }
         if instance.members != nil,
@@ -88,7 +90,7 @@ struct Validator {
         {
             return violation
         }
-        try spend(own.count / 8)
+        try spendSteps(own.count / 8)
         evaluated.formUnion(own)
         return nil
     }
@@ -99,21 +101,21 @@ struct Validator {
         let node = graph.nodes[id]
         for reference in node.keywords.references {
             // A dynamic reference searches each enclosing scope for its anchor.
-            try spend(
+            try spendSteps(
                 reference.dynamicAnchor.map { dynamicScope.count * (1 + $0.utf8.count / 64) / 8 }
                     ?? 0)
         }
-        for part in node.keywords.references.map(target) + (node.keywords.allOf ?? []) {
-            if let violation = try apply(part, to: instance, &evaluated) { return violation }
+        for part in node.keywords.references.map(referenceTarget) + (node.keywords.allOf ?? []) {
+            if let violation = try applySchema(part, to: instance, &evaluated) { return violation }
         }
         if let branches = node.keywords.anyOf {
             let enough = graph.hasUnevaluatedKeywords ? branches.count : 1
-            guard try countMatches(branches, instance, upTo: enough, &evaluated) > 0 else {
+            guard try countMatchingBranches(branches, instance, upTo: enough, &evaluated) > 0 else {
                 return ValidationFailure(node: id, problem: "matches none of the schemas of anyOf")
             }
         }
         if let branches = node.keywords.oneOf {
-            let count = try countMatches(branches, instance, upTo: 2, &evaluated)
+            let count = try countMatchingBranches(branches, instance, upTo: 2, &evaluated)
             guard count == 1 else {
                 return ValidationFailure(
                     node: id,
@@ -124,24 +126,24 @@ struct Validator {
             return ValidationFailure(node: id, problem: "matches the schema of not")
         }
         guard let condition = node.keywords.condition,
-            let branch = try apply(condition.if, to: instance, &evaluated) == nil
+            let branch = try applySchema(condition.if, to: instance, &evaluated) == nil
                 ? condition.then : condition.else
         else { return nil }
-        return try apply(branch, to: instance, &evaluated)
+        return try applySchema(branch, to: instance, &evaluated)
     }
 
-    private mutating func countMatches(
+    private mutating func countMatchingBranches(
         _ branches: [NodeID], _ instance: JSONValue, upTo limit: Int,
         _ evaluated: inout EvaluatedPositions
     ) throws(PayloadError) -> Int {
         var count = 0
         for branch in branches where count < limit {
-            if try apply(branch, to: instance, &evaluated) == nil { count += 1 }
+            if try applySchema(branch, to: instance, &evaluated) == nil { count += 1 }
         }
         return count
     }
 
-    private func target(of reference: Reference) -> NodeID {
+    private func referenceTarget(of reference: SubschemaReference) -> NodeID {
         guard let anchor = reference.dynamicAnchor else { return reference.target }
         return dynamicScope.lazy.compactMap { graph.resources[$0][anchor] }.first
             ?? reference.target
