@@ -122,7 +122,7 @@ class SchemaIDValidation(WithRegistry):
     def framed(self, subject, name):
         return b"\0" + self.registry.register(subject, record_schema(name)).to_bytes(4, "big") + b"payload of a record"
 
-    def test_records_without_a_registered_id_are_rejected_with_every_codec(self):
+    def test_the_broker_rejects_records_without_a_registered_schema_id_with_every_compression_codec(self):
         self.cluster.create_topic("checked", confluent_value_schema_validation="true")
         good, foreign = self.framed("checked-value", "Good"), self.framed("other-value", "Foreign")
         for codec in "none", "gzip", "zstd":
@@ -154,13 +154,13 @@ class SchemaIDValidation(WithRegistry):
         renamed = {"value": b"bare", "headers": [("_xvalue_schema_id", good[:5])]}
         self.assertEqual(self.produce("checked", accepted, renamed)[1], KafkaError.INVALID_RECORD)
 
-    def test_a_batch_that_is_validated_off_the_event_loop_is_checked_too(self):
+    def test_the_broker_checks_schema_ids_in_a_batch_that_it_validates_on_a_worker_thread(self):
         self.cluster.create_topic("large", confluent_value_schema_validation="true")
         settings = {"compression.type": "zstd", "message.max.bytes": 20_000_000}
         for prefix, error in (self.framed("large-value", "Large"), None), (b"\0\x7f\0\0\0", KafkaError.INVALID_RECORD):
             self.assertEqual(self.produce("large", {"value": prefix + bytes(8_000_000)}, **settings), [error])
 
-    def test_an_id_is_accepted_as_soon_as_it_is_registered(self):
+    def test_the_broker_accepts_a_schema_id_as_soon_as_the_schema_is_registered(self):
         strategy = {"confluent.key.subject.name.strategy": STRATEGY + "TopicRecordNameStrategy"}
         self.cluster.create_topic("fresh", confluent_key_schema_validation="true", **strategy)
         producer = KafkaProducer(bootstrap_servers=self.cluster.bootstrap, retries=0, enable_idempotence=False)

@@ -67,7 +67,7 @@ class AvroCase(SchemaCase):
 
 
 class Text(AvroCase):
-    def test_canonical_text_has_the_form_of_javas_library(self):
+    def test_canonical_avro_text_equals_the_output_of_the_java_avro_library(self):
         for given, expected in [
             ('{ "type": "string" } // comment', '"string"'),
             ('{"x":1e3,"type":"int","y":"//"}', '{"type":"int","x":1000.0,"y":"//"}'),
@@ -92,7 +92,7 @@ class Text(AvroCase):
             self.assertEqual(self.call("parse", parsed(given))["canonical"], expected)
             self.assertEqual(self.call("parse", parsed(expected))["canonical"], expected)
 
-    def test_normalization_sorts_custom_attributes(self):
+    def test_normalizing_an_avro_schema_sorts_its_custom_attributes(self):
         self.assertEqual(
             self.call("parse", parsed('{"b":{"y":1,"x":2},"type":"int","a":1}'))["normalized"],
             '{"type":"int","a":1,"b":{"x":2,"y":1}}',
@@ -107,7 +107,7 @@ class Text(AvroCase):
         self.assertEqual(self.call("parse", subject)["canonical"], '["null","b.R"]')
         self.assertEqual(self.decode(subject, b"\2\0")["value"], '{"b.R":{"e":"A"}}')
 
-    def test_invalid_schemas_are_rejected_with_the_cause(self):
+    def test_an_invalid_avro_schema_is_rejected_with_an_error_that_names_the_cause(self):
         for given, cause in [
             ("{", "not valid JSON"),
             ('"Missing"', "not defined"),
@@ -128,7 +128,7 @@ class Text(AvroCase):
         ]:
             self.assertIn(cause, self.call("parse", parsed(given)).get("schemaError", ""), given)
 
-    def test_a_stored_schema_may_have_an_invalid_default(self):
+    def test_an_already_registered_avro_schema_is_parsed_even_if_a_default_is_invalid(self):
         stored = parsed(record(("a", "string", {"default": None})), is_new=False)
         self.assertIn('"default":null', self.call("parse", stored)["canonical"])
         self.assertEqual(self.compare(parsed(record()), stored), [])
@@ -136,7 +136,7 @@ class Text(AvroCase):
 
 
 class Compatibility(AvroCase):
-    def test_a_rejection_names_the_field_and_has_an_example_and_a_fix(self):
+    def test_an_avro_incompatibility_names_the_field_and_has_an_example_record_and_a_fix(self):
         def nested(*fields):
             return record(("id", "long"), ("lines", {"type": "array", "items": ["null", record(*fields, name="Line")]}))
 
@@ -158,7 +158,7 @@ class Compatibility(AvroCase):
         self.assertEqual((found["kind"], found["path"]), ("READER_FIELD_MISSING_DEFAULT_VALUE", "/fields/0"))
         self.assertRegex(found["suggestion"], r'"default": 1.*"aliases": \["old"\]')
 
-    def test_a_changed_scale_or_time_unit_is_a_warning_and_its_records_are_misread(self):
+    def test_changing_an_avro_decimal_scale_or_time_unit_warns_that_records_would_be_misread(self):
         millis, micros = ({"type": "long", "logicalType": f"timestamp-{unit}"} for unit in ("millis", "micros"))
         for old, new, kind in [
             (decimal(2), decimal(3), "DECIMAL_SCALE_CHANGED"),
@@ -176,7 +176,7 @@ class Compatibility(AvroCase):
 class Differential(AvroCase):
     rounds = 60
 
-    def test_binary_and_json_encodings_agree_with_fastavro(self):
+    def test_avro_binary_and_json_encodings_agree_with_fastavro(self):
         for seed in range(self.rounds):
             generator = Generator(random.Random(seed))
             definition = generator.record()
@@ -187,7 +187,7 @@ class Differential(AvroCase):
                 self.assertEqual(self.encode(canonical, text), payload, seed)
                 self.assertEqual(from_json(json.loads(text), definition), read(payload, definition), seed)
 
-    def test_compatible_schemas_resolve_as_in_fastavro_and_examples_of_rejections_fail(self):
+    def test_avro_compatibility_verdicts_agree_with_schema_resolution_in_fastavro(self):
         scenarios, verdicts = Scenarios(self), []
         checker = avro.compatibility.ReaderWriterCompatibilityChecker
         for seed in range(self.rounds * 3):
@@ -212,7 +212,7 @@ class Differential(AvroCase):
                 self.assertTrue(ours == theirs or has_promotion_first(reader), (seed, ours, theirs))
         self.assertGreater(min(verdicts.count(True), verdicts.count(False)), len(verdicts) // 5)
 
-    def test_resolution_selects_the_union_branch_of_the_writers_type_before_a_promoted_type(self):
+    def test_avro_resolution_prefers_the_union_branch_with_the_writers_type_to_a_promoted_type(self):
         resolved = Scenarios(self).call("resolve", schema='["double", "int"]', writer='"int"', payload=long(5))
         self.assertEqual(resolved, long(1) + long(5))
 
@@ -226,7 +226,7 @@ class Differential(AvroCase):
             self.assertEqual(len(list(fastavro.block_reader(io.BytesIO(ours)))), 3)
             self.assertEqual(len(ours) < 50_000, codec != "null")
 
-    def test_blocks_with_sizes_and_top_level_bytes_are_decoded(self):
+    def test_the_avro_decoder_accepts_the_special_encodings_that_other_serializers_write(self):
         blocks = long(-2) + long(2) + long(1) + long(2) + long(1) + long(3) + long(0)
         self.assertEqual(self.decode(parsed({"type": "array", "items": "int"}), blocks)["value"], "[1,2,3]")
         self.assertEqual(self.decode(parsed('"bytes"'), b"ab")["value"], '"ab"')
@@ -305,7 +305,7 @@ class HostileInput(AvroCase):
         self.addCleanup(self.process.communicate)
         self.addCleanup(self.process.kill)
 
-    def test_a_declared_length_that_exceeds_the_payload_is_rejected(self):
+    def test_an_avro_value_whose_declared_length_exceeds_the_payload_is_rejected(self):
         nulls, endless = {"type": "array", "items": "null"}, record(("next", "R"))
         for definition, payload, cause in [
             ('"string"', long(2**62), "length"),
@@ -327,7 +327,7 @@ class HostileInput(AvroCase):
                 cause, self.decode(parsed(definition), payload).get("payloadError", ""), (definition, payload)
             )
 
-    def test_the_deepest_schemas_and_values_fit_a_small_stack(self):
+    def test_avro_schemas_and_values_at_the_nesting_limit_do_not_overflow_a_small_stack(self):
         def arrays(depth, leaf):
             return '{"type":"array","items":' * depth + leaf + "}" * depth
 
@@ -344,7 +344,7 @@ class HostileInput(AvroCase):
             self.assertIsNone(self.read_error(payload, definition, definition))
             self.assertIn("nested", self.decode(parsed(definition), b"\2" * 100_000)["payloadError"])
 
-    def test_schemas_that_expand_exponentially_or_form_long_chains_are_bounded(self):
+    def test_avro_schemas_with_huge_expansions_are_parsed_and_compared_with_bounded_work(self):
         def chain(length, leaf, fields, **attributes):
             links = [record(("leaf", leaf, {"default": 0}), name="T0")] + [
                 record(*((name, f"T{level - 1}", attributes) for name in fields), name=f"T{level}")
@@ -366,7 +366,7 @@ class HostileInput(AvroCase):
 class Fuzzing(AvroCase):
     rounds = 400
 
-    def test_mutated_schemas_payloads_and_json_never_crash(self):
+    def test_randomly_mutated_input_never_crashes_the_avro_parser_or_decoders(self):
         words = [
             '"',
             "{",

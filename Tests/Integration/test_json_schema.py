@@ -37,7 +37,7 @@ def accepts(document, instance):
 
 
 class OfficialSuite(SchemaCase):
-    def test_every_required_test_of_each_draft_passes(self):
+    def test_the_validator_passes_the_required_tests_of_the_official_json_schema_suite(self):
         for draft, address in DRAFTS.items():
             # The suite expects these documents at a web server. Here they are registered references.
             remotes = {
@@ -114,7 +114,7 @@ class Compatibility(SchemaCase):
         (closed({"next": {"$ref": "#"}}), closed({"next": {"$ref": "#"}, "a": STRING})),
     ]
 
-    def test_each_incompatibility_reports_its_kind_a_fix_and_an_example_record(self):
+    def test_each_json_schema_incompatibility_is_reported_with_its_kind_a_fix_and_an_example_record(self):
         for old, new, kind in self.REJECTED:
             # The change is nested, so that the example needs an enclosing record.
             old, new = (
@@ -128,16 +128,16 @@ class Compatibility(SchemaCase):
                 example = json.loads(found["example"])
                 self.assertEqual((accepts(old, example), accepts(new, example)), (True, False))
 
-    def test_changes_that_loosen_a_constraint_are_backward_compatible(self):
+    def test_loosening_a_json_schema_constraint_is_backward_compatible(self):
         for old, new in self.ACCEPTED:
             self.assertEqual(self.compare(of(old), of(new)), [], (old, new))
 
-    def test_the_lenient_policy_permits_optional_properties_in_an_open_model(self):
+    def test_the_lenient_policy_permits_adding_optional_properties_to_an_open_content_model(self):
         old = of(record({"a": STRING}))
         self.assertEqual(self.compare(old, of(closed({"b": STRING})), "LENIENT"), [])
         self.assertNotEqual(self.compare(old, of(record({"b": STRING}, required=["b"])), "LENIENT"), [])
 
-    def test_a_list_cannot_become_a_tuple(self):
+    def test_changing_a_json_schema_array_from_a_list_to_a_tuple_is_incompatible(self):
         found = self.compare(of({"type": "array", "items": INTEGER}), of({"type": "array", "items": [INTEGER]}))
         self.assertEqual([entry["kind"] for entry in found], ["ITEM_ADDED_TO_OPEN_CONTENT_MODEL"])
 
@@ -148,12 +148,12 @@ class Compatibility(SchemaCase):
         )
         self.assertIn("address.zip", self.compare(old, new)[0]["description"])
 
-    def test_a_breaking_change_that_the_rules_ignore_is_a_warning(self):
+    def test_a_breaking_json_schema_change_that_confluents_rules_allow_is_reported_as_a_warning(self):
         old, new = of(record({})), of(record({}, required=["id"]))
         self.assertEqual(self.compare(old, new), [])
         self.assertEqual(self.compare(old, new, severity="warning")[0]["example"], "{}")
 
-    def test_random_compatible_schemas_accept_the_writers_random_data(self):
+    def test_a_json_schema_that_is_reported_as_compatible_accepts_random_records_of_the_writers_schema(self):
         generator = random.Random(1)
         instances = [random_instance(generator, 2) for _ in range(60)]
         compatible = 0
@@ -198,7 +198,7 @@ def random_instance(generator, depth):
 
 
 class HostileInput(SchemaCase):
-    def test_invalid_schemas_are_rejected_with_their_cause(self):
+    def test_an_invalid_json_schema_is_rejected_with_an_error_that_names_the_cause(self):
         cases = [
             ("{", "not JSON"),
             ("[" * 100_000, "not JSON"),
@@ -222,7 +222,7 @@ class HostileInput(SchemaCase):
         for text, cause in cases:
             self.assertIn(cause, self.call("parse", schema("JSON", text)).get("schemaError", ""))
 
-    def test_validating_against_a_hostile_schema_stops_at_the_step_limit(self):
+    def test_validating_against_an_expensive_json_schema_stops_at_the_step_limit(self):
         doubling = {f"d{level}": {"allOf": [{"$ref": f"#/definitions/d{level + 1}"}] * 2} for level in range(40)}
         cases = [
             ({"pattern": "^(a+)+$"}, "a" * 100_000 + "!", "does not match"),
@@ -235,7 +235,7 @@ class HostileInput(SchemaCase):
             self.assertIn(cause, self.call("encode", of(document), value=json.dumps(instance)).get("payloadError", ""))
         self.assertIn("payload", self.call("encode", of({"multipleOf": 0.5}), value="1e999999999999999999999"))
 
-    def test_comparing_hostile_schemas_stops_at_the_step_limit(self):
+    def test_comparing_expensive_json_schemas_stops_at_the_step_limit(self):
         chain = {f"d{level}": record({"a": {"$ref": f"#/definitions/d{level + 1}"}}) for level in range(2000)}
         deep = of({"definitions": {**chain, "d2000": {}}, "$ref": "#/definitions/d0"})
         self.assertEqual(self.compare(deep, deep)[0]["kind"], "COMPARISON_LIMIT_EXCEEDED")

@@ -72,7 +72,7 @@ class ConfluentLibrary(unittest.TestCase):
         status, response = self.rest.call("POST", path, body)
         return response["id"] if status == 200 else response
 
-    def test_a_schema_as_the_library_prints_it_has_the_id_of_the_original_text(self):
+    def test_a_protobuf_schema_keeps_its_id_when_confluents_java_library_reprints_it(self):
         for number, (name, schema) in enumerate(SCHEMAS.items()):
             with self.subTest(name):
                 original = self.post(f"/subjects/text-{number}/versions", schema)
@@ -82,12 +82,12 @@ class ConfluentLibrary(unittest.TestCase):
                         self.post(f"/subjects/text-{number}{path}", schema, self.forms[name]["canonical"]), original
                     )
 
-    def test_repeated_option_fields_and_their_list_have_one_id_across_subjects(self):
+    def test_a_protobuf_schema_has_the_same_id_whether_an_option_is_repeated_or_written_as_a_list(self):
         schema = SCHEMAS["repeated messages"]
         printed = self.post("/subjects/from-java/versions", schema, self.forms["repeated messages"]["canonical"])
         self.assertEqual(self.post("/subjects/from-a-file/versions", schema), printed)
 
-    def test_a_normalizing_look_up_finds_the_normalized_and_the_derived_forms_of_the_library(self):
+    def test_a_look_up_with_normalization_finds_a_schema_that_confluents_java_library_has_rewritten(self):
         for number, (name, schema) in enumerate(SCHEMAS.items()):
             forms = [] if name in NORMALIZED_WITH_LOSS or not self.forms[name]["normalized"] else ["normalized"]
             forms += ["derived"] if name in DERIVED_WITHOUT_LOSS else []
@@ -98,12 +98,12 @@ class ConfluentLibrary(unittest.TestCase):
                     path = f"/subjects/normalized-{number}?normalize=true"
                     self.assertEqual(self.post(path, schema, self.forms[name][form]), original)
 
-    def test_a_map_entry_with_the_name_that_the_library_derives_is_accepted(self):
+    def test_the_registry_accepts_the_map_entry_names_that_confluents_java_library_generates(self):
         self.assertIn("message m2xEntry", self.forms["maps"]["derived"])
         for form in "derived", "serialized":
             self.assertIsInstance(self.post("/subjects/maps/versions", SCHEMAS["maps"], self.forms["maps"][form]), int)
 
-    def test_schemas_whose_options_have_different_meanings_have_different_ids(self):
+    def test_protobuf_schemas_whose_options_have_different_meanings_get_different_ids(self):
         options = [
             'tag: ["a", "b"]',
             'tag: ["b", "a"]',
@@ -126,7 +126,7 @@ class ConfluentLibrary(unittest.TestCase):
         for path in "/subjects/distinct/versions", "/subjects/distinct-normalized/versions?normalize=true":
             self.assertEqual(len({self.post(path, schema) for schema in schemas}), len(schemas))
 
-    def test_the_built_in_imports_declare_the_types_and_fields_of_the_library(self):
+    def test_the_built_in_protobuf_imports_declare_the_same_fields_as_confluents_java_library(self):
         self.assertGreaterEqual(len(self.built_in), 30)
         for path, encoded in self.built_in.items():
             file = descriptor_pb2.FileDescriptorProto.FromString(base64.b64decode(encoded))

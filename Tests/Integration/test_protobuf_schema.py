@@ -188,11 +188,11 @@ class AgreementWithProtoc(SchemaCase):
             descriptor_pb2.FileDescriptorProto.FromString(base64.b64decode(self.parse(text)["serialized"]))
         )
 
-    def test_the_canonical_text_keeps_every_construct_and_drops_comments(self):
+    def test_the_canonical_protobuf_text_keeps_everything_except_comments(self):
         self.assertEqual(self.parse(EVERYTHING.replace(";\n", "; // comment\n\n"))["canonical"], EVERYTHING)
         self.assertEqual(self.descriptor(EVERYTHING), without_json_names(protoc(EVERYTHING)[-1]))
 
-    def test_random_files_have_the_descriptors_of_protoc_and_stable_texts(self):
+    def test_random_proto_files_compile_to_the_same_descriptors_as_with_protoc(self):
         generator = random.Random(1)
         for text in [random_file(generator) for _ in range(25)]:
             self.assertEqual(self.descriptor(text), without_json_names(protoc(text)[-1]))
@@ -204,20 +204,20 @@ class AgreementWithProtoc(SchemaCase):
             self.assertEqual(self.parse(decompiled)["canonical"], decompiled)
             self.assertEqual(self.compare(of(text), of(decompiled)), [])
 
-    def test_mutated_files_are_valid_exactly_if_protoc_accepts_them(self):
+    def test_a_mutated_proto_file_is_accepted_if_and_only_if_protoc_accepts_it(self):
         generator = random.Random(2)
         for _ in range(150):
             text = mutate(generator, random_file(generator), [" ", "{", "}", "0", ".", '"', "repeated ", "/*", "-"])
             self.assertEqual("canonical" in self.call("parse", of(text)), protoc(text) is not None, text)
 
-    def test_random_records_have_the_encodings_of_the_official_library(self):
+    def test_random_protobuf_records_are_encoded_as_googles_protobuf_library_encodes_them(self):
         generator = random.Random(3)
         for text in [random_file(generator) for _ in range(20)]:
             message_class = first_message(text)
             for _ in range(5):
                 self.check_encodings(text, fill(generator, message_class(), 2))
 
-    def test_well_known_types_have_their_own_json_forms(self):
+    def test_protobuf_well_known_types_use_their_special_json_mappings(self):
         message_class = first_message(WELL_KNOWN)
         value = {
             "a": {"@type": "type.googleapis.com/M", "w": "7"},
@@ -240,13 +240,13 @@ class AgreementWithProtoc(SchemaCase):
         payload = base64.b64decode(self.call("encode", of(text), value=json.dumps(expected))["payload"])
         self.assertEqual(type(message).FromString(payload[1:]), message)
 
-    def test_message_indexes_count_map_entries_only_in_a_registered_descriptor(self):
+    def test_message_indexes_count_map_entries_only_if_the_schema_was_registered_as_a_descriptor(self):
         text = 'syntax = "proto3"; message A {} message B { map<string, string> m = 1; message C { int32 c = 1; } }'
         decompiled = self.parse(self.parse(text)["serialized"])["canonical"]
         self.assertEqual(self.decode(of(text), b"\x04\x02\x00\x08\x07"), {"value": '{"c":7}'})
         self.assertEqual(self.decode(of(decompiled), b"\x04\x02\x02\x08\x07"), {"value": '{"c":7}'})
 
-    def test_built_in_imports_and_undeclared_options_need_no_reference(self):
+    def test_a_proto_file_needs_no_schema_reference_for_built_in_imports_or_undeclared_options(self):
         self.parse("""syntax = "proto3"; import "google/type/money.proto"; import "confluent/type/decimal.proto";
             import "validate/validate.proto";
             message M { google.type.Money m = 1 [(validate.rules).message.required = true];
@@ -298,7 +298,7 @@ class Compatibility(SchemaCase):
                 self.assertIn("payloadError", self.call("read", reader, writer=writer, payload=payload), kind)
                 self.assertEqual(self.call("read", writer, writer=writer, payload=payload), {})
 
-    def test_required_fields_packages_and_references_are_compared(self):
+    def test_a_protobuf_change_to_a_required_field_a_package_or_an_imported_type_is_incompatible(self):
         optional, required = of("message M {}"), of("message M { required int32 a = 1; }")
         root = 'syntax = "proto3"; import "d.proto"; message M { D d = 1; }'
         old, new = (
@@ -310,7 +310,7 @@ class Compatibility(SchemaCase):
             ["REQUIRED_FIELD_ADDED", "REQUIRED_FIELD_REMOVED", "PACKAGE_CHANGED", "FIELD_SCALAR_KIND_CHANGED"],
         )
 
-    def test_a_changed_decimal_scale_is_a_warning(self):
+    def test_changing_the_scale_of_a_protobuf_decimal_is_reported_as_a_warning(self):
         old, new = (
             proto3(f"""import "confluent/meta.proto"; import "confluent/type/decimal.proto"; message M {{
             confluent.type.Decimal price = 1 [(confluent.field_meta) = {{
@@ -322,7 +322,7 @@ class Compatibility(SchemaCase):
 
 
 class HostileInput(SchemaCase):
-    def test_invalid_schemas_are_rejected_with_their_cause(self):
+    def test_an_invalid_protobuf_schema_is_rejected_with_an_error_that_names_the_cause(self):
         cases = [
             ("message M { int32 a = 1 }", "line 1"),
             ("message M {" * 100_000, "levels deep"),
@@ -339,7 +339,7 @@ class HostileInput(SchemaCase):
         for text, cause in cases:
             self.assertIn(cause, self.call("parse", of(text)).get("schemaError", ""))
 
-    def test_options_cannot_exhaust_the_stack_of_libprotobuf(self):
+    def test_deeply_nested_protobuf_options_do_not_overflow_the_stack_of_libprotobuf(self):
         head = (
             'syntax = "proto2"; import "google/protobuf/descriptor.proto";'
             "message M0 { optional M0 o = 1; optional int32 i = 2; optional M1 next = 3; }"
@@ -366,7 +366,7 @@ class HostileInput(SchemaCase):
         for text, cause in cases:
             self.assertIn(cause, self.call("parse", of(text)).get("schemaError", ""))
 
-    def test_payloads_with_false_lengths_deep_nesting_or_huge_defaults_are_rejected(self):
+    def test_a_protobuf_payload_that_exceeds_a_decoding_limit_is_rejected(self):
         recursive = proto3("message M { M m = 1; string s = 2; }")
         nested = b""
         for _ in range(70):
@@ -387,7 +387,7 @@ class HostileInput(SchemaCase):
         for subject, payload, cause in cases:
             self.assertIn(cause, self.decode(subject, payload).get("payloadError", ""))
 
-    def test_mutated_files_descriptors_and_records_never_crash(self):
+    def test_randomly_mutated_input_never_crashes_the_protobuf_parser_or_decoder(self):
         generator = random.Random(4)
         descriptor = base64.b64decode(self.call("parse", of(EVERYTHING))["serialized"])
         value = '{"a":{"@type":"x/M","d":"1.5s"},"m":"a","s":{"x":[1,"a"]},"t":["2026-01-31T00:00:00.5+01:00"],"w":1}'

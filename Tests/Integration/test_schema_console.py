@@ -44,7 +44,7 @@ class ConsoleTools(RegistryCase):
     def consume(self, name, topic, count, *flags, **more):
         return self.tool(name, topic, "--from-beginning", "--max-messages", str(count), *flags, **more)
 
-    def test_python_reads_what_the_producers_write_and_the_consumers_print_what_python_writes(self):
+    def test_the_schema_console_tools_exchange_records_with_confluents_python_serializers(self):
         for kind, prefix in TOOLS.items():
             self.tool(
                 f"{prefix}-console-producer",
@@ -59,7 +59,7 @@ class ConsoleTools(RegistryCase):
             printed = self.consume(f"{prefix}-console-consumer", kind, 3).stdout.splitlines()
             self.assertEqual([json.loads(line) for line in printed], [LINES[kind], LINES[kind], None])
 
-    def test_the_console_tools_accept_key_schemas_schema_ids_references_and_confluent_class_names(self):
+    def test_the_console_producer_and_consumer_accept_the_options_of_confluents_avro_console_tools(self):
         self.register("color", "avro", {"type": "enum", "name": "Color", "symbols": ["RED"]})
         path = os.path.join(self.cluster.directory, "value.avsc")
         with open(path, "w") as file:
@@ -121,7 +121,7 @@ class ConsoleTools(RegistryCase):
         )
         self.assertEqual(printed.stdout, "[]\n")
 
-    def test_the_protobuf_producer_writes_the_named_message_with_the_latest_version(self):
+    def test_the_protobuf_console_producer_writes_a_named_message_of_the_latest_schema_version(self):
         self.register("named-value", "protobuf", 'syntax = "proto3"; message A {} message B { int32 n = 1; }')
         self.tool(
             "protobuf-console-producer",
@@ -132,7 +132,7 @@ class ConsoleTools(RegistryCase):
         )
         self.assertEqual(self.python_read("protobuf", "named", self.reader.read("named")[0].value(), "B"), {"n": 5})
 
-    def test_an_invalid_line_or_record_is_reported_with_its_position(self):
+    def test_the_avro_console_tools_report_the_line_number_or_offset_of_invalid_input(self):
         done = self.tool(
             "avro-console-producer", "invalid", input='{"int": 1}\n2\n', value_schema='["null", "int"]', check=False
         )
@@ -147,7 +147,7 @@ class ConsoleTools(RegistryCase):
             self.consume("avro-console-consumer", "invalid", 3, "--skip-message-on-error").stdout, '{"int":1}\n' * 2
         )
 
-    def test_the_commands_of_the_guide_print_the_record(self):
+    def test_the_commands_in_the_serdes_guide_print_the_documented_record(self):
         [block] = play("docs/schema-serdes.md")
         script = block.script.replace("localhost:9092", self.cluster.bootstrap).replace(
             "http://localhost:8081", REGISTRY_URL

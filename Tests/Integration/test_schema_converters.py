@@ -193,7 +193,7 @@ class Converters(RegistryCase):
         )
         self.assertEqual(self.python_read("avro", "envelope", data)["source"], {"snapshot": "false"})
 
-    def test_the_schemas_recorded_from_debezium_survive_a_round_trip(self):
+    def test_debeziums_connect_schemas_survive_a_round_trip_through_the_converters(self):
         with open(debezium_cases.RECORDED) as file:
             schemas = {
                 json.dumps(event["value schema"])
@@ -213,7 +213,7 @@ class Converters(RegistryCase):
                 if kind == "json" or kind == "avro" and has_valid_names(schema):
                     self.assertEqual(back["schema"], schema, (kind, schema["name"]))
 
-    def test_unions_and_oneofs_become_structs_with_one_field_set(self):
+    def test_a_converter_reads_a_union_or_oneof_as_a_connect_struct_with_one_field_set(self):
         pet = record(("name", "string"), name="Pet")
         for kind, schema, value, expected in [
             (
@@ -292,7 +292,7 @@ class Converters(RegistryCase):
         )
         self.assertEqual(self.python_read("avro", "latest", data), {"c": "x", "a": 1})
 
-    def test_errors_are_classified_so_that_only_bad_records_are_skipped(self):
+    def test_a_converter_reports_a_data_error_for_a_bad_record_but_not_for_a_registry_failure(self):
         def failure(data, kind="avro", **settings):
             response = self.swift.attempt(
                 "convert", topic="t", payload=data, to=ENVELOPES, **{"from": converter(kind, **settings)}
@@ -314,7 +314,7 @@ class Converters(RegistryCase):
         )
         self.assertRegex(failure(bytes(6), schema_registry_url="registry:8081"), "^config: schema.registry.url")
 
-    def test_a_schema_that_expands_exponentially_is_a_data_error(self):
+    def test_a_converter_reports_a_data_error_for_a_schema_that_expands_exponentially(self):
         avro = record(("numbers", {"type": "array", "items": "int"}, {"default": [0] * 20_000}), name="T0")
         document = {"$ref": "#/definitions/T20", "definitions": {"T0": {"default": [0] * 20_000}}}
         proto = 'syntax = "proto3"; message T20 { T19 a = 1; T19 b = 2; } message T0 {}'

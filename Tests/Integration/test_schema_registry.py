@@ -36,7 +36,7 @@ class RestAPI(RegistryInBroker):
         )
         self.assertEqual(self.rest.ok("POST", "/subjects/same%2F2", {"schema": schema})["version"], 1)
 
-    def test_a_rejection_names_the_field_and_shows_an_example_and_a_fix(self):
+    def test_the_registry_rejects_an_incompatible_schema_with_the_field_an_example_and_a_fix(self):
         self.rest.register("rejected", record_schema("R", "a"))
         status, body = self.rest.call(
             "POST", "/subjects/rejected/versions", {"schema": record_schema("R", "a", "email")}
@@ -46,7 +46,7 @@ class RestAPI(RegistryInBroker):
             body["message"], r"READER_FIELD_MISSING_DEFAULT_VALUE.*email.*example:'\{\"a\":.*suggestion:'.*default"
         )
 
-    def test_each_compatibility_level_checks_its_directions_and_versions(self):
+    def test_the_compatibility_level_determines_which_schema_changes_the_registry_accepts(self):
         versions = [
             record_schema("L", "a"),
             record_schema("L", {"name": "a", "type": "string", "default": ""}),
@@ -71,7 +71,7 @@ class RestAPI(RegistryInBroker):
                 result = self.rest.ok("POST", "/compatibility/subjects/levels/versions", {"schema": candidate})
                 self.assertEqual(result, {"is_compatible": expected})
 
-    def test_hard_deletion_requires_soft_deletion_and_the_schema_id_is_not_reused(self):
+    def test_the_id_of_a_schema_is_not_reused_after_soft_and_then_permanent_deletion(self):
         first = self.rest.register("gone", record_schema("Gone", "a"))
         reference = [{"name": "Gone", "subject": "gone", "version": 1}]
         self.rest.register("gone-user", record_schema("User", {"name": "g", "type": "Gone"}), references=reference)
@@ -85,7 +85,7 @@ class RestAPI(RegistryInBroker):
         self.assertEqual(self.rest.error("GET", f"/schemas/ids/{first}"), 40403)
         self.assertGreater(self.rest.register("gone", record_schema("Gone", "a")), first + 1)
 
-    def test_import_mode_preserves_schema_ids_and_each_context_has_its_own_id_counter(self):
+    def test_importing_a_schema_id_advances_the_id_counter_of_only_its_own_context(self):
         self.rest.ok("PUT", "/contexts/.imported/mode", {"mode": "IMPORT"})
         self.assertEqual(self.rest.register(":.imported:s", '"int"', id=500, version=7), 500)
         self.assertEqual(
@@ -102,7 +102,7 @@ class RestAPI(RegistryInBroker):
         self.assertEqual(self.rest.error("POST", "/subjects/:.imported:s/versions", {"schema": '"double"'}), 42205)
         self.assertEqual(self.rest.register(":.imported:s", '"long"'), 501, "serializers still start")
 
-    def test_configured_metadata_and_rules_are_merged_and_an_alias_redirects_to_its_subject(self):
+    def test_a_schema_registered_through_an_alias_gets_the_metadata_and_rules_of_the_target_subject(self):
         rule = {"name": "positive", "kind": "CONDITION", "mode": "WRITE", "type": "CEL", "expr": "message > 0"}
         self.rest.ok(
             "PUT",
@@ -122,7 +122,7 @@ class RestAPI(RegistryInBroker):
 
 
 class BadInput(RegistryInBroker):
-    def test_each_bad_request_gets_its_error_code(self):
+    def test_the_registry_rejects_each_invalid_request_with_the_matching_error_code(self):
         path = "/subjects/bad/versions"
         missing = [{"name": "X", "subject": "missing", "version": 1}]
         for code, method, target, body in [
@@ -152,7 +152,7 @@ class BadInput(RegistryInBroker):
             with self.subTest(target=target, body=str(body)[:60]):
                 self.assertEqual(self.rest.error(method, target, body), code)
 
-    def test_cyclic_references_and_exhausted_versions_are_rejected(self):
+    def test_a_registration_is_rejected_if_an_import_left_a_reference_cycle_or_no_version_number(self):
         def schema(number, target=None):
             references = [{"name": target, "subject": target, "version": 1}] if target else []
             return {"schema": '{"title":"%d"}' % number, "schemaType": "JSON", "references": references, "id": number}
@@ -173,7 +173,7 @@ class BadInput(RegistryInBroker):
         self.assertEqual(self.rest.error("PUT", "/config/:.::.:", {"compatibility": "NONE"}), 42208)
         self.assertEqual(self.rest.ok("GET", "/subjects/:.victim:s/versions/1")["id"], first)
 
-    def test_the_list_of_schemas_does_not_expand_references(self):
+    def test_listing_all_schemas_does_not_inline_their_referenced_schemas(self):
         self.rest.register(":.list:inner", record_schema("Inner", "a"))
         self.rest.register(
             ":.list:outer",
@@ -183,14 +183,14 @@ class BadInput(RegistryInBroker):
         path = "/contexts/.list/schemas"
         self.assertEqual(self.rest.ok("GET", path + "?format=resolved"), self.rest.ok("GET", path))
 
-    def test_repeated_references_count_towards_a_limit(self):
+    def test_duplicate_schema_references_count_towards_the_limit_on_references(self):
         self.rest.register("leaf", '"int"')
         self.rest.register("hub", '"int"', references=[{"name": "n", "subject": "leaf", "version": 1}] * 500)
         references = [{"name": f"n{number}", "subject": "hub", "version": 1} for number in range(200)]
         status, body = self.rest.call("POST", "/subjects/fan/versions", {"schema": '"int"', "references": references})
         self.assertEqual((status, "references in total" in body["message"]), (422, True))
 
-    def test_random_requests_cause_no_server_error(self):
+    def test_random_requests_to_the_registry_cause_no_server_error(self):
         generator = random.Random(int(os.environ.get("MARTLET_FUZZ_SEED", 1)))
         names = [
             "schema",
@@ -252,7 +252,7 @@ class SchemasTool(RegistryInBroker):
             file.flush()
             return run("schemas", *arguments, *[file.name] * bool(schema), "--url", self.rest.url, check=check)
 
-    def test_the_schemas_tool_registers_lists_gets_and_checks_schemas_with_references(self):
+    def test_the_subcommands_of_martlet_schemas_support_a_schema_with_references(self):
         self.schemas("register", "--subject", "address", schema=record_schema("Address", "city"))
         user = record_schema("User", {"name": "home", "type": "Address"})
         done = self.schemas("register", "--topic", "users", "--reference", "Address=address", schema=user)
@@ -266,7 +266,7 @@ class SchemasTool(RegistryInBroker):
             self.assertEqual(done.returncode, 1)
             self.assertRegex(done.stdout + done.stderr, r'(?s)not compatible.*zip.*Example.*\{"city":.*Fix: ')
 
-    def test_check_fails_for_a_missing_subject_unless_it_is_declared_as_new(self):
+    def test_schemas_check_fails_for_a_missing_subject_unless_allow_new_subject_is_given(self):
         self.rest.register("payments-value", '"int"')
         for subject in "paymnets-value", "payments":
             done = self.schemas("check", "--subject", subject, schema='"int"', check=False)
@@ -278,7 +278,7 @@ class SchemasTool(RegistryInBroker):
         self.assertIs(json.loads(self.schemas(*new, "--json", schema='"int"').stdout)["subjectExists"], False)
         self.assertEqual(self.schemas(*new, schema='"undefined"', check=False).returncode, 1)
 
-    def test_the_tools_take_the_url_from_the_environment(self):
+    def test_the_command_line_tools_read_the_registry_url_from_the_environment(self):
         self.cluster.create_topic("variable")
         topic = ["--topic", "variable", "--bootstrap-server", self.cluster.bootstrap]
         variables = {"SCHEMA_REGISTRY_URL": self.rest.url}
@@ -293,7 +293,7 @@ class SchemasTool(RegistryInBroker):
             variables={"SCHEMA_REGISTRY_URL": "http://["},
         )
 
-    def test_a_changed_decimal_scale_is_reported(self):
+    def test_martlet_schemas_reports_a_changed_decimal_scale(self):
         def price(scale):
             decimal = {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": scale}
             return record_schema("Price", {"name": "amount", "type": decimal})

@@ -32,7 +32,7 @@ def read_topic(cluster):
 
 
 class Failover(unittest.TestCase):
-    def test_no_id_is_assigned_twice_when_the_writer_is_paused_and_killed(self):
+    def test_no_schema_id_is_assigned_twice_when_the_registry_writer_is_paused_and_killed(self):
         with Cluster(1, **FAST_GROUPS) as cluster, contextlib.ExitStack() as stack:
             cluster.start()
             instances = [
@@ -62,7 +62,7 @@ class Failover(unittest.TestCase):
             instances[0].signal(signal.SIGTERM)
             self.assertEqual(instances[0].process.wait(LIMIT), 0)
 
-    def test_registrations_through_all_brokers_get_distinct_ids_while_the_topics_leader_is_killed(self):
+    def test_new_schemas_get_distinct_ids_while_the_leader_of_the_schemas_topic_is_killed(self):
         instances = {n: Rest(registry_port(n)) for n in (1, 2, 3)}
         with (
             Cluster(3, schema_registry_kafkagroup_session_timeout_ms=3000, **FAST_GROUPS) as cluster,
@@ -94,7 +94,7 @@ class Failover(unittest.TestCase):
             for n in instances.keys() - {leader}:
                 self.assertEqual({entry["subject"]: entry["id"] for entry in instances[n].ok("GET", "/schemas")}, ids)
 
-    def test_reads_are_served_while_the_brokers_are_down(self):
+    def test_the_registry_serves_reads_while_the_brokers_are_down(self):
         with Cluster(1, **FAST_GROUPS) as cluster, Registry(cluster.start()) as registry:
             known = registry.register("s", '"int"')
             cluster.nodes[1].kill()
@@ -103,7 +103,7 @@ class Failover(unittest.TestCase):
             cluster.nodes[1].start()
             self.assertEqual(registry.register("s", '"long"'), known + 1)
 
-    def test_nothing_is_written_while_another_implementation_is_in_the_group(self):
+    def test_the_registry_writes_nothing_while_another_implementation_is_in_its_election_group(self):
         with Cluster(1, **FAST_GROUPS) as cluster, concurrent.futures.ThreadPoolExecutor(1) as pool:
             cluster.start().create_topic("t")
             foreign = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "schema-registry"})
@@ -118,7 +118,7 @@ class Failover(unittest.TestCase):
 
 
 class ExistingTopic(unittest.TestCase):
-    def test_a_topic_is_adopted_with_its_ids_and_corrupt_records_are_skipped(self):
+    def test_the_registry_keeps_the_ids_of_an_existing_schemas_topic_that_has_corrupt_records(self):
         def schema(subject, version, number, text, magic=1, **more):
             return (
                 {"keytype": "SCHEMA", "subject": subject, "version": version, "magic": magic},
@@ -171,7 +171,7 @@ class ExistingTopic(unittest.TestCase):
                 ],
             )
 
-    def test_registration_continues_after_forged_claims_and_a_corrupt_record_with_the_highest_id(self):
+    def test_schemas_can_still_be_registered_after_forged_records_were_written_to_the_schemas_topic(self):
         def claim(token):
             return '{"keytype":"NOOP","magic":0}', json.dumps({"token": token, "nonce": 1})
 
@@ -198,7 +198,7 @@ class ExistingTopic(unittest.TestCase):
                 self.assertEqual(registry.register(f"s{number}", record_schema(f"S{number}")), number, value)
             self.assertLess(len(read_topic(cluster)), 5 * len(forged))
 
-    def test_forged_ids_neither_block_a_context_nor_cause_an_id_to_be_assigned_twice(self):
+    def test_the_registry_assigns_unique_ids_after_forged_ids_were_written_to_the_schemas_topic(self):
         highest = '{"keytype":"NOOP","subject":":.:","magic":0}'
         schema = '{"keytype":"SCHEMA","subject":"x","version":1,"magic":1}'
         forged = [(highest, json.dumps({"maxId": number})) for number in (2**31 - 1, 2**31 - 2, 1, -1)] + [
@@ -217,7 +217,7 @@ class ExistingTopic(unittest.TestCase):
             registry.kill()
             self.assertEqual(registry.start().register("last", record_schema("Last")), len(forged) + 2)
 
-    def test_the_registry_does_not_start_with_an_uncompacted_topic_or_unsupported_settings(self):
+    def test_the_registry_does_not_start_if_its_topic_or_its_settings_are_unsafe(self):
         with Cluster(1) as cluster:
             cluster.start().create_topic("_schemas")
             for settings, message in [
@@ -231,7 +231,7 @@ class ExistingTopic(unittest.TestCase):
 
 
 class Lists(unittest.TestCase):
-    def test_the_list_of_schemas_is_limited_and_the_tool_reads_all_pages(self):
+    def test_martlet_schemas_reads_all_pages_when_the_registry_limits_the_schema_list(self):
         with (
             Cluster(1, **FAST_GROUPS) as cluster,
             Registry(cluster.start(), schema_search_default_limit=2, schema_search_max_limit=3) as registry,
@@ -245,7 +245,7 @@ class Lists(unittest.TestCase):
 
 
 class Security(unittest.TestCase):
-    def test_cluster_users_and_topic_acls_apply_over_tls_and_through_forwarding(self):
+    def test_the_registry_enforces_topic_acls_even_for_requests_that_are_forwarded_over_tls(self):
         settings = {
             "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
             "super.users": "User:node",
@@ -311,7 +311,7 @@ class Security(unittest.TestCase):
 
 
 class Starting(Page):
-    def test_martlet_up_creates_no_topic_for_reads_and_runs_the_commands_of_the_guide(self):
+    def test_the_commands_of_the_registry_guide_work_against_a_new_martlet_up_cluster(self):
         self.up(BASE, "--nodes", "1", directory="data")
         rest = Rest(BASE + 551)
         with open(os.path.join(self.directory, "output")) as file:
@@ -329,7 +329,7 @@ class Starting(Page):
         with open(os.path.join(self.directory, "output")) as file:
             self.assertIn("The schema registry is off.", file.read())
 
-    def test_container_start_runs_a_registry_from_confluents_variables(self):
+    def test_container_start_configures_a_registry_from_confluents_environment_variables(self):
         with Cluster(1, **FAST_GROUPS) as cluster:
             rest = Rest(registry_port(1))
             variables = {

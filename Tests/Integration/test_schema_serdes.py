@@ -39,7 +39,7 @@ class Serdes(RegistryCase):
     def setUp(self):
         self.swift = Scenarios(self)
 
-    def test_python_reads_what_swift_writes_and_the_reverse_in_every_format(self):
+    def test_the_swift_serdes_exchange_records_with_confluents_python_serializers_in_every_format(self):
         for kind, schema in ORDER_SCHEMAS.items():
             for value in ORDER, {**ORDER, "note": "é"}:
                 ours = self.swift.call("serialize", serde=serde(kind, schema), topic=kind, value=value)
@@ -56,7 +56,7 @@ class Serdes(RegistryCase):
                     )
             self.assertEqual(self.registry.get_versions(f"{kind}-value"), [1])
 
-    def test_a_schema_guid_in_a_header_is_read(self):
+    def test_a_serde_finds_the_schema_by_the_guid_in_a_record_header(self):
         for kind, schema in ORDER_SCHEMAS.items():
             schema_id, headers = self.register(f"source-{kind}", kind, schema), []
             data = self.python_write(
@@ -73,7 +73,7 @@ class Serdes(RegistryCase):
                 ORDER,
             )
 
-    def test_references_are_resolved_in_every_format(self):
+    def test_the_serdes_resolve_schema_references_in_every_format(self):
         avro, document = json.loads(json.dumps(ORDER_SCHEMAS["avro"])), json.loads(json.dumps(ORDER_SCHEMAS["json"]))
         avro["fields"][2]["type"], address = "shop.Address", document["properties"]["address"]
         document["properties"]["address"] = {"$ref": "address.json"}
@@ -94,7 +94,7 @@ class Serdes(RegistryCase):
             self.assertEqual(self.python_read(kind, f"references-{kind}", data)["address"], ORDER["address"])
             self.assertEqual(self.swift.call("deserialize", serde=serde(kind, None), topic="t", payload=data), ORDER)
 
-    def test_old_records_are_read_with_the_applications_schema(self):
+    def test_a_serde_converts_a_record_of_another_schema_version_to_the_applications_schema(self):
         readers = {
             "avro": (record(("channel", "string", {"default": "web"}), ("id", "long"), name="Order"), "web"),
             "protobuf": ('syntax = "proto3"; package shop; message Order { int64 id = 1; string channel = 9; }', ""),
@@ -134,7 +134,7 @@ class Serdes(RegistryCase):
         failure = self.swift.attempt("serialize", serde=shapes, topic="shapes", value={**value, "amount": "1.234"})
         self.assertRegex(failure["error"], "'amount'.*decimal")
 
-    def test_the_subject_name_strategies_use_the_records_name(self):
+    def test_the_record_name_strategies_derive_the_subject_from_the_name_of_the_record_type(self):
         two_messages = ORDER_SCHEMAS["protobuf"].replace("package shop;", "package shop; message First {}")
         for kind, schema, strategy, subject in [
             ("avro", ORDER_SCHEMAS["avro"], "RecordNameStrategy", "shop.Order"),
@@ -174,7 +174,7 @@ class Serdes(RegistryCase):
         other = self.register("other", "avro", record(("x", "int")))
         self.assertIn("id.compatibility.strict", write(use_schema_id=other))
 
-    def test_values_and_payloads_that_do_not_match_are_errors_that_name_the_cause(self):
+    def test_a_serde_names_the_cause_when_a_value_or_payload_does_not_match_its_schema(self):
         lacking = {**ORDER_SCHEMAS["avro"], "fields": ORDER_SCHEMAS["avro"]["fields"][1:]}
         for kind, schema, cause in [
             ("avro", lacking, "'id'.*no such field"),
@@ -199,7 +199,7 @@ class Serdes(RegistryCase):
         chosen = serde("avro", ORDER_SCHEMAS["avro"], url=url, properties={"retries_wait_ms": 1, **properties})
         return self.swift.attempt("serialize", serde=chosen, topic=topic, value=ORDER)
 
-    def test_the_client_fails_over_caches_and_limits_its_retries(self):
+    def test_the_registry_client_limits_its_requests_when_some_registry_urls_fail(self):
         broken, working = self.endpoint(lambda request: (503, {}, b"busy")), self.endpoint(forward)
         for topic in "avro", "avro", "second":
             self.assertIn("payload", self.serialize(f"http://127.0.0.1:1,{broken.url},{working.url}/", topic))
@@ -213,7 +213,7 @@ class Serdes(RegistryCase):
             self.serialize(self.endpoint(lambda request: (200, {}, b"<html>")).url)["kind"], "invalidResponse"
         )
 
-    def test_the_client_sends_credentials_over_tls_and_never_reports_them(self):
+    def test_the_registry_client_sends_its_credentials_over_tls_without_revealing_them_in_errors(self):
         certificates = Certificates(self.enterContext(tempfile.TemporaryDirectory()))
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(certificates.make("registry"))
@@ -237,7 +237,7 @@ class Serdes(RegistryCase):
         self.assertTrue("401" in rejected and "wrong" not in rejected, rejected)
         self.assertEqual(self.serialize(url)["kind"], "invalidConfiguration")
 
-    def test_cyclic_and_endless_references_from_a_registry_are_bounded(self):
+    def test_the_registry_client_stops_following_cyclic_or_endless_schema_references(self):
         def respond(request, following):
             reference = {"name": (name := following(request)), "subject": name, "version": 1}
             return (
@@ -289,7 +289,7 @@ class Serdes(RegistryCase):
 
 
 class Guide(unittest.TestCase):
-    def test_every_swift_block_is_an_excerpt_of_the_example(self):
+    def test_every_swift_code_block_in_the_serdes_guide_is_an_excerpt_of_the_example_application(self):
         def text(path):
             with open(os.path.join(ROOT, path)) as file:
                 return file.read()

@@ -34,7 +34,7 @@ struct RegistrySerde: Sendable {
                     return writer.prefix + (try serialize(value, writer))
                 } catch let error as PayloadError {
                     throw SerializationError(
-                        "The value does not match the schema \(writer.id). \(error)")
+                        "The value does not match the schema with ID \(writer.id). \(error)")
                 }
             },
             deserialize: { bytes, context in

@@ -59,7 +59,8 @@ extension ProtobufSchema {
     /// Returns the message with a full name, or the first message if `name` is nil.
     fileprivate func message(named name: String?) throws(PayloadError) -> ProtobufMessage {
         guard let message = name.map(types.message(named:)) ?? messages.first else {
-            throw PayloadError("The schema declares no message\(name.map { " " + $0 } ?? "").")
+            throw PayloadError(
+                "The Protobuf schema declares no message\(name.map { " " + $0 } ?? "").")
         }
         return message
     }

@@ -108,6 +108,7 @@ extension RegistryClientError {
     static func missingMember(_ name: String) -> Self {
         Self(
             .invalidResponse,
-            "The response has no valid \(name). Check that the URL is that of a schema registry.")
+            "The response has no valid \(name). Check that the configured URL points to a schema registry."
+        )
     }
 }

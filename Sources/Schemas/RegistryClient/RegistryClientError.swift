@@ -1,6 +1,6 @@
 /// An error from a schema registry request, or from using the schema that the registry returned.
 public struct RegistryClientError: Error, Hashable, Sendable, CustomStringConvertible {
-    /// The class of the failure.
+    /// The category of a registry client error.
     public enum Kind: Hashable, Sendable {
         /// The registry rejected the request. The first three digits of `code` are the HTTP status.
         case rejected(code: Int)
@@ -8,7 +8,7 @@ public struct RegistryClientError: Error, Hashable, Sendable, CustomStringConver
         case unavailable
         /// A setting is invalid, the TLS handshake failed, or the HTTP library is not installed.
         case invalidConfiguration
-        /// The response is not what the REST API specifies.
+        /// The registry's response does not have the format that the REST API specifies.
         case invalidResponse
         /// A schema or one of its references cannot be used.
         case invalidSchema

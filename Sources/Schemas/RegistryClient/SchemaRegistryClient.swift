@@ -28,7 +28,7 @@ public final class SchemaRegistryClient: Sendable {
     private let localSchemas: BoundedCache<LocalSchema, AnySchema>
     private let failures: BoundedCache<SchemaKey, RegistryClientError>
 
-    /// Creates a client. It does not connect until the first request.
+    /// Creates a client. The client does not connect until the first request.
     ///
     /// - Parameter transport: The function that sends HTTP requests. Pass the same function to several clients to share
     ///   connections. By default, the client opens its own connections.

@@ -89,7 +89,8 @@ public final class WriterSchemaSelector: Sendable {
         guard schema.type == local.type else {
             throw RegistryClientError(
                 .invalidSchema,
-                "The schema \(id) has the type \(schema.type.rawValue), not \(local.type.rawValue)."
+                "The schema \(id) has the type \(schema.type.rawValue), "
+                    + "but the application's schema has the type \(local.type.rawValue)."
             )
         }
         guard settings.requiresCompatibility,

@@ -38,7 +38,7 @@ public final class BrokerRegistry: Sendable {
         let cause: String
         do {
             guard try !startInstanceIfNeeded().adopt(descriptor, listener: listener) else { return }
-            cause = "The process has no file descriptor left."
+            cause = "The registry's process has no file descriptor left for the connection."
         } catch {
             cause = "\(error)"
         }

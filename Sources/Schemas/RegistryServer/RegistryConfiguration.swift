@@ -37,7 +37,7 @@ public struct RegistryConfiguration: Sendable {
     private let allowedHosts: [String]
     private let allowedHostsSetting: String
     private let crossOrigin: OriginPolicy.CrossOriginRules
-    /// The messages about settings that are ignored.
+    /// The warnings about settings that the registry ignores.
     public private(set) var warnings: [String] = []
 
     /// Parses the settings of a standalone instance.
@@ -57,7 +57,8 @@ public struct RegistryConfiguration: Sendable {
         else {
             throw ConfigError(
                 "kafkastore.bootstrap.servers",
-                "kafkastore.bootstrap.servers is missing. Set it to the brokers, such as localhost:9092."
+                "kafkastore.bootstrap.servers is missing. "
+                    + "Set this property to the addresses of the brokers, such as localhost:9092."
             )
         }
         warnings += securityWarnings
@@ -179,7 +180,8 @@ public struct RegistryConfiguration: Sendable {
         guard logins.isEmpty else { return logins }
         throw ConfigError(
             properties.prefix + "authentication.bootstrap.servers",
-            "The schema registry must authenticate its clients, but it knows no listener with SASL/PLAIN or SCRAM. Set "
+            "The schema registry must authenticate its clients, "
+                + "but no broker listener with SASL/PLAIN or SCRAM is configured. Set "
                 + "\(properties.prefix)authentication.bootstrap.servers to such a listener, or set "
                 + "\(properties.prefix)authentication.method=NONE to allow all requests.")
     }

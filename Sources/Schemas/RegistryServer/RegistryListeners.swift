@@ -25,7 +25,7 @@ public struct RegistryListeners: Sendable {
     /// The TLS settings of the encrypted listeners, or nil if there are no such listeners.
     public var tls: TLSSettings? { configuration.tls }
 
-    /// The messages about settings that are ignored.
+    /// The warnings about settings that the registry ignores.
     public var warnings: [String] { configuration.warnings }
 
     /// Returns the URL of each listener, given the ports that were bound.

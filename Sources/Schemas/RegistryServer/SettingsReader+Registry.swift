@@ -7,7 +7,7 @@ internal import TextFormats
 
 /// The groups of settings in the registry's part of a properties file.
 extension SettingsReader {
-    /// The names that are not in the table of `RegistrySettings`.
+    /// The known setting names that are not in the table of `RegistrySettings`.
     private static let otherNames = [
         "listeners", "host.name", "inter.instance.protocol", "leader.eligibility",
         "master.eligibility",
@@ -92,7 +92,7 @@ extension SettingsReader {
         return tls
     }
 
-    /// Throws if the file asks for access control that this registry would not enforce.
+    /// Throws if the properties file configures access control that this registry would not enforce.
     func rejectUnsupportedProtection() throws(ConfigError) {
         let name = allValues.keys.sorted().first { name in
             guard let value = self[name] else { return false }
@@ -104,7 +104,7 @@ extension SettingsReader {
         guard let name else { return }
         throw ConfigError(
             prefix + name,
-            "\(prefix)\(name)=\(self[name] ?? ""): is not supported. Remove it, set "
+            "\(prefix)\(name)=\(self[name] ?? ""): is not supported. Remove this setting, set "
                 + "\(prefix)authentication.method=BASIC, and grant access with the cluster's ACLs.")
     }
 

@@ -90,7 +90,8 @@ public enum AnySchema: Sendable {
             try reader.checkReadable(payload: payload, writer: writer)
         default:
             throw PayloadError(
-                "The record is \(writer.type.rawValue), and the reader's schema is \(type.rawValue)."
+                "The record was written with a schema of type \(writer.type.rawValue), "
+                    + "but the reader's schema has the type \(type.rawValue)."
             )
         }
     }

@@ -38,7 +38,7 @@ struct RegistryClientTests {
     ]
 
     @Test(arguments: responses)
-    func `the client fails over and retries only after temporary failures`(
+    func `the registry client tries another URL or retries only after a temporary failure`(
         statuses: [Int], hosts: String, failure: RegistryClientError.Kind?
     ) {
         let registry = ScriptedRegistry()
@@ -50,7 +50,9 @@ struct RegistryClientTests {
         #expect(registry.hosts == hosts)
     }
 
-    @Test func `the client caches schemas and prefers the instance that responded last`() throws {
+    @Test func `the registry client does not repeat requests for cached schemas or to failed URLs`()
+        throws
+    {
         let registry = ScriptedRegistry()
         let client = registry.client(statuses: [0, 200])
         for id: Int32 in [1, 1, 2] { _ = try client.schema(.id(id)) }

@@ -33,7 +33,7 @@ struct CompatibilityTests {
     ]
 
     @Test(arguments: histories)
-    func `each compatibility level checks only its own directions and versions`(
+    func `the compatibility level determines which schema changes are accepted`(
         versions: [String], new: String, accepting: Set<CompatibilityLevel>
     ) throws {
         for level in CompatibilityLevel.allCases {

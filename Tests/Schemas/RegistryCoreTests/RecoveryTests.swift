@@ -28,7 +28,7 @@ struct RecoveryTests {
         #expect(registry.store.nextID(in: ".") == nextID)
     }
 
-    @Test func `a restart restores every schema and setting from the full or the compacted topic`()
+    @Test func `a restarted registry restores every schema and setting from the schemas topic`()
         throws
     {
         var registry = TestRegistry()

@@ -14,7 +14,7 @@ struct RegistryStateTests {
         }
     }
 
-    @Test func `when two writers claim the same token, only the claim in the log holds the fence`()
+    @Test func `if two registry writers claim one fencing token, only the logged claim is valid`()
         throws
     {
         var (store, first, second) = (SchemaStore(), WriterFence(), WriterFence())
@@ -30,7 +30,7 @@ struct RegistryStateTests {
         #expect((claims + [successor]).map(\.producerEpoch) == [0, 0, 1])
     }
 
-    @Test func `the last producer epoch is in the log before the next producer ID is used`() throws
+    @Test func `the registry writer logs its last epoch before it changes its producer ID`() throws
     {
         var (store, fence) = (SchemaStore(), WriterFence())
         try store.apply(.claim(WriterClaim(token: 32_766, nonce: 0)))
@@ -45,7 +45,8 @@ struct RegistryStateTests {
         #expect(next.producerID.rawValue == sealing.producerID.rawValue + 1)
     }
 
-    @Test func `a request that has timed out stops before it parses the next version`() throws {
+    @Test func `a timed-out registry request stops before it parses another schema version`() throws
+    {
         var store = SchemaStore()
         for number in 1...5 {
             let body = #"{"schema":"{\"type\":\"int\",\"n\":\#(number)}"}"#
@@ -68,7 +69,8 @@ struct RegistryStateTests {
     }
 
     @Test(arguments: 1...12)
-    func `a look-up succeeds after an earlier look-up was cancelled at any point`(step: Int) throws
+    func `a schema look-up succeeds after an earlier look-up was cancelled at any point`(step: Int)
+        throws
     {
         func body(_ tags: String) -> String {
             #"{"schemaType":"PROTOBUF","schema":"message M { option (o) = { \#(tags) }; }"}"#
@@ -104,7 +106,7 @@ struct RegistryStateTests {
 
     @Test
     func
-        `the writer stays the same across a rebalance and resigns when its session may have expired`()
+        `the elected registry writer keeps its role until its group session may have expired`()
     {
         var election = WriterElection(WriterElection.Configuration(url: "b"))
         election.coordinatorFound(
@@ -123,7 +125,9 @@ struct RegistryStateTests {
     }
 
     @Test(arguments: [nil, #"{"maxId":2147483647}"#, #"{"maxId":1}"#, "corrupt"])
-    func `the next change rewrites a highest ID that a forged record has replaced`(value: String?)
+    func `the next registry write restores a highest schema ID that a forged record replaced`(
+        value: String?
+    )
         throws
     {
         var store = SchemaStore()
@@ -139,7 +143,8 @@ struct RegistryStateTests {
         #expect(store.nextID(in: ".") == 8)
     }
 
-    @Test func `the ID counter passes its jump limit one ID at a time and skips imported IDs`()
+    @Test
+    func `near the maximum schema ID, new schemas get consecutive IDs that skip imported IDs`()
         throws
     {
         var store = SchemaStore()
@@ -160,7 +165,9 @@ struct RegistryStateTests {
 
     /// Random requests run against one store. A second store replays only what compaction would retain.
     @Test(arguments: UInt64(1)...5)
-    func `compaction changes neither the state nor the highest ID`(seed: UInt64) throws {
+    func `compacting the schemas topic preserves the registry's state and highest schema ID`(
+        seed: UInt64
+    ) throws {
         var (random, store, log) = (PRNG(seed: seed), SchemaStore(), [EncodedRecord]())
         for _ in 0..<300 {
             let subject = ["a", "b", ":.c:a"][random.nextInt(3)]

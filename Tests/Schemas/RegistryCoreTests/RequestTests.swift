@@ -57,7 +57,7 @@ struct RequestTests {
     ]
 
     @Test(arguments: transcripts.keys.sorted())
-    func `each request gets Confluent's status or error code, and a failed request writes nothing`(
+    func `the registry responds to each request with Confluent's status or error code`(
         name: String
     ) throws {
         var registry = TestRegistry()

@@ -82,7 +82,9 @@ struct ConverterLimitTests {
     }
 
     @Test(arguments: records)
-    func `a small record that would expand to a huge value is a data error`(record: HostileRecord)
+    func `a converter rejects a small record that would expand to a huge value`(
+        record: HostileRecord
+    )
         throws
     {
         let schema = try parse(record.schema.type, record.schema.text())
@@ -104,7 +106,8 @@ struct ConverterLimitTests {
         #expect(decoded.count == 3)
     }
 
-    @Test func `writing with a schemaless Avro record that requires itself is a data error`() throws
+    @Test func `a converter refuses to write a schemaless Avro record type that requires itself`()
+        throws
     {
         let text = record(AvroOptions.anything, #"{"name":"a","type":"\#(AvroOptions.anything)"}"#)
         let schema = try AvroSchema(parsing: text)
@@ -116,7 +119,8 @@ struct ConverterLimitTests {
         #expect(error?.message.contains("levels deep") == true)
     }
 
-    @Test func `writing with a Protobuf wrapper that contains itself is a data error`() throws {
+    @Test func `a converter refuses to write a Protobuf wrapper type that contains itself`() throws
+    {
         let file = try ProtobufSchema(
             parsing: "package google.protobuf; message BoolValue { optional BoolValue v = 1; }")
         let options = ProtobufOptions(try ProtobufOptions.definition.parse([:]))
@@ -126,7 +130,7 @@ struct ConverterLimitTests {
         }
     }
 
-    @Test func `a struct with many different schemas of one name has no Protobuf equivalent`()
+    @Test func `the Protobuf converter rejects a struct with many different schemas of one name`()
         throws
     {
         var builder = SchemaBuilder(.struct, name: "M")

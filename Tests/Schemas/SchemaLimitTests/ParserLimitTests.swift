@@ -120,13 +120,17 @@ struct ParserLimitTests {
             "\(error?.description.prefix(200) ?? "")")
     }
 
-    @Test func `a descriptor whose group has a nested type of its own is accepted`() throws {
+    @Test func `a Protobuf descriptor is accepted if its group field has its own nested type`()
+        throws
+    {
         let file = Encoded.file(Encoded.message("M", groups: [".M.G0"]).with(3, .message("G0")))
         #expect(try parse(.protobuf, file).canonicalText.contains("optional group G0 = 1 {}"))
     }
 
     @Test(arguments: [(SchemaType.avro, #""int""#), (.json, "{}"), (.protobuf, "message M {}")])
-    func `a parser stops when its operation is cancelled`(type: SchemaType, text: String) throws {
+    func `a schema parser stops when its operation is cancelled`(type: SchemaType, text: String)
+        throws
+    {
         let result = SchemaCancellation.withCheck({ true }) { Result { try parse(type, text) } }
         #expect(throws: SchemaError(SchemaCancellation.message)) { _ = try result.get() }
         _ = try parse(type, text)

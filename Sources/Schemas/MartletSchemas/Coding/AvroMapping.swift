@@ -18,7 +18,9 @@ struct AvroMapping {
             guard
                 let branch = branches.firstIndex(where: { hasMatchingShape(datum, $0) })
                     ?? (others.count == 1 ? others[0] : nil)
-            else { throw PayloadError("The value matches no branch of the union.") }
+            else {
+                throw PayloadError("The value matches no branch of the union in the Avro schema.")
+            }
             return .union(branch, try avroValue(datum, as: branches[branch]))
         case (.array(let items), .array(let elements)):
             return .array(
@@ -48,7 +50,8 @@ struct AvroMapping {
     {
         let type = schema[id]
         if let unknown = members.keys.filter({ type.position(of: $0) == nil }).min() {
-            throw PayloadError("The record \(type.label) has no such field.").inside(unknown)
+            throw PayloadError("The record \(type.label) has no such field in its Avro schema.")
+                .inside(unknown)
         }
         var values: [AvroValue] = []
         for field in fields {
@@ -175,7 +178,7 @@ struct AvroMapping {
             return isOptional
                 ? contents : .branch(names: enumCaseNames(of: branches[branch]), contents)
         case (_, .enumeration), (_, .array), (_, .map), (_, .record), (_, .union):
-            preconditionFailure("A decoded value matches its schema.")
+            preconditionFailure("A decoded Avro value must match the schema that decoded it.")
         }
     }
 }

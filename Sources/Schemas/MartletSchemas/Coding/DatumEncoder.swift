@@ -42,7 +42,9 @@ private final class DatumEncoder: TreeEncoder {
 
     func encodeValue<Value: Encodable>(_ value: Value) throws {
         guard codingPath.count < Datum.depthMax else {
-            throw SerializationError("The value is nested too deeply, or has a cycle.")
+            throw SerializationError(
+                "The value cannot be encoded, because it is nested too deeply or contains a reference cycle."
+            )
         }
         // Comparing the static type first is faster, and keeps a cast from unwrapping or converting collections.
         if Value.self == String.self, let text = value as? String {

@@ -55,7 +55,7 @@ struct ProtobufMapping {
             return try repeatedValue(.array(bytes.map { .integer(Int128($0)) }), of: field)
         default:
             throw PayloadError(
-                "The field is repeated, but the value is not an array or a dictionary.")
+                "The Protobuf field is repeated, but the value is not an array or a dictionary.")
         }
     }
 
@@ -102,7 +102,8 @@ struct ProtobufMapping {
     {
         budget -= message.fields.count
         guard budget >= 0 else {
-            throw PayloadError("The message expands to too many fields for its size.")
+            throw PayloadError(
+                "The Protobuf message expands to too many fields for the size of its payload.")
         }
         var members: [String: Datum] = [:]
         for field in message.fields {
@@ -160,7 +161,9 @@ struct ProtobufMapping {
                 ? .string(String(decoding: bytes, as: UTF8.self)) : .bytes(bytes)
         case .message, .list:
             guard let message = types.message(of: field) else {
-                throw PayloadError("The field \(field.name) was written as a message.")
+                throw PayloadError(
+                    "The field \(field.name) was written as a message, but the reader's schema has another type."
+                )
             }
             return try makeDatum(value.fields, as: message)
         }

@@ -71,7 +71,7 @@ struct CompatibilityReport {
                     version.schema.content, in: version.place.subject.context, isNew: false)
             } catch {
                 throw .invalidSchema(
-                    "Version \(version.version) of the subject cannot be parsed. Delete it, or set the "
+                    "Version \(version.version) of the subject cannot be parsed. Delete that version, or set the "
                         + "compatibility level to NONE. \(error)")
             }
             if level.checksBackward {

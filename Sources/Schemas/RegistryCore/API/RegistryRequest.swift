@@ -11,7 +11,7 @@ struct RegistryRoute: Sendable {
         case probe
         /// A look-up by ID or GUID. A successful response never changes.
         case immutable
-        /// A read that takes constant time.
+        /// A request that takes constant time, and therefore runs on the event loop.
         case cheap
         /// A request that parses schemas or visits many subjects.
         case expensive

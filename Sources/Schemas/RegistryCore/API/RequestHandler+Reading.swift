@@ -88,7 +88,7 @@ extension RequestHandler {
     private var invisibleSchema: RegistryError {
         RegistryError(
             .forbidden,
-            "User is denied access to this schema. It needs an ACL that allows Describe on the "
+            "User is denied access to this schema. The user needs an ACL that allows Describe on the "
                 + "topic of a subject that has the schema.")
     }
 

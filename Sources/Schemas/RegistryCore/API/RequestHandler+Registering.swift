@@ -157,7 +157,9 @@ extension RequestHandler {
         let highest = store.subjects[subject]?.last?.version ?? 0
         guard highest < .max else {
             throw RegistryError(
-                .operationNotPermitted, "Subject \(subject) has used the highest version number.")
+                .operationNotPermitted,
+                "Subject \(subject) cannot have more versions, because it has used the highest version number."
+            )
         }
         return highest + 1
     }
@@ -202,7 +204,8 @@ extension RequestHandler {
         RegistryError(
             .schemaTooLarge,
             "Register operation failed because the schema is too large. The limit is "
-                + "\(settings.schemaBytesMax) bytes (schema.max.bytes). Split it with references.")
+                + "\(settings.schemaBytesMax) bytes (schema.max.bytes). Split the schema into smaller schemas that reference each other."
+        )
     }
 
     /// Parses the schema of a request. If the request has only metadata or rules, they apply to the subject's latest

@@ -158,7 +158,7 @@ final class RequestHandler {
         throw RegistryError(
             .forbidden,
             "User is denied this operation on \(scope.name.isEmpty ? "the registry" : "subject '\(scope)'"). "
-                + "It needs an ACL that allows \(name) on topic \(aclTopic(of: scope))."
+                + "The user needs an ACL that allows \(name) on topic \(aclTopic(of: scope))."
         )
     }
 
@@ -236,7 +236,7 @@ final class RequestHandler {
             guard index == 0 || text.utf8.count < settings.listBytesMax else {
                 throw RegistryError(
                     .unprocessable,
-                    "The list is larger than \(settings.listBytesMax) bytes. Request it in pages with the "
+                    "The list is larger than \(settings.listBytesMax) bytes. Request the list in pages with the "
                         + "parameters offset and limit, starting with limit=\(index).")
             }
         }

@@ -1,12 +1,12 @@
 internal import TextFormats
 
 extension JSONValue {
-    /// Returns an array, or nil if there are no elements.
+    /// Returns a JSON array of `elements`, or nil if `elements` is empty.
     static func nonEmpty(_ elements: [JSONValue]) -> JSONValue? {
         elements.isEmpty ? nil : .array(elements)
     }
 
-    /// Returns a member unless it is missing or null.
+    /// Returns the member of a JSON object with this name, or nil if the member is missing or null.
     func field(_ name: String) -> JSONValue? { self[name].flatMap { $0 == .null ? nil : $0 } }
 
     func adding(_ fields: KeyValuePairs<String, JSONValue?>) -> JSONValue {

@@ -56,7 +56,9 @@ public struct RegistryError: Error, Hashable, Sendable, CustomStringConvertible 
             .text()
     }
 
-    static let timedOut = RegistryError(.timeout, "The request timed out.")
+    static let timedOut = RegistryError(
+        .timeout,
+        "The request timed out, or its client disconnected, before the registry completed it.")
 
     static func subjectNotFound(_ subject: Subject) -> RegistryError {
         RegistryError(.subjectNotFound, "Subject '\(subject)' not found.")
@@ -72,6 +74,6 @@ public struct RegistryError: Error, Hashable, Sendable, CustomStringConvertible 
 
     /// Returns the error for a member of a request body that has the wrong type.
     static func malformed(_ member: String, expected: String) -> RegistryError {
-        RegistryError(.unprocessable, "The member '\(member)' must be \(expected).")
+        RegistryError(.unprocessable, "The JSON member '\(member)' must be \(expected).")
     }
 }

@@ -39,7 +39,7 @@ struct SchemaContent: Hashable, Sendable {
         ruleSet = try json.field("ruleSet").map(RuleSet.init)
     }
 
-    /// Returns the members that describe this content.
+    /// Returns the JSON members that describe this schema in a response or in a record.
     ///
     /// - Parameter omitsAvro: Whether the default type is left out, as it is in the log.
     func json(omitsAvro: Bool = false) -> JSONValue {

@@ -66,7 +66,8 @@ struct SubjectConfig: Hashable, Sendable {
             guard let member = json[name] else { return }
             value = member == .null ? nil : try parse(member)
             guard value != nil || member == .null else {
-                throw RegistryError(.unprocessable, "The member '\(name)' has an invalid value.")
+                throw RegistryError(
+                    .unprocessable, "The configuration setting '\(name)' has an invalid value.")
             }
         }
         func parseBoolean(_ value: JSONValue) -> Bool? { value.scalarText.flatMap { Bool($0) } }

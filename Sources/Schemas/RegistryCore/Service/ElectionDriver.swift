@@ -39,12 +39,14 @@ final class ElectionDriver {
         switch election.lastError {
         case .inconsistentGroupProtocol?:
             "Another registry implementation is active in group \(groupID). "
-                + "Send changes to it, or stop all its instances."
+                + "Send changes to that registry, or stop all instances of that registry."
         case .fencedInstanceId?:
-            "Another instance has the URL \(election.configuration.url). Give each instance its own host.name."
+            "Another registry instance has the URL \(election.configuration.url). "
+                + "Give each instance its own host.name."
         case let code?:
-            "This instance cannot join group \(groupID): \(ClientError.rejected(code, message: nil))"
-        case nil: "Check the brokers, and that an instance has leader.eligibility=true."
+            "This registry instance cannot join group \(groupID): \(ClientError.rejected(code, message: nil))"
+        case nil:
+            "Check that the brokers are reachable, and that a registry instance has leader.eligibility=true."
         }
     }
 

@@ -9,7 +9,7 @@ final class PendingRequest {
     /// The header that marks a forwarded request, which is not forwarded again. The header grants no permissions.
     static let forwardedHeader = "X-Forward"
 
-    /// A flag that other threads can read.
+    /// A Boolean flag that the event loop sets and that the parser threads read.
     final class AtomicFlag: Sendable {
         let isSet = Atomic(false)
     }
@@ -23,7 +23,8 @@ final class PendingRequest {
     var permissions: TopicPermissions?
     /// The error to return if the deadline passes. Each step that waits replaces this error with a more specific error.
     var timeoutError = RegistryError(
-        .timeout, "The request timed out. Check the brokers, and retry.")
+        .timeout,
+        "The request timed out. Check that the brokers are reachable, and retry the request.")
     private let loop: any EventLoop
     private var respond: ((_ status: Int, _ body: SharedBytes) -> Void)?
     private var timer: TimerID?
@@ -44,7 +45,7 @@ final class PendingRequest {
 
     var isForwarded: Bool { request.http.header(Self.forwardedHeader) == "true" }
 
-    /// Sends the response. Later calls have no effect.
+    /// Sends the HTTP response to the client. Later calls have no effect.
     func finish(status: Int, body: SharedBytes) {
         if let timer = timer.take() { loop.cancelTimer(timer) }
         responded.isSet.store(true, ordering: .relaxed)

@@ -71,7 +71,8 @@ extension RegistryService {
                 case .failure(let error):
                     pending.timeoutError = RegistryError(
                         .forwardingFailed,
-                        "Error while forwarding the request to the leader at \(url): \(error). Retry it. If the error "
+                        "Error while forwarding the request to the leader at \(url): \(error). "
+                            + "Retry the request. If the error "
                             + "persists, check that instance's host.name and listeners.")
                     guard error.isRetriable, pending.request.isIdempotent else {
                         return pending.fail(pending.timeoutError)
@@ -96,7 +97,8 @@ extension RegistryService {
         }
         pending.timeoutError = RegistryError(
             .timeout,
-            "The write timed out, and may still take effect. Check the brokers, and retry.")
+            "The write to the schemas topic timed out, and may still take effect. "
+                + "Check that the brokers are reachable, and retry the request.")
         let (isHeld, revision) = store.read { (fence.isHeld(in: $0), $0.revision) }
         guard isHeld else { return claimWriterFence(for: pending) }
         guard revision != change.revision else {
@@ -109,7 +111,10 @@ extension RegistryService {
             case .write(let records, let success):
                 writeQueue[0].change = PendingWrite(
                     records: records, success: success, revision: revision)
-            case .needsPermissions: preconditionFailure("decide must load the permissions")
+            case .needsPermissions:
+                preconditionFailure(
+                    "decide(_:then:) must load missing permissions instead of returning needsPermissions"
+                )
             }
             continueWriting()
         }
@@ -157,7 +162,7 @@ extension RegistryService {
         }
         let next = records.prefix(max(fitting.count, 1))
         guard let batch = fence.makeBatch(Array(next)) else {
-            preconditionFailure("the fence must be held")
+            preconditionFailure("the registry must hold the writer fence before it appends records")
         }
         appendAndRead(batch, for: pending) { [self] error in
             guard let error else {

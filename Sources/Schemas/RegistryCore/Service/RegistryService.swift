@@ -228,8 +228,10 @@ public final class RegistryService {
         guard request.isExpensive else { return work() }
         pending.timeoutError = RegistryError(
             .timeout,
-            "The request timed out while the registry was processing schemas. Retry it. If the subject has many large "
-                + "versions, delete old ones or use a compatibility level that is not transitive.")
+            "The request timed out while the registry was processing schemas. Retry the request. "
+                + "If the subject has many large "
+                + "versions, delete old versions or use a compatibility level that is not transitive."
+        )
         guard !offload(work) else { return }
         pending.fail(
             RegistryError(.unavailable, "The registry has too many pending requests. Retry later."))

@@ -54,7 +54,7 @@ final class SchemasTopicReader {
             true, "schemas", configuration.topicSettings
         )
         topic.deletionRemedy =
-            "Restore the topic or delete its replacement, and restart the registry."
+            "Restore the deleted schemas topic, or delete the topic that replaced it. Then restart the registry."
         admin = LoopAdmin(configuration.client, runtime: runtime, attemptTimeout: .seconds(5))
         reader = CompactedTopic(topic, client: configuration.client, runtime: runtime, log: log)
     }
@@ -87,7 +87,8 @@ final class SchemasTopicReader {
             waiters.removeValue(forKey: id)?.then(
                 RegistryError(
                     .timeout,
-                    "Topic \(topic.name) could not be read in time. Check the brokers, and retry.\(cause)"
+                    "Topic \(topic.name) could not be read in time. "
+                        + "Check that the brokers are reachable, and retry the request.\(cause)"
                 ))
         }
         waiters[waiterCount] = CatchUpWaiter(timer: timer, offset: offset, then: then)

@@ -1,6 +1,7 @@
 public import ClientRuntime
 public import Model
 
+/// The settings of a `RegistryService`.
 public struct ServiceConfiguration: Sendable {
     /// A listener of the cluster, and a password mechanism that it offers.
     public struct Login: Sendable {

@@ -119,7 +119,8 @@ extension RegistryRecord {
         -> RegistryRecord?
     {
         guard let key = JSONValue(bytes: key), let type = key["keytype"]?.string else {
-            throw corruptRecordError("The key is not a JSON object with a keytype.")
+            throw corruptRecordError(
+                "The record's key is not a JSON object with the member keytype.")
         }
         let json = value.flatMap(JSONValue.init(bytes:))
         let subject = Subject(key["subject"]?.string ?? "")
@@ -132,12 +133,13 @@ extension RegistryRecord {
                 ? .highestID(context: subject.context, json?["maxId"]?.int32 ?? 0) : nil
         }
         guard value == nil || json?.members != nil else {
-            throw corruptRecordError("The value is not a JSON object.")
+            throw corruptRecordError("The record's value is not a JSON object.")
         }
         switch type {
         case "SCHEMA":
             guard let version = key["version"]?.int32, version > 0, !subject.name.isEmpty else {
-                throw corruptRecordError("The key has no valid subject and version.")
+                throw corruptRecordError(
+                    "The key of the SCHEMA record has no valid subject and version.")
             }
             return .schema(
                 SubjectVersion(subject: subject, version: version), try json.map(decodeSchema))
@@ -149,13 +151,13 @@ extension RegistryRecord {
         case "MODE":
             let mode = SubjectMode(rawValue: json?["mode"]?.string ?? "")
             guard mode != nil || json == nil else {
-                throw corruptRecordError("The mode is unknown.")
+                throw corruptRecordError("The MODE record contains an unknown mode.")
             }
             return .mode(subject, mode)
         case "DELETE_SUBJECT":
             guard let json else { return nil }
             guard let version = json["version"]?.int32 else {
-                throw corruptRecordError("The value has no version.")
+                throw corruptRecordError("The value of the DELETE_SUBJECT record has no version.")
             }
             return .deleteSubject(subject, through: version)
         case "CLEAR_SUBJECT": return json.map { _ in .clearSubject(subject) }
@@ -167,7 +169,7 @@ extension RegistryRecord {
 
     private static func decodeSchema(_ json: JSONValue) throws(RegistryError) -> Schema {
         guard let id = json["id"]?.int32, id >= 0, json["schema"]?.string != nil else {
-            throw corruptRecordError("The value has no valid id and schema.")
+            throw corruptRecordError("The value of the SCHEMA record lacks a valid id or schema.")
         }
         let content = try SchemaContent(json)
         return Schema(

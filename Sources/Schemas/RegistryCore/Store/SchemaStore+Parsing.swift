@@ -92,7 +92,7 @@ private struct ReferenceResolver {
             guard path.count < Self.depthMax, names.count <= Self.countMax, bytes <= Self.bytesMax
             else {
                 throw .invalidSchema(
-                    "The references exceed a limit: \(Self.countMax) schemas, \(Self.depthMax) levels "
+                    "The schema's references exceed a limit: \(Self.countMax) schemas, \(Self.depthMax) levels "
                         + "or \(Self.bytesMax >> 20) MiB.")
             }
             path.append(found.place)

@@ -141,7 +141,9 @@ public struct SchemaStore: Sendable {
         revision += 1
         guard isAccepted else {
             throw RegistryError(
-                .storeFailure, "The highest ID \(id) would leave context \(context) too few IDs.")
+                .storeFailure,
+                "The recorded highest schema ID \(id) is ignored, "
+                    + "because context \(context) would have too few IDs left for new schemas.")
         }
     }
 
@@ -151,7 +153,8 @@ public struct SchemaStore: Sendable {
         let (context, id) = (place.subject.context, record.id)
         let known = registration(of: id, in: context)?.schema
         if let known, known.content.text != record.content.text {
-            throw RegistryError(.storeFailure, "The ID \(id) already belongs to another schema.")
+            throw RegistryError(
+                .storeFailure, "The schema ID \(id) already belongs to another schema.")
         }
         let schema = known ?? StoredSchema(id: id, content: record.content, guid: record.guid)
         let stored = StoredVersion(place: place, schema: schema, isDeleted: record.isDeleted)

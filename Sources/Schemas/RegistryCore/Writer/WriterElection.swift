@@ -8,7 +8,8 @@ internal import TextFormats
 public struct WriterElection: Sendable {
     /// The protocol type of Confluent's registry.
     public static let protocolType: Identifier = "sr"
-    /// A protocol that Confluent's registry does not offer. The coordinator therefore never admits both to the group.
+    /// A protocol that Confluent's registry does not offer. The coordinator therefore never admits instances of
+    /// both implementations to the same group.
     public static let protocolName: Identifier = "martlet-v1"
 
     /// The election settings of one registry instance.
@@ -69,7 +70,7 @@ public struct WriterElection: Sendable {
     /// The time of the next call of `advance`, or nil while a request is in flight.
     public var nextDeadline: Instant? { sentAt == nil ? notBefore : nil }
 
-    /// Returns the request that is due.
+    /// Returns the group request that the driver must send now, or nil if no request is due.
     public mutating func advance(now: Instant) -> Effect? {
         guard sentAt == nil, now >= notBefore else { return nil }
         sentAt = now

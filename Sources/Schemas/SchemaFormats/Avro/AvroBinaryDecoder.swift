@@ -10,7 +10,7 @@ struct AvroBinaryInput {
 
     var remaining: Int { bytes.endIndex - index }
 
-    private static let truncated = PayloadError("The data ends in the middle of a value.")
+    private static let truncated = PayloadError("The Avro data ends in the middle of a value.")
 
     mutating func readByte() throws(PayloadError) -> UInt8 {
         guard index < bytes.endIndex else { throw Self.truncated }
@@ -30,7 +30,8 @@ struct AvroBinaryInput {
         while true {
             let byte = try readByte()
             guard shift < 63 || byte <= 1 else {
-                throw PayloadError("An integer has more than 64 bits.")
+                throw PayloadError(
+                    "A variable-length integer in the Avro data has more than 64 bits.")
             }
             value |= UInt64(byte & 0x7f) << shift
             if byte < 0x80 { return Int64(bitPattern: value >> 1 ^ (0 &- (value & 1))) }
@@ -46,7 +47,8 @@ struct AvroBinaryInput {
         let length = try readLong()
         guard length >= 0, length <= remaining else {
             throw PayloadError(
-                "A value declares a length of \(length) bytes, but \(remaining) remain.")
+                "A value declares a length of \(length) bytes, but \(remaining) remain in the payload."
+            )
         }
         return try readBytes(Int(length))
     }
@@ -63,7 +65,8 @@ struct AvroBinaryInput {
         // A negative count is followed by the size of the block in bytes.
         let size = try readLong()
         guard count != .min, size >= 0, size <= remaining else {
-            throw PayloadError("A block declares a size of \(size) bytes, but \(remaining) remain.")
+            throw PayloadError(
+                "A block declares a size of \(size) bytes, but \(remaining) remain in the payload.")
         }
         return Int(-count)
     }
@@ -130,7 +133,7 @@ struct AvroBinaryDecoder {
         return Int(position)
     }
 
-    /// Reads the length of a block, and rejects an impossible one before any item is decoded.
+    /// Reads the length of a block, and rejects an impossible length before any item is decoded.
     private mutating func readBlockCount() throws(PayloadError) -> Int {
         let count = try input.readBlockCount()
         guard count <= budget.remaining else {

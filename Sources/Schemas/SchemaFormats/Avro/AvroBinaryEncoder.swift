@@ -20,7 +20,7 @@ extension [UInt8] {
     }
 }
 
-/// The encoder of Avro's binary encoding. It checks each value against its type as it writes.
+/// The encoder of Avro's binary encoding. The encoder checks each value against its type before writing the value.
 struct AvroBinaryEncoder {
     let types: [AvroType]
 

@@ -15,7 +15,8 @@ public enum AvroCodec: String, CaseIterable, Sendable {
             case .zstandard: return try CompressionCodec.zstd.compress(input).array
             }
         } catch {
-            throw PayloadError("A block could not be compressed: \(error).")
+            throw PayloadError(
+                "A block of the Avro container file could not be compressed: \(error).")
         }
     }
 

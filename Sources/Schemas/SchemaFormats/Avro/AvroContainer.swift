@@ -19,7 +19,8 @@ public struct AvroContainerWriter: Sendable {
     /// Creates a writer. `syncMarker` is the 16 bytes that separate the blocks, and should be unlikely to occur in the
     /// data.
     public init(schema: AvroSchema, codec: AvroCodec, syncMarker: [UInt8]) throws(SchemaError) {
-        precondition(syncMarker.count == 16, "A sync marker has 16 bytes.")
+        precondition(
+            syncMarker.count == 16, "The sync marker of an Avro container file must have 16 bytes.")
         guard let text = schema.selfContainedText else {
             throw SchemaError(
                 "The schema and its references are nested too deeply for a container file.")

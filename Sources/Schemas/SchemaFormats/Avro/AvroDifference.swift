@@ -105,14 +105,15 @@ enum AvroDifference {
             "Keep the name, or add \"aliases\": [\"\(writer.name?.namespace == nil ? "." : "")\(writer.label)\"] "
                 + "to the reader's type."
         case .missingBranch(let writer): "Add \(writer.label) to the reader's union."
-        case .fixedSize: "Keep the size, and add a new field with a default for the other size."
+        case .fixedSize:
+            "Keep the size of the fixed type. For values of another size, add a new field that has a default."
         case .missingSymbols:
-            "Keep the symbols in the reader's enum, or give it a \"default\" symbol for unknown values."
+            "Keep the symbols in the reader's enum, or give the enum a \"default\" symbol for unknown values."
         case .missingDefault(let field, _, let proposal, let formerName):
             "Give '\(field)' a default in the reader's schema"
                 + (proposal.map { ", such as \"default\": \($0)." } ?? ".")
                 + (formerName.map {
-                    " If it replaces '\($0)', add \"aliases\": [\"\($0)\"] instead."
+                    " If the field replaces '\($0)', add \"aliases\": [\"\($0)\"] instead."
                 } ?? "")
         case .invalidDefault(let field, _):
             "Register a version in which the default of '\(field)' matches its type."

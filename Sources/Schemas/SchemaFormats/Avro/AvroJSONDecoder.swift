@@ -94,7 +94,7 @@ struct AvroJSONDecoder {
                 if budget.remaining == 0 { throw error }
             }
         }
-        throw PayloadError("The value matches no branch of the union.")
+        throw PayloadError("The value matches no branch of the union in the Avro schema.")
     }
 
     private mutating func decodeLabelledBranch(
@@ -120,7 +120,9 @@ struct AvroJSONDecoder {
             if let position = types[id.index].positions[member.name] {
                 given[position] = member.value
             } else if !readsDefaults {
-                throw PayloadError("The record \(types[id.index].label) has no such field.").inside(
+                throw PayloadError(
+                    "The record \(types[id.index].label) has no such field in its Avro schema."
+                ).inside(
                     member.name)
             }
         }

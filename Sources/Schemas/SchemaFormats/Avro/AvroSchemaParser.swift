@@ -1,8 +1,8 @@
 internal import Bytes
 internal import TextFormats
 
-/// The parser of schema declarations. It accepts what Apache Avro's Java parser accepts, because that parser defines
-/// which schemas a registry contains.
+/// The parser of schema declarations. It accepts the same schemas as Apache Avro's Java parser, because that parser
+/// defines which schemas a registry contains.
 struct AvroSchemaParser {
     private static let typeAttributes: Set = [
         "type", "name", "namespace", "doc", "aliases", "fields", "items", "values", "symbols",
@@ -99,7 +99,7 @@ struct AvroSchemaParser {
         guard let definition = definitions[fullName] ?? definitions[text] else {
             throw SchemaError(
                 "The type \(JSONValue.string(fullName).excerpt) is not defined. "
-                    + "Define it before its first use, or add a reference to a schema that defines it."
+                    + "Define the type before its first use, or add a reference to a schema that defines the type."
             )
         }
         return definition.id
@@ -151,7 +151,9 @@ struct AvroSchemaParser {
         if let earlier = definitions[name.fullName] {
             // Schemas that are generated separately often repeat a shared type.
             if types[earlier.id.index].isImported, earlier.json == json { return earlier.id }
-            throw SchemaError("The type \(name.fullName) is defined twice. Refer to it by name.")
+            throw SchemaError(
+                "The type \(name.fullName) is defined twice. Define the type once, and then use its name."
+            )
         }
         let id = addType(try parseDeclaration(keyword, json, name: name))
         definitions[name.fullName] = (id, json)
@@ -274,7 +276,7 @@ struct AvroSchemaParser {
         )
     }
 
-    /// Checks an unqualified name. Namespaces are not checked, because Avro before 1.11.2 accepted any.
+    /// Checks an unqualified name. Namespaces are not checked, because Avro did not check them before 1.11.2.
     private func validateName(_ name: String) throws(SchemaError) {
         try checkNameLength(name)
         let isValid =

@@ -64,7 +64,7 @@ struct AvroValueBudget {
         guard depth <= AvroLimits.valueDepthMax else { throw .tooDeep }
         guard count <= remaining else {
             remaining = 0
-            throw PayloadError("The data expands to too many values for its size.")
+            throw PayloadError("The Avro data expands to too many values for its size in bytes.")
         }
         if SchemaCancellation.isCancelled(spending: count, of: remaining) {
             remaining = 0

@@ -7,7 +7,7 @@ public enum SchemaCancellation {
     @TaskLocal private static var check: (@Sendable () -> Bool)?
 
     /// The error message of a cancelled operation.
-    public static let message = "The operation was cancelled."
+    public static let message = "The schema operation was cancelled."
 
     /// The number of steps of work after which a decoder of records runs the check.
     public static let stepsPerCheck = 256

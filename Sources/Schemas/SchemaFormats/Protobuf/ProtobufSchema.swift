@@ -101,7 +101,7 @@ public struct ProtobufSchema: ParsedSchema {
     /// Returns the payload for the JSON mapping of the file's first message.
     public func encode(_ value: JSONValue) throws(PayloadError) -> [UInt8] {
         guard let first = file.messages.first else {
-            throw PayloadError("The schema declares no message.")
+            throw PayloadError("The Protobuf schema declares no message.")
         }
         return try encode(json: value, as: first)
     }
@@ -139,7 +139,9 @@ public struct ProtobufSchema: ParsedSchema {
             candidates = message.messages.filter { !$0.isGenerated }
         }
         guard let message else {
-            throw PayloadError("The message indexes do not select a message of the schema.")
+            throw PayloadError(
+                "The message indexes in the Protobuf payload do not select a message of the schema."
+            )
         }
         return (message, reader.rest)
     }

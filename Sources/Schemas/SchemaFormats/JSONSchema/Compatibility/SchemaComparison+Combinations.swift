@@ -15,7 +15,7 @@ extension SchemaComparison {
         }
     }
 
-    /// Reports a changed type unless one of the pairs is compatible.
+    /// Reports a changed type unless at least one pair of a writer's and a reader's facet is compatible.
     private mutating func requireAnyCompatiblePair(
         of pairs: [(SchemaFacet, SchemaFacet)], _ found: inout FacetDifferences
     )
@@ -55,11 +55,11 @@ extension SchemaComparison {
         {
             found.add(
                 "PRODUCT_TYPE_EXTENDED", at: keyword, "has more constraints in the reader's schema",
-                fix: "Remove the added constraint.")
+                fix: "Remove the added constraint from the reader's schema.")
         } else if new.branches.count < old.branches.count, old.criterion != .allOf {
             found.add(
                 "SUM_TYPE_NARROWED", at: keyword, "has fewer alternatives in the reader's schema",
-                fix: "Keep all alternatives.")
+                fix: "Keep all alternatives of the writer's schema in the reader's schema.")
         }
         try matchBranches(old.branches, new.branches, &found)
     }
@@ -98,7 +98,9 @@ extension SchemaComparison {
         found.add(
             "COMBINED_TYPE_SUBSCHEMAS_CHANGED",
             "has a branch that no branch of the reader's schema accepts",
-            fix: "Keep each branch compatible, or add the changed branch next to the old one.")
+            fix:
+                "Keep each branch compatible, or add the changed branch next to the original branch."
+        )
         // Also report the differences from the most similar branch, because they name the field that changed.
         for index in unmatched.prefix(FacetDifferences.countMax) {
             let similar = new.indices.filter {
@@ -127,7 +129,8 @@ extension SchemaComparison {
         throws(PayloadError) -> Bool
     {
         guard depth < Self.depthMax else {
-            throw PayloadError("The unions have too many similar branches.")
+            throw PayloadError(
+                "The unions of the two schemas have too many similar branches to compare.")
         }
         for offset in matching.new.indices {
             let candidate = (index + offset) % matching.new.count

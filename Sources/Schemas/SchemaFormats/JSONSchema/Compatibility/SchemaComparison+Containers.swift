@@ -171,7 +171,9 @@ extension SchemaComparison {
         removed.add(
             "\(step.noun)_REMOVED_\(cover == nil ? "FROM_CLOSED" : "NOT_COVERED_BY_PARTIALLY_OPEN")_CONTENT_MODEL",
             "is declared only by the writer's schema, and the reader's `\(step.additionalKeyword)` rejects it",
-            fix: "Keep it declared, or let `\(step.additionalKeyword)` accept it.")
+            fix:
+                "Keep the field's declaration, or change `\(step.additionalKeyword)` to accept the field."
+        )
         found.add(removed, at: step)
     }
 
@@ -193,7 +195,7 @@ extension SchemaComparison {
             "ADDITIONAL_\(isProperty ? "PROPERTIES" : "ITEMS")_\(isClosed ? "REMOVED" : "NARROWED")",
             at: step.additionalKeyword,
             "may have undeclared \(isProperty ? "properties" : "items") that the reader's schema rejects",
-            fix: "Keep `\(step.additionalKeyword)` as it is.")
+            fix: "Keep the writer's value of `\(step.additionalKeyword)` in the reader's schema.")
     }
 
     private mutating func compareDependencies(
@@ -211,8 +213,8 @@ extension SchemaComparison {
                 oldLists[name].map { $0.isSubset(of: required) ? "EXTENDED" : "CHANGED" } ?? "ADDED"
             found.add(
                 "DEPENDENCY_ARRAY_\(change)", at: "dependencies/\(name)",
-                "needs more properties next to \"\(name)\" in the reader's schema",
-                fix: "Remove the added dependency.")
+                "needs more properties in the reader's schema if \"\(name)\" is present",
+                fix: "Remove the added property dependency from the reader's schema.")
         }
         let oldSchemas = Dictionary(old.dependentSchemas.map { ($0.name, $0.node) }) { first, _ in
             first
@@ -224,7 +226,7 @@ extension SchemaComparison {
                 found.add(
                     "DEPENDENCY_SCHEMA_ADDED", at: "dependencies/\(name)",
                     "has a schema that depends on \"\(name)\" only in the reader's schema",
-                    fix: "Remove the added dependency.")
+                    fix: "Remove the added property dependency from the reader's schema.")
             }
         }
     }
@@ -242,7 +244,7 @@ extension FacetDifferences {
     fileprivate mutating func addUncheckedKeywords(_ keywords: String) {
         add(
             "UNCHECKED_KEYWORD_CHANGED", "has values that the reader's \(keywords) rejects",
-            fix: "Keep these keywords as they are.",
+            fix: "Do not change these keywords between the versions of the schema.",
             severity: .warning)
     }
 }

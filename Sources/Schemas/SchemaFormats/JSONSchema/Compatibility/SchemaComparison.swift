@@ -84,12 +84,15 @@ struct SchemaComparison {
             found.add(
                 "NOT_TYPE_EXTENDED", at: "not",
                 "has a `not` that excludes more in the reader's schema",
-                fix: "Exclude only what the other schema excludes.")
+                fix:
+                    "Change the reader's `not` to exclude only the values that the writer's `not` excludes."
+            )
         case (.condition, .condition):
             found.add(
                 "CONDITION_CHANGED", at: "if",
                 "has a condition that rejects more in the reader's schema",
-                fix: "Keep `if`, `then` and `else` as they are.", severity: .warning)
+                fix: "Do not change `if`, `then` and `else` between the versions of the schema.",
+                severity: .warning)
         default: found.addTypeChange()
         }
     }
@@ -140,7 +143,7 @@ struct SchemaComparison {
             new.keys.isSubset(of: old.keys) ? "ENUM_ARRAY_NARROWED" : "ENUM_ARRAY_CHANGED",
             at: "enum",
             "may be \(first.text().prefix(80)) in the writer's schema, but not in the reader's",
-            fix: "Keep all values in the `enum`.")
+            fix: "Keep all values of the writer's `enum` in the reader's `enum`.")
     }
 }
 
@@ -171,7 +174,7 @@ extension FacetDifferences {
         add(
             "TYPE_CHANGED",
             "has \(writer.description) in the writer's schema and \(reader.description) in the reader's",
-            fix: "Accept both forms with `anyOf`, or add a property with a new name.")
+            fix: "Accept the old and the new type with `anyOf`, or add a property with a new name.")
     }
 
     /// Reports a lower or an upper bound that the reader adds or tightens. `kind` is the keyword in Confluent's
@@ -202,7 +205,9 @@ extension FacetDifferences {
         add(
             old.pattern == nil ? "PATTERN_ADDED" : "PATTERN_CHANGED", at: "pattern",
             "must match a pattern of the reader's schema that the writer's does not have",
-            fix: "Keep the pattern, or remove it.")
+            fix:
+                "Keep the writer's `pattern` in the reader's schema, or remove the `pattern` keyword."
+        )
     }
 
     fileprivate mutating func compareNumbers(_ old: NumberKeywords, _ new: NumberKeywords) {
@@ -223,6 +228,6 @@ extension FacetDifferences {
         add(
             "MULTIPLE_OF_\(change)", at: "multipleOf",
             "must be a multiple of \(divisor.written.text.prefix(80)) only in the reader's schema",
-            fix: "Remove `multipleOf`, or use a divisor of the other schema's value.")
+            fix: "Remove `multipleOf`, or use a divisor of the writer's `multipleOf`.")
     }
 }

@@ -42,7 +42,8 @@ extension SchemaCompiler {
             guard let draft = JSONSchemaDraft(uri: uri), fragment.isEmpty else {
                 throw SchemaError(
                     "\(subject) is not among the schema's references. The registry never fetches a schema. "
-                        + "Register it under a subject, and add a reference with this name.")
+                        + "Register the referenced schema under a subject, and add a reference with this name."
+                )
             }
             reference.target = nodes.count
             nodes.append(SubschemaKeywords(location: uri, draft: draft, isMetaSchema: true))
@@ -54,7 +55,7 @@ extension SchemaCompiler {
                 ? try self.findSubschema(at: fragment, in: resource)
                 : resources[resource].anchors[fragment]
         else {
-            throw SchemaError("\(subject) points to nothing")
+            throw SchemaError("\(subject) points to nothing in the target schema")
         }
         reference.target = target
         if reference.isDynamic, resources[resource].dynamicAnchors[fragment] == target {
@@ -116,7 +117,7 @@ extension SchemaCompiler {
         guard pointerTargetsSize <= Self.sizeMax else {
             throw SchemaError(
                 "the references point to more than \(Self.sizeMax) bytes inside unknown keywords. "
-                    + "Move their targets to `definitions`.")
+                    + "Move the referenced subschemas to `definitions`.")
         }
         return try compileSubschema(json, at: location, resource: resource)
     }

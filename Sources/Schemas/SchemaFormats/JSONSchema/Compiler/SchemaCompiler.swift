@@ -138,7 +138,7 @@ struct SchemaCompiler {
     private mutating func registerIDAndAnchors(
         _ node: NodeID, _ source: KeywordReader, json: JSONValue, enclosing: Int
     ) throws(SchemaError) -> Int {
-        // Only four fields are copied. A copy of the whole resource would force a copy of its anchors at each change.
+        // Only four fields of the enclosing resource are copied. A copy of the whole resource would force a copy of its anchors at each change.
         let parent = (
             uri: resources[enclosing].uri, location: resources[enclosing].location,
             draft: resources[enclosing].draft, validates: resources[enclosing].validates
@@ -188,12 +188,14 @@ struct SchemaCompiler {
     /// Throws if an address, a pointer or an anchor would be too expensive to hash and to compare.
     mutating func checkAddress(_ text: String) throws(SchemaError) {
         guard text.utf8.count <= Self.locationLengthMax else {
-            throw SchemaError("an address is longer than \(Self.locationLengthMax) bytes")
+            throw SchemaError(
+                "an address in `$id` or `$ref` is longer than \(Self.locationLengthMax) bytes")
         }
         try spendSteps(text.utf8.count)
         guard normalization.charge(text) else {
             throw SchemaError(
-                "the addresses have too many combining marks or other non-ASCII characters")
+                "the addresses in `$id` and `$ref` have too many combining marks or other non-ASCII characters"
+            )
         }
     }
 

@@ -32,7 +32,7 @@ enum URIReference {
             + removingDotSegments(address.hasPrefix("/") ? address : directory + address)
     }
 
-    /// Returns the scheme with its colon, or an empty text.
+    /// Returns the URI scheme with its colon, or an empty string if the address has no scheme.
     private static func scheme(of address: String) -> String {
         let name = address.prefix { $0.isLetter || $0.isNumber || "+-.".contains($0) }
         return !name.isEmpty && address[name.endIndex...].hasPrefix(":") ? name + ":" : ""

@@ -44,12 +44,13 @@ extension JSONSchemaValidator {
             return try pattern.compiled.occurs(in: text)
         } catch {
             throw PayloadError(
-                "The pattern \"\(pattern.text.prefix(80))\" needs backtracking, and exceeds its limit for this value."
+                "The pattern \"\(pattern.text.prefix(80))\" needs backtracking, "
+                    + "and exceeds the backtracking limit for this value."
             )
         }
     }
 
-    /// Returns the problem if `count` is outside the bounds.
+    /// Returns a description of the violation if `count` is outside the bounds, and otherwise nil.
     static func checkCount(count: Int, of unit: String, _ minimum: Int?, _ maximum: Int?) -> String?
     {
         if let minimum, count < minimum { return "has fewer than \(minimum) \(unit)" }

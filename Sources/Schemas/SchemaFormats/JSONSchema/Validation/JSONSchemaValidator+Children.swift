@@ -46,7 +46,8 @@ extension JSONSchemaValidator {
         }
         if graph.nodes[id].keywords.draft >= .draft2020 { evaluated.formUnion(matching) }
         return Self.checkCount(
-            count: matching.count, of: "items that match contains", keywords.minContains ?? 1,
+            count: matching.count, of: "items that match the `contains` schema",
+            keywords.minContains ?? 1,
             keywords.maxContains)
     }
 

@@ -123,7 +123,8 @@ struct JSONSchemaValidator {
             }
         }
         if let excluded = node.keywords.not, try validate(instance, against: excluded) == nil {
-            return ValidationFailure(node: id, problem: "matches the schema of not")
+            return ValidationFailure(
+                node: id, problem: "matches the schema that the keyword `not` excludes")
         }
         guard let condition = node.keywords.condition,
             let branch = try applySchema(condition.if, to: instance, &evaluated) == nil

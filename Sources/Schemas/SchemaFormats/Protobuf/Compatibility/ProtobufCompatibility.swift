@@ -109,7 +109,9 @@ struct ProtobufCompatibility {
                 addFinding(
                     "REQUIRED_FIELD_REMOVED", site,
                     "is required, but the reader's schema does not have it",
-                    fix: "Keep the field. Readers with the other schema reject records without it.")
+                    fix:
+                        "Keep the field, because a consumer that requires the field rejects records without it."
+                )
             } else if let oneof = field.oneof.map({ writer.oneofs[$0].name }),
                 readerOneofs.contains(oneof)
             {
@@ -122,7 +124,8 @@ struct ProtobufCompatibility {
         for field in reader.requiredFields where writer.field(number: field.number) == nil {
             addFinding(
                 "REQUIRED_FIELD_ADDED", at: "\(path)/\(field.number)",
-                "The reader's schema requires the field \(reader.fullName).\(field.name), which the writer's lacks.",
+                "The reader's schema requires the field \(reader.fullName).\(field.name), "
+                    + "which the writer's schema lacks.",
                 example: exampleJSON(of: writer, with: []), fix: "Declare the field as optional.")
         }
         compareOneofs(writer, reader, path: path)
@@ -172,7 +175,7 @@ struct ProtobufCompatibility {
             addFinding(
                 "FIELD_NUMERIC_LABEL_CHANGED", site,
                 "is \(old.label) in the writer's schema and \(new.label) in the reader's",
-                fix: "Keep the label, or add a field with a new number.")
+                fix: "Keep the field's label, or add a field with a new number.")
         }
         let (oldScale, newScale) = (Self.decimalScale(of: old), Self.decimalScale(of: new))
         if let oldScale, let newScale, oldScale != newScale {

@@ -68,7 +68,7 @@ internal import CProtobuf
         // The JSON parser applies the same limit, but cannot see strings that are escaped or Base64-encoded.
         var budget = UnicodeNormalizationBudget()
         guard budget.charge(String(decoding: descriptor, as: UTF8.self)) else {
-            throw SchemaError("the strings of the file have too many combining marks")
+            throw SchemaError("the strings in the .proto file have too many combining marks")
         }
         for name in DescriptorProto(descriptor[...]).stringFields(3)
         where !compiledNames.contains(name) {

@@ -47,7 +47,7 @@ public struct ProtobufField: Sendable {
     /// Reads a `FieldDescriptorProto`.
     init(_ pair: DescriptorPair, isProto3: Bool) {
         guard let kind = pair.linked.int32Field(5).flatMap(Kind.init) else {
-            preconditionFailure("the linker gives every field a type")
+            preconditionFailure("libprotobuf's linker must give every field a type")
         }
         // The parser puts each optional field of proto3 in a oneof of its own.
         let isProto3Optional = pair.parsed.boolField(17) == true

@@ -176,7 +176,7 @@ enum CEscapes {
         return bytes
     }
 
-    /// Returns a literal with its quotes. Valid UTF-8 is not escaped.
+    /// Returns a .proto string literal for `bytes`, including its quotes. Valid UTF-8 is not escaped.
     static func quotedLiteral(_ bytes: [UInt8]) -> String {
         let isText = String(validating: bytes, as: UTF8.self) != nil
         let escaped = bytes.flatMap { byte -> [UInt8] in

@@ -14,7 +14,8 @@ struct ProtobufWorkBudget {
         }
         remaining -= cost
         guard remaining >= 0 else {
-            throw PayloadError("The message expands to more than the size limit.")
+            throw PayloadError(
+                "The decoded Protobuf message expands to more than the size limit for its payload.")
         }
     }
 
@@ -28,7 +29,8 @@ struct ProtobufWorkBudget {
     static func checkDepth(_ depth: Int) throws(PayloadError) {
         guard depth <= ProtobufWireReader.depthMax else {
             throw PayloadError(
-                "Messages are nested more than \(ProtobufWireReader.depthMax) levels deep.")
+                "Protobuf messages are nested more than \(ProtobufWireReader.depthMax) levels deep."
+            )
         }
     }
 }

@@ -104,7 +104,7 @@ struct ProtobufJSONParser {
         }
     }
 
-    /// Decodes either Base64 alphabet, with or without padding.
+    /// Decodes text in the standard or the URL-safe Base64 alphabet, with or without padding.
     private static func bytes(base64 text: String) -> [UInt8]? {
         let urlSafe = String(
             text.prefix { $0 != "=" }.map { $0 == "+" ? "-" : $0 == "/" ? "_" : $0 })

@@ -56,7 +56,7 @@ struct ProtobufJSONPrinter {
         }
         var members: [JSONValue.Member] = []
         var seen: Set<[UInt8]> = []
-        // The last entry for a key wins.
+        // If a map has several entries with the same key, the last entry takes precedence.
         for item in (value?.elements ?? []).reversed() {
             let key = try printField(item.fields[1], of: entry.key, depth: depth)
             let name = key.string ?? key.text()

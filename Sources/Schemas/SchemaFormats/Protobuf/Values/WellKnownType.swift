@@ -34,7 +34,7 @@ enum WellKnownType {
     static func timestampText(_ fields: ProtobufValue.Fields) throws(PayloadError) -> String {
         let (seconds, nanos) = (integerOrZero(fields[1]), integerOrZero(fields[2]))
         guard timestampSeconds.contains(seconds), (0...999_999_999).contains(nanos) else {
-            throw PayloadError("A Timestamp is outside the years 1 to 9999.")
+            throw PayloadError("A Protobuf Timestamp is outside the years 1 to 9999.")
         }
         return "\(Timestamp(seconds * 1_000).iso8601.prefix(19))\(formatFraction(nanos))Z"
     }
@@ -65,7 +65,8 @@ enum WellKnownType {
             seconds.signum() * nanos >= 0
         else {
             throw PayloadError(
-                "A Duration is out of range, or its seconds and nanos have different signs.")
+                "A Protobuf Duration is out of range, or its seconds and nanos have different signs."
+            )
         }
         return "\(seconds < 0 || nanos < 0 ? "-" : "")\(abs(seconds))\(formatFraction(abs(nanos)))s"
     }
