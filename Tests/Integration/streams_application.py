@@ -192,7 +192,7 @@ class ApplicationCase:
 
 
 class Scenarios(ApplicationCase):
-    def test_word_counts_continue_after_a_restart_and_after_local_state_is_deleted(self):
+    def test_word_counts_continue_after_a_restart_with_or_without_local_state(self):
         self.create("in", "out")
         self.send("a b a")
         instance = self.start("count")
@@ -218,7 +218,7 @@ class Scenarios(ApplicationCase):
             instance.start()
         self.assert_exact_counts({"a": 200, "b": 200, "c": 200, "d": 200, "e": 2})
 
-    def test_tasks_are_reassigned_when_threads_and_instances_are_added_or_removed(self):
+    def test_tasks_are_reassigned_whenever_the_number_of_threads_in_the_group_changes(self):
         self.create("in", "out")
         first = self.start("count", processing_guarantee="exactly_once_v2", application_server="first:1")
         first.wait_tasks(4)

@@ -50,20 +50,20 @@ def run_scenario(name, cluster, **properties):
 class Scenarios:
     """A mixin for a test case that has a running `cluster`."""
 
-    def test_typed_records_survive_a_round_trip(self):
+    def test_a_swift_consumer_reads_typed_records_exactly_as_they_were_produced(self):
         run_scenario("roundTrip", self.cluster)
 
-    def test_a_full_buffer_suspends_producers_and_preserves_order(self):
+    def test_a_full_producer_buffer_suspends_senders_without_reordering_records(self):
         run_scenario("backpressure", self.cluster)
 
-    def test_only_processed_records_are_committed(self):
+    def test_a_consumer_commits_only_the_offsets_of_processed_records(self):
         for protocol in "classic", "consumer":
             run_scenario("commits", self.cluster, group_protocol=protocol)
 
-    def test_a_slow_consumer_commits_within_one_fetch(self):
+    def test_a_slow_consumer_commits_offsets_before_it_has_processed_a_whole_fetch_response(self):
         run_scenario("slowConsumer", self.cluster)
 
-    def test_a_consumer_reads_a_recreated_topic_from_its_start_and_warns(self):
+    def test_a_consumer_reads_a_recreated_topic_from_its_start_with_a_warning(self):
         for protocol in "classic", "consumer":
             run_scenario("recreatedTopic", self.cluster, group_protocol=protocol)
 
@@ -74,26 +74,26 @@ class Scenarios:
     def test_a_rebalance_listener_receives_the_assignment(self):
         run_scenario("rebalances", self.cluster)
 
-    def test_transactions_commit_abort_and_fence(self):
+    def test_only_the_records_of_committed_transactions_are_visible_to_consumers(self):
         for protocol in "classic", "consumer":
             run_scenario("transactions", self.cluster, group_protocol=protocol)
 
     def test_a_share_group_redelivers_only_released_records(self):
         run_scenario("shareGroup", self.cluster)
 
-    def test_a_stop_during_the_close_does_not_interrupt_it(self):
+    def test_calling_stop_on_a_closing_consumer_does_not_interrupt_its_final_commit(self):
         run_scenario("repeatedStop", self.cluster)
 
-    def test_the_admin_client_manages_topics_and_groups(self):
+    def test_the_swift_admin_client_applies_changes_to_topics_and_groups(self):
         run_scenario("admin", self.cluster)
 
-    def test_bad_input_causes_specific_errors(self):
+    def test_the_swift_client_throws_a_specific_error_for_each_kind_of_invalid_input(self):
         run_scenario("badInput", self.cluster)
 
     def test_cancelled_clients_shut_down_gracefully(self):
         run_scenario("cancellation", self.cluster)
 
-    def test_transactions_work_with_transaction_version_1(self):
+    def test_swift_client_transactions_are_atomic_when_the_cluster_uses_transaction_version_1(self):
         self.set_transaction_version("downgrade", 1)
         self.addCleanup(self.set_transaction_version, "upgrade", 2)
         run_scenario("transactions", self.cluster)

@@ -34,7 +34,7 @@ class SingleNodeCase(unittest.TestCase):
 
 
 class Applications(Scenarios, SingleNodeCase):
-    def test_a_standby_serves_stale_reads_and_takes_over_without_a_restore(self):
+    def test_a_standby_task_stays_current_enough_to_take_over_without_a_restore(self):
         self.create("in", "out", partitions=1)
         configure_group(self, "streams.num.standby.replicas=1", "streams.session.timeout.ms=6000")
         instances = [self.start("count", processing_guarantee="exactly_once_v2", test_memory="true") for _ in range(2)]
@@ -67,7 +67,7 @@ class Applications(Scenarios, SingleNodeCase):
         configure_group(self, "streams.rack.aware.assignment.tags=[zone,cell]")
         self.start("count", client_tag_zone="a").wait_line("standby assignment requires: [cell]")
 
-    def test_each_kind_of_store_can_be_queried_with_a_position_bound(self):
+    def test_each_kind_of_state_store_can_be_queried_with_a_minimum_input_position(self):
         self.create("in", partitions=1)
         self.send("7", timestamp=1000)
         self.send("8", timestamp=5000)
@@ -78,7 +78,7 @@ class Applications(Scenarios, SingleNodeCase):
         self.assertRegex(instance.ask(f"windows windows k {bound}2"), "^error notUpToBound")
         self.assertRegex(instance.ask("get windows k"), "^error unknownStore")
 
-    def test_inputs_merge_in_time_order_after_the_global_store_has_loaded(self):
+    def test_input_topics_are_processed_in_timestamp_order_once_the_global_store_has_loaded(self):
         self.create("in", "other", "out", partitions=1)
         self.create("global")
         self.send("Ada", topic="global")
@@ -95,7 +95,7 @@ class Applications(Scenarios, SingleNodeCase):
         self.start("count", test_pattern=f"{self.name}-in.*")
         self.assert_exact_counts({"a": 2})
 
-    def test_a_paused_instance_reports_its_lag_and_limits_its_input_buffer(self):
+    def test_the_input_buffer_of_a_paused_instance_stays_bounded_while_its_lag_grows(self):
         self.create("in", "out", partitions=1)
         instance = self.start("numbers", input_buffer_max_bytes=10_000, max_partition_fetch_bytes=10_000)
         instance.wait_tasks(1)
@@ -212,13 +212,13 @@ class BadInput(ApplicationCase, SingleNodeCase):
             self.assert_fails(instance)
         self.assertEqual(sorted("requested a shutdown" in instance.output for instance in instances), [False, True])
 
-    def test_a_missing_sink_topic_is_reported(self):
+    def test_a_streams_instance_reports_a_sink_topic_that_does_not_exist(self):
         self.create("in")
         self.send("1")
         instance = self.start("numbers", max_block_ms=500, task_timeout_ms=1000)
         self.assert_fails(instance, f"{self.name}-out", "processor copies", "offset 0", "task.timeout.ms")
 
-    def test_an_input_without_an_offset_fails_if_reset_is_disabled(self):
+    def test_an_input_without_a_committed_offset_stops_the_instance_if_offset_reset_is_disabled(self):
         self.create("in", partitions=1)
         self.assert_fails(
             self.start("numbers", auto_offset_reset="none"), f"{self.name}-in, partition 0 has no committed"
@@ -286,7 +286,7 @@ class BadInput(ApplicationCase, SingleNodeCase):
         instance.start(allow_orphaned_state="true")
         instance.wait_tasks(4)
 
-    def test_an_invalid_property_is_rejected(self):
+    def test_a_streams_instance_does_not_start_with_an_invalid_property(self):
         self.assert_fails(
             self.start("count", num_stream_threads=0),
             "Invalid value 0 for configuration num.stream.threads: The value must be an integer from 1",
@@ -300,7 +300,7 @@ class Faults(ApplicationCase, unittest.TestCase):
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.start(120)
 
-    def test_counts_are_exact_while_instances_and_brokers_are_killed(self):
+    def test_streams_counts_each_record_once_while_instances_and_brokers_are_killed(self):
         self.create("in", "out")
         configure_group(self, "streams.session.timeout.ms=6000")
         instances = [self.start("count", processing_guarantee="exactly_once_v2") for _ in range(2)]

@@ -67,7 +67,7 @@ class Tutorial(Page):
         self.perform(second_line)
         self.stop(application)
 
-    def test_the_tutorial_service_confirms_a_complete_order_and_times_out_an_incomplete_order(self):
+    def test_the_tutorial_service_confirms_only_orders_that_complete_before_the_timeout(self):
         create, place_orders = self.steps("Confirm orders")
         self.perform(create)
         application = self.start("OrderConfirmations")

@@ -36,7 +36,7 @@ class RecoveryCase(ApplicationCase, SingleNodeCase):
 
 
 class RecreatedInput(RecoveryCase):
-    def test_a_recreated_source_topic_that_has_grown_past_the_position_is_processed_from_its_start(self):
+    def test_a_recreated_source_topic_is_read_from_its_start_even_if_it_is_longer_than_before(self):
         self.create("in", "out", partitions=1)
         self.send(*["old"] * 50)
         instance = self.start("count")
@@ -53,7 +53,7 @@ class RecreatedInput(RecoveryCase):
 
 
 class StaleState(RecoveryCase):
-    def test_a_store_is_rebuilt_when_its_changelog_was_recreated_and_has_passed_the_old_offset(self):
+    def test_a_store_is_rebuilt_from_a_recreated_changelog_even_if_the_changelog_is_longer_than_before(self):
         self.create("in", "out", partitions=1)
         self.send("a a")
         first = self.start("count")
@@ -119,7 +119,7 @@ class StaleState(RecoveryCase):
 
 
 class OrphanedTopics(RecoveryCase):
-    def test_an_instance_without_local_state_detects_a_renamed_store(self):
+    def test_an_instance_without_local_state_detects_a_renamed_store_from_its_internal_topics(self):
         self.create("in", "out")
         first = self.start("count")
         first.wait_tasks(4)
@@ -163,7 +163,7 @@ class QuietInput(RecoveryCase):
 
 
 class Queries(RecoveryCase):
-    def test_windows_and_sessions_can_be_queried_by_key_and_time_across_partitions(self):
+    def test_windowed_stores_can_be_queried_by_key_and_time_across_partitions(self):
         self.create("in", partitions=3)
         # The times are in different segments of the stores.
         times = 1000, 50_000_000, 60_000_000
@@ -182,7 +182,7 @@ class Queries(RecoveryCase):
                 instance.wait_response(f"all-{store} {store} b,c,{first},{last}", " ".join(["ok", *rows]))
             self.assertEqual(instance.ask(f"all-{store} {store} c,b,0,60000000"), "ok")
 
-    def test_a_restoring_store_reports_events_and_honours_the_maximum_lag(self):
+    def test_a_restoring_store_serves_stale_queries_only_within_their_maximum_lag(self):
         self.create("in", "out", partitions=1)
         self.send("a a")
         instance = self.start("count", processing_guarantee="exactly_once_v2", test_memory="true", test_events="true")
@@ -205,7 +205,7 @@ class Queries(RecoveryCase):
             ["event batchRestored counts 2 0", "event restoreCompleted counts 2 0"],
         )
 
-    def test_a_standby_reports_events_and_does_not_serve_a_store_without_a_changelog(self):
+    def test_a_standby_task_follows_and_serves_only_stores_that_have_a_changelog(self):
         self.create("in", "out", partitions=1)
         configure_group(self, "streams.num.standby.replicas=1")
         instances = [self.start("count", test_events="true", test_unlogged="true") for _ in range(2)]

@@ -62,7 +62,7 @@ class StreamsReset(unittest.TestCase):
             f"{note}{self.offset_lines(offsets)}Done.\nDeleting inferred internal topics {deleted}\nDone.\n"
         )
 
-    def test_streams_reset_rewinds_input_topics_and_deletes_internal_topics(self):
+    def test_streams_reset_returns_an_application_to_its_initial_state(self):
         made = [f"{self.application}-counts-changelog", f"{self.application}-KSTREAM-1-repartition"]
         for topic in (*made, f"{self.application}-output"):
             self.cluster.create_topic(topic)
@@ -80,7 +80,7 @@ class StreamsReset(unittest.TestCase):
         self.assertIn(f"{self.application}-output", left)
         self.assertEqual([topic for topic in made if topic in left], [])
 
-    def test_streams_reset_supports_every_reset_option(self):
+    def test_streams_reset_moves_input_offsets_to_the_position_that_each_option_selects(self):
         ends = self.ends()
         plan = os.path.join(self.cluster.directory, "plan.csv")
         with open(plan, "w") as file:
@@ -145,7 +145,7 @@ class StreamsReset(unittest.TestCase):
         )
         self.assertEqual(self.offsets(), {0: 0, 1: 0})
 
-    def test_streams_reset_reports_missing_topics_and_conflicting_options(self):
+    def test_streams_reset_reports_an_error_for_invalid_arguments(self):
         missing = self.reset(topics="nowhere", check=False)
         self.assertEqual(missing.returncode, 1)
         self.assertIn("Following input topics are not found, skipping them\nTopic: nowhere\n", missing.stdout)

@@ -13,7 +13,7 @@ class PersistentState(ApplicationCase, SingleNodeCase):
         self.create("in", "out", partitions=1)
         return self.start("count", processing_guarantee="exactly_once_v2", **properties)
 
-    def test_a_restart_after_sigkill_does_not_restore_committed_state(self):
+    def test_a_restart_after_sigkill_reuses_committed_local_state_instead_of_restoring_it(self):
         instance = self.start_counting()
         self.send(*["a b"] * 50)
         instance.wait_response("get counts b", "ok 50")
@@ -24,7 +24,7 @@ class PersistentState(ApplicationCase, SingleNodeCase):
         self.assert_exact_counts({"a": 51, "b": 50})
         instance.wait_line("restored 1_0 counts 0")
 
-    def test_corrupt_files_are_deleted_and_restored_from_the_changelog(self):
+    def test_a_store_with_corrupt_rocksdb_files_is_restored_from_its_changelog(self):
         instance = self.start_counting()
         self.send("a")
         for count, pattern in enumerate(["*.sst", "MANIFEST-*"], 1):

@@ -21,15 +21,15 @@ class PublicAPI(Scenarios, unittest.TestCase):
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.start()
 
-    def test_waits_for_an_unreachable_cluster_end_by_cancellation_or_timeout(self):
+    def test_a_swift_client_call_to_an_unreachable_cluster_ends_when_it_is_cancelled_or_times_out(self):
         run_scenario("unreachable", self.cluster)
 
-    def test_the_library_leaves_signals_threads_and_sockets_unchanged(self):
+    def test_the_swift_client_leaves_no_signal_handler_thread_or_socket_in_its_host_process(self):
         run_scenario("hostProcess", self.cluster)
 
 
 class Security(unittest.TestCase):
-    def test_tls_and_sasl_work_from_properties_and_from_typed_settings(self):
+    def test_the_swift_client_logs_in_with_sasl_over_tls_with_either_form_of_configuration(self):
         with LoginCluster(1, encrypted=True, **SETTINGS) as cluster:
             cluster.start()
             tls = {"ssl.truststore.type": "PEM", "ssl.truststore.location": cluster.certificates.authority}
@@ -45,7 +45,7 @@ class Security(unittest.TestCase):
 
 
 class Operations(unittest.TestCase):
-    def test_the_admin_client_manages_acls_quotas_and_reassignments(self):
+    def test_the_swift_admin_client_applies_cluster_operations_such_as_acl_changes(self):
         authorizer = {
             "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
             "super.users": "User:ANONYMOUS",
@@ -72,7 +72,7 @@ class ExamplePackage(unittest.TestCase):
             self.call(copy, "git", *identity, *arguments)
         return f"file://{copy}"
 
-    def test_the_example_builds_from_a_version_tag_without_the_server_and_runs(self):
+    def test_the_example_package_runs_when_built_against_only_the_client_of_a_version_tag(self):
         with tempfile.TemporaryDirectory(prefix="martlet-example-") as directory:
             example = os.path.join(directory, "example")
             shutil.copytree(

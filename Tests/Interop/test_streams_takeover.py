@@ -114,16 +114,16 @@ class Takeover(ApplicationCase):
             send("other", f"last-{phase}", now)
             expect({f"last-{phase}": "in+other"})
 
-    def test_classic_protocol_word_count_continues_with_exact_counts(self):
+    def test_word_counts_stay_exact_across_takeovers_from_kafka_streams_with_the_classic_protocol(self):
         self.count_words("classic")
 
-    def test_streams_protocol_word_count_continues_with_exact_counts(self):
+    def test_word_counts_stay_exact_across_takeovers_from_kafka_streams_with_the_streams_protocol(self):
         self.count_words("streams")
 
-    def test_classic_protocol_left_join_matches_records_across_takeovers(self):
+    def test_a_left_join_matches_records_across_takeovers_from_kafka_streams_with_the_classic_protocol(self):
         self.join_streams("classic")
 
-    def test_streams_protocol_left_join_matches_records_across_takeovers(self):
+    def test_a_left_join_matches_records_across_takeovers_from_kafka_streams_with_the_streams_protocol(self):
         self.join_streams("streams")
 
 

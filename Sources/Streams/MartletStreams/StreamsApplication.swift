@@ -52,7 +52,7 @@ public final class StreamsApplication: Sendable {
         let threads = ProcessingThreads()
         environment = InstanceEnvironment(
             control: controlThread.runtime,
-            processingLoop: { try threads.runtime(at: $0, warn: warn) },
+            processingLoop: { try threads.clientRuntime(at: $0, warn: warn) },
             fileSystem: LinuxFileSystem(), backends: backends, hostName: HostProcess.hostName)
     }
 
@@ -134,7 +134,7 @@ public final class StreamsApplication: Sendable {
     @discardableResult
     public func addThread() async throws -> Int {
         try await onControlLoop { control, done in
-            done(.success(try Self.instance(in: control).addThread()))
+            done(.success(try Self.runningInstance(in: control).addThread()))
         }
     }
 
@@ -144,7 +144,7 @@ public final class StreamsApplication: Sendable {
     @discardableResult
     public func removeThread() async throws -> Int {
         try await onControlLoop { control, done in
-            try Self.instance(in: control).removeThread(then: done)
+            try Self.runningInstance(in: control).removeThread(then: done)
         }
     }
 
@@ -158,7 +158,7 @@ public final class StreamsApplication: Sendable {
         try directory.removeState()
     }
 
-    private static func instance(in control: Control) throws -> StreamsInstance {
+    private static func runningInstance(in control: Control) throws -> StreamsInstance {
         guard let instance = control.instance else {
             throw ApplicationError(
                 .invalidState, "The application is not running. Call run() first.")
@@ -195,7 +195,7 @@ public final class StreamsApplication: Sendable {
 private final class ProcessingThreads: Sendable {
     private let threads = Mutex<[Int: ClientThread]>([:])
 
-    func runtime(at index: Int, warn: @escaping @Sendable (String) -> Void) throws -> ClientRuntime
+    func clientRuntime(at index: Int, warn: @escaping @Sendable (String) -> Void) throws -> ClientRuntime
     {
         try threads.withLock { threads in
             let thread = try threads[index] ?? ClientThread(name: "streams-\(index)", warn: warn)

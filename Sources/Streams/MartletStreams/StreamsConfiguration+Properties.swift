@@ -17,12 +17,12 @@ extension StreamsConfiguration {
         self.init(applicationID: "", bootstrapServers: [])
         var merged: [String: String] = [:]
         let prefixes = ["producer.", "consumer.", "main.consumer.", "admin."]
-        func prefixLength(_ key: String) -> Int { prefixes.first(where: key.hasPrefix)?.count ?? 0 }
+        func clientPrefixLength(_ key: String) -> Int { prefixes.first(where: key.hasPrefix)?.count ?? 0 }
         // A property with a prefix overrides the property without it.
         for key in properties.keys.sorted(by: {
-            (min(prefixLength($0), 1), $0) < (min(prefixLength($1), 1), $1)
+            (min(clientPrefixLength($0), 1), $0) < (min(clientPrefixLength($1), 1), $1)
         }) {
-            merged[String(key.dropFirst(prefixLength(key)))] = properties[key]
+            merged[String(key.dropFirst(clientPrefixLength(key)))] = properties[key]
         }
         let reader = SettingsReader(Properties(merged))
         var unread: Set<String>
@@ -63,7 +63,7 @@ extension StreamsConfiguration {
             .init(\.deadLetterTopic, .string("errors.dead.letter.queue.topic.name")),
             .init(
                 \.processingErrorHandler,
-                .javaClass(
+                .javaClassChoice(
                     "processing.exception.handler",
                     [
                         "LogAndFailProcessingExceptionHandler": .fail,
@@ -71,7 +71,7 @@ extension StreamsConfiguration {
                     ])),
             .init(
                 \.timestampPolicy,
-                .javaClass(
+                .javaClassChoice(
                     "default.timestamp.extractor",
                     [
                         "FailOnInvalidTimestamp": .failOnInvalid,
@@ -79,14 +79,14 @@ extension StreamsConfiguration {
                         "UsePartitionTimeOnInvalidTimestamp": .usePartitionTime,
                         "WallclockTimestampExtractor": .wallClock,
                     ])),
-        ] + handlerSettings(prefix: "default.") + handlerSettings(prefix: "")
+        ] + errorHandlerSettings(prefix: "default.") + errorHandlerSettings(prefix: "")
 
     /// Returns the handlers whose names had the prefix `default.` before KIP-1056.
-    private static func handlerSettings(prefix: String) -> [FieldSetting<ProcessingOptions>] {
+    private static func errorHandlerSettings(prefix: String) -> [FieldSetting<ProcessingOptions>] {
         [
             .init(
                 \.deserializationErrorHandler,
-                .javaClass(
+                .javaClassChoice(
                     prefix + "deserialization.exception.handler",
                     [
                         "LogAndFailExceptionHandler": .fail,
@@ -94,7 +94,7 @@ extension StreamsConfiguration {
                     ])),
             .init(
                 \.productionErrorHandler,
-                .javaClass(
+                .javaClassChoice(
                     prefix + "production.exception.handler",
                     ["DefaultProductionExceptionHandler": .fail])),
         ]
@@ -113,18 +113,18 @@ extension StreamsConfiguration {
         .init(\.allowsOrphanedState, .boolean("allow.orphaned.state")),
         .init(\.replicationFactor, replicationFactor),
         .init(\.repartitionPurgeInterval, .timeout("repartition.purge.interval.ms")),
-        .init(\.cacheBytes, bytes("cache.max.bytes.buffering")),
-        .init(\.cacheBytes, bytes("statestore.cache.max.bytes")),
-        .init(\.inputBufferBytes, bytes("input.buffer.max.bytes")),
-        .init(\.uncommittedBytes, bytes("statestore.uncommitted.max.bytes")),
-        .init(\.storeMemoryBytes, bytes("statestore.memory.max.bytes")),
+        .init(\.cacheBytes, byteCountKey("cache.max.bytes.buffering")),
+        .init(\.cacheBytes, byteCountKey("statestore.cache.max.bytes")),
+        .init(\.inputBufferBytes, byteCountKey("input.buffer.max.bytes")),
+        .init(\.uncommittedBytes, byteCountKey("statestore.uncommitted.max.bytes")),
+        .init(\.storeMemoryBytes, byteCountKey("statestore.memory.max.bytes")),
         .init(\.applicationServer, applicationServer),
         .init(\.taskTimeout, .timeout("task.timeout.ms")),
         .init(\.maxPollInterval, .timeout("max.poll.interval.ms")),
         .init(\.missingTopicTimeout, .timeout("missing.topic.timeout.ms")),
     ]
 
-    private static func bytes(_ name: String) -> ConfigKey<Int> { .long(name, in: 0...1 << 50) }
+    private static func byteCountKey(_ name: String) -> ConfigKey<Int> { .long(name, in: 0...1 << 50) }
 
     private static let replicationFactor: ConfigKey<Int16?> = ConfigKey.int(
         "replication.factor", in: -1...32767
@@ -146,7 +146,7 @@ extension StreamsConfiguration {
 
 extension ConfigKey where Parsed: Sendable {
     /// Returns a setting that names one of these Java classes. The package of the class is ignored.
-    fileprivate static func javaClass(_ name: String, _ choices: KeyValuePairs<String, Parsed>)
+    fileprivate static func javaClassChoice(_ name: String, _ choices: KeyValuePairs<String, Parsed>)
         -> Self
     {
         Self(name, allowed: "one of: " + choices.map(\.key).joined(separator: ", ")) { text in

@@ -54,26 +54,26 @@ final class ApplicationRun: @unchecked Sendable {
             for instance in instances { instance.kill() }
             cluster.end()
         }
-        try start(outputs: topics)
+        try startClusterAndInstances(outputs: topics)
         try injectFaultsAndInput()
-        let inputs = try recover()
+        let inputs = try recoverFromFaults()
         try wait("The application did not process and commit all its input.") {
             client.isFlushed && client.isConsumed(inputs)
         }
         var ends: [TopicPartition: Int64]?
-        try wait("The output topics are not available.") {
+        try wait("The simulation could not fetch the end offsets of the output topics.") {
             ends = topics.isEmpty ? [:] : client.endOffsets(of: topics)
             return ends != nil
         }
         let committed = try client.read(upTo: ends ?? [:])
-        try check()
+        try throwIfRunFailed()
         return SimulationOutput(log: log, committed: committed)
     }
 
-    private func start(outputs: [String]) throws {
+    private func startClusterAndInstances(outputs: [String]) throws {
         cluster.start()
         guard cluster.waitUntilAllServing(within: .seconds(30)) else {
-            throw failure("The brokers did not start.")
+            throw makeSimulationFailure("The brokers did not start.")
         }
         let globals = plan.global?.sourceTopics ?? []
         let internalTopics = (plan.merged.changelogTopics + plan.merged.repartitionSourceTopics)
@@ -83,7 +83,7 @@ final class ApplicationRun: @unchecked Sendable {
         try client.createTopics(
             topics.subtracting(internalTopics).sorted(), partitions: simulation.partitionCount)
         client.produce(simulation.inputs.filter { globals.contains($0.topic) }.flatMap(\.records))
-        try wait("The global topics could not be written.") { client.isFlushed }
+        try wait("The simulation could not produce the records of the global topics.") { client.isFlushed }
         for number in 1...simulation.instanceCount {
             instances.append(try makeInstance("instance \(number)"))
         }
@@ -104,7 +104,7 @@ final class ApplicationRun: @unchecked Sendable {
             var settings = InstanceSettings(
                 processing: simulation.processing, runtime: simulation.runtime, client: client
             ) {
-                [unowned self] level, message in record("\(name): \(level): \(message)")
+                [unowned self] level, message in appendToTrace("\(name): \(level): \(message)")
             }
             settings.runtime.stateDirectory = "/state"
             settings.producer.transactionTimeout =
@@ -130,40 +130,40 @@ final class ApplicationRun: @unchecked Sendable {
             let end = time.now + Self.inputInterval
             while nextFault < end, !simulation.faults.isEmpty, !time.isHalted {
                 time.advance(max(nextFault - time.now, .zero))
-                inject(simulation.faults[cluster.randomInt(0...simulation.faults.count - 1)])
+                injectFault(simulation.faults[cluster.randomInt(0...simulation.faults.count - 1)])
                 nextFault = time.now + randomDelay(upTo: simulation.faultInterval * 2)
             }
             time.advance(max(end - time.now, .zero))
-            try check()
+            try throwIfRunFailed()
         }
     }
 
-    private func inject(_ fault: TopologySimulation.Fault) {
+    private func injectFault(_ fault: TopologySimulation.Fault) {
         let instance = instances[cluster.randomInt(0...instances.count - 1)]
         guard instance.isHealthy || fault == .brokerCrash else { return }
         switch fault {
         case .instanceCrash: instance.requestsUntilCrash = cluster.randomInt(1...8)
         case .diskLoss: crash(instance, losesDisk: true)
         case .storeCorruption:
-            record("the stores of \(instance.name) are corrupted")
+            appendToTrace("the stores of \(instance.name) are corrupted")
             instance.corruptStores()
         case .instancePause:
-            record("\(instance.name) is suspended")
+            appendToTrace("\(instance.name) is suspended")
             instance.pause()
             time.schedule(after: Self.sessionTimeout + randomDelay(upTo: .seconds(1))) {
                 instance.resume()
             }
         case .rebalance where cluster.randomInt(0...1) == 0:
-            record("\(instance.name) changes its thread count")
+            appendToTrace("\(instance.name) changes its thread count")
             instance.changeThreadCount()
         case .rebalance:
-            record("\(instance.name) shuts down")
+            appendToTrace("\(instance.name) shuts down")
             instance.shutDown()
             time.schedule(after: .seconds(1) + randomDelay(upTo: .seconds(1))) { instance.start() }
         case .brokerCrash:
             guard cluster.nodes.allSatisfy({ $0.isRunning && $0.isServing }) else { return }
             let node = cluster.nodes[cluster.randomInt(0...cluster.nodes.count - 1)]
-            record("broker \(node.id.rawValue) is killed")
+            appendToTrace("broker \(node.id.rawValue) is killed")
             node.kill()
             time.schedule(after: randomDelay(upTo: .seconds(2))) {
                 if !node.isRunning { node.start() }
@@ -172,7 +172,7 @@ final class ApplicationRun: @unchecked Sendable {
     }
 
     private func crash(_ instance: SimulatedInstance, losesDisk: Bool) {
-        record("\(instance.name) is killed" + (losesDisk ? " and loses its disk" : ""))
+        appendToTrace("\(instance.name) is killed" + (losesDisk ? " and loses its disk" : ""))
         instance.kill(losesDisk: losesDisk)
         // Most instances restart quickly. One restart in four can take long enough for the session to expire.
         let limit = cluster.randomInt(0...3) == 0 ? Self.sessionTimeout * 2 : .milliseconds(500)
@@ -180,8 +180,8 @@ final class ApplicationRun: @unchecked Sendable {
     }
 
     /// Cancels the pending crashes, and returns the topics that the application must consume.
-    private func recover() throws -> [String] {
-        record("the faults end")
+    private func recoverFromFaults() throws -> [String] {
+        appendToTrace("fault injection ends")
         for instance in instances { instance.requestsUntilCrash = nil }
         let matching = try simulation.inputs.map(\.topic).filter { topic in
             try plan.global?.sourceTopics.contains(topic) != true && plan.merged.reads(topic)
@@ -195,10 +195,10 @@ final class ApplicationRun: @unchecked Sendable {
         let commits = simulation.runtime.effectiveCommitInterval * (2 * plan.subtopologies.count)
         let deadline = time.now + Self.recoveryTimeout + commits
         while !condition() {
-            try check()
+            try throwIfRunFailed()
             guard time.now < deadline else {
                 let cause = client.lastRequestError.map { " The last request error was: \($0)" }
-                throw failure(problem + (cause ?? ""))
+                throw makeSimulationFailure(problem + (cause ?? ""))
             }
             time.advance(.milliseconds(300))
             // Start any instance that was still shutting down when its scheduled restart was due.
@@ -206,29 +206,29 @@ final class ApplicationRun: @unchecked Sendable {
         }
     }
 
-    private func check() throws {
+    private func throwIfRunFailed() throws {
         for instance in instances {
             if let error = instance.failure {
-                throw failure("The \(instance.name) stopped: \(error)", error)
+                throw makeSimulationFailure("The \(instance.name) stopped: \(error)", error)
             }
         }
-        if let error = client.failure { throw failure("The input could not be produced: \(error)") }
+        if let error = client.failure { throw makeSimulationFailure("The input could not be produced: \(error)") }
         // The cluster's invariant checker is not consulted, because it knows only the retention of its own workloads.
         for node in cluster.nodes {
             if let reason = node.failure {
-                throw failure("Broker \(node.id.rawValue) stopped: \(reason)")
+                throw makeSimulationFailure("Broker \(node.id.rawValue) stopped: \(reason)")
             }
         }
         if time.isHalted {
-            throw failure("Virtual time stopped advancing, which indicates a busy loop.")
+            throw makeSimulationFailure("Virtual time stopped advancing, which indicates a busy loop.")
         }
     }
 
-    private func failure(_ reason: String, _ error: (any Error)? = nil) -> SimulationFailure {
+    private func makeSimulationFailure(_ reason: String, _ error: (any Error)? = nil) -> SimulationFailure {
         SimulationFailure(seed: cluster.seed, reason: reason, underlyingError: error, log: log)
     }
 
-    private func record(_ line: String) {
+    private func appendToTrace(_ line: String) {
         if log.count < Self.logLinesMax {
             log.append("\((time.now - startTime).inMilliseconds) ms: \(line)")
         }

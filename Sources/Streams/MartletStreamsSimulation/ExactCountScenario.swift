@@ -16,7 +16,7 @@ package struct ExactCountScenario {
     package init(seed: UInt64) {
         do {
             var simulation = TopologySimulation(
-                try Self.topology(isInMemory: seed % 4 == 0), applicationID: "counter")
+                try Self.makeWordCountTopology(isInMemory: seed % 4 == 0), applicationID: "counter")
             simulation.standbyReplicas = Int(seed % 2)
             simulation.duration = .seconds(8)
             simulation.faultInterval = .milliseconds(600)
@@ -43,7 +43,7 @@ package struct ExactCountScenario {
         }
     }
 
-    private static func topology(isInMemory: Bool) throws -> Topology {
+    private static func makeWordCountTopology(isInMemory: Bool) throws -> Topology {
         var topology = Topology()
         let store = Stores.keyValue("totals", key: .string, value: .int64).inMemory(isInMemory)
         let source = try topology.addSource("words", topics: "words", key: .string, value: .string)

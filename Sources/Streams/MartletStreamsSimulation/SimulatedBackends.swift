@@ -5,7 +5,7 @@ internal import StreamsCore
 final class SimulatedBackends: StateBackendFactory, @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
-    private final class Backend: StateBackend {
+    private final class CrashableBackend: StateBackend {
         var contents = InMemoryBackend()
         var keyspaces: [String] = []
         var batches: [[StateMutation]] = []
@@ -18,7 +18,7 @@ final class SimulatedBackends: StateBackendFactory, @unchecked Sendable {
         }
 
         func checkIntegrity() throws(StateStoreError) {
-            if isCorrupt { throw StateStoreError(.corrupt, "A checksum does not match.") }
+            if isCorrupt { throw StateStoreError(.corrupt, "A checksum of the simulated store does not match its data.") }
         }
 
         func value(for key: [UInt8], in keyspace: Int) throws(StateStoreError) -> [UInt8]? {
@@ -42,12 +42,12 @@ final class SimulatedBackends: StateBackendFactory, @unchecked Sendable {
         func close() { durableBatches = batches.count }
     }
 
-    private var backends: [String: Backend] = [:]
+    private var backends: [String: CrashableBackend] = [:]
 
     init(memoryBytes: Int) {}
 
     func openBackend(in directory: String) -> any StateBackend {
-        let backend = backends[directory] ?? Backend()
+        let backend = backends[directory] ?? CrashableBackend()
         backends[directory] = backend
         return backend
     }
@@ -57,7 +57,7 @@ final class SimulatedBackends: StateBackendFactory, @unchecked Sendable {
     var statistics: [String: Int64] { [:] }
 
     /// Makes all reads and writes of the existing backends fail, until they are deleted.
-    func corrupt() {
+    func markAllCorrupt() {
         for backend in backends.values { backend.isCorrupt = true }
     }
 

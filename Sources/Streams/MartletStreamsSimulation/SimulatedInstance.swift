@@ -104,7 +104,7 @@ final class SimulatedInstance: @unchecked Sendable {
         return remaining == 1
     }
 
-    func corruptStores() { backends.corrupt() }
+    func corruptStores() { backends.markAllCorrupt() }
 
     func pause() { process?.pause() }
 
@@ -122,7 +122,7 @@ final class SimulatedInstance: @unchecked Sendable {
                     try instance?.removeThread { _ in }
                 }
             } catch {
-                settings.log(.info, "The thread count stays the same. \(error)")
+                settings.log(.info, "The instance could not add or remove a thread. \(error)")
             }
         }
     }

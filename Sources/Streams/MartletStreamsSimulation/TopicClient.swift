@@ -32,7 +32,7 @@ final class TopicClient: @unchecked Sendable {
     }
 
     /// Runs `start` on the client's loop, and advances time until it has called its completion.
-    private func wait<Value>(
+    private func waitForCompletion<Value>(
         _ start: @escaping (@escaping (Result<Value, ClientError>) -> Void) -> Void
     )
         throws(ClientError) -> Value
@@ -46,12 +46,12 @@ final class TopicClient: @unchecked Sendable {
         return try result.get()
     }
 
-    /// Runs a request like `wait`, but saves an error and returns nil. The caller polls until its own deadline.
-    private func attempt<Value>(
+    /// Runs a request like `waitForCompletion`, but saves an error and returns nil. The caller polls until its own deadline.
+    private func attemptRequest<Value>(
         _ start: @escaping (@escaping (Result<Value, ClientError>) -> Void) -> Void
     ) -> Value? {
         do {
-            return try wait(start)
+            return try waitForCompletion(start)
         } catch {
             lastRequestError = error
             return nil
@@ -62,7 +62,7 @@ final class TopicClient: @unchecked Sendable {
         for name in names {
             let topic = NewTopic(
                 name: Identifier(name), partitionCount: partitions, replicationFactor: 3)
-            _ = try wait { [self] in cluster.createTopic(topic, then: $0) }
+            _ = try waitForCompletion { [self] in cluster.createTopic(topic, then: $0) }
         }
     }
 
@@ -83,20 +83,20 @@ final class TopicClient: @unchecked Sendable {
 
     /// Returns the high watermarks of all partitions of the topics, or nil if some are not available.
     func endOffsets(of topics: [String]) -> [TopicPartition: Int64]? {
-        guard let found = attempt({ [self] in cluster.fetchTopics(topics, then: $0) }),
+        guard let found = attemptRequest({ [self] in cluster.fetchTopics(topics, then: $0) }),
             found.count == Set(topics).count
         else { return nil }
         let partitions = found.values.flatMap { topic in
             topic.partitions.map { TopicPartition(topic.name, $0.partition) }
         }
-        let ends = attempt { [self] in cluster.fetchEndOffsets(of: partitions, then: $0) }
+        let ends = attemptRequest { [self] in cluster.fetchEndOffsets(of: partitions, then: $0) }
         return ends?.count == partitions.count ? ends : nil
     }
 
     /// Returns true if the group has committed the end of every partition of the topics.
     func isConsumed(_ topics: [String]) -> Bool {
         guard let before = endOffsets(of: topics),
-            let committed = attempt({ [self] in
+            let committed = attemptRequest({ [self] in
                 cluster.committedOffsets(
                     of: Identifier(groupID), partitions: before.keys.sorted(), requireStable: true,
                     then: $0)
@@ -110,7 +110,7 @@ final class TopicClient: @unchecked Sendable {
     /// Reads the committed records below `ends`, and returns them by topic.
     func read(upTo ends: [TopicPartition: Int64]) throws -> [String: [InputRecord]] {
         var chunks: [FetchedChunk] = []
-        try wait { [host] (done: @escaping (Result<Void, ClientError>) -> Void) in
+        try waitForCompletion { [host] (done: @escaping (Result<Void, ClientError>) -> Void) in
             var configuration = ConsumerConfiguration()
             configuration.isolationLevel = .readCommitted
             let consumer = host.makeConsumer(configuration)

@@ -115,7 +115,7 @@ public struct SimulationOutput {
         guard let records = committed[topic] else {
             throw ApplicationError(
                 .invalidState,
-                "The simulation did not read \(topic). Pass it to run(seed:reading:).")
+                "The simulation did not read topic \(topic). Pass the topic to run(seed:reading:).")
         }
         return try records.map {
             try StreamRecord(

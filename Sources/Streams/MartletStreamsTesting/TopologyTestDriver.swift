@@ -20,7 +20,7 @@ public final class TopologyTestDriver {
 
     private let task: StreamTask
     private let global: GlobalTask?
-    private let collector = Collector()
+    private let collector = OutputCollector()
     private var nextOffsets: [String: Int64] = [:]
     private var unread: [String: [StreamRecord<[UInt8], [UInt8]>]] = [:]
     private var failure: (any Error)?
@@ -79,16 +79,16 @@ public final class TopologyTestDriver {
         guard try task.subtopology.reads(topic) || global?.topics.contains(topic) == true else {
             throw TopologyError("The topology has no source for topic \(topic).")
         }
-        try run { try deliver(record, to: topic, offset: takeOffset(in: topic)) }
+        try runAndCommit { try deliverToSources(record, to: topic, offset: allocateNextOffset(in: topic)) }
     }
 
     /// Advances the system time, and runs the punctuations and the waiting records that become due.
     /// - Throws: `StreamsError` if a punctuator or a processor fails.
     public func advanceWallClock(by duration: Duration) throws {
         wallClockTime = wallClockTime.saturatingAdd(max(duration.inMilliseconds, 0))
-        try run {
+        try runAndCommit {
             try task.advanceWallClock(to: wallClockTime)
-            try commit()
+            try commitTasks()
         }
     }
 
@@ -145,31 +145,31 @@ public final class TopologyTestDriver {
     }
 
     /// Performs `step`, and then processes records until none is ready.
-    private func run(_ step: () throws -> Void) throws {
+    private func runAndCommit(_ step: () throws -> Void) throws {
         if let failure { throw failure }
         do {
             try step()
             try routeOutput()
             var count = 0
             while try task.process(limit: 1, now: wallClockTime) > 0 {
-                try commit()
+                try commitTasks()
                 try routeOutput()
                 count += 1
                 guard count <= recordLimit else {
                     throw TopologyError(
-                        "One input caused more than \(recordLimit) records. Check for a loop of topics."
+                        "One input caused more than \(recordLimit) records. Check whether the topology reads its own output."
                     )
                 }
             }
         } catch {
             // A test can still read what was produced before the failure, such as a dead letter.
-            for (topic, record) in collector.take() { unread[topic, default: []].append(record) }
+            for (topic, record) in collector.takeRecords() { unread[topic, default: []].append(record) }
             failure = error
             throw error
         }
     }
 
-    private func commit() throws {
+    private func commitTasks() throws {
         _ = try task.prepareCommit()
         try task.completeCommit(changelogOffsets: [:])
     }
@@ -177,23 +177,23 @@ public final class TopologyTestDriver {
     private func routeOutput() throws {
         // Delivering a record can produce a dead letter, and the topology may read the dead-letter topic as an input.
         for _ in 0...recordLimit {
-            let output = collector.take()
+            let output = collector.takeRecords()
             if output.isEmpty { return }
             for (topic, record) in output {
                 unread[topic, default: []].append(record)
-                try deliver(record, to: topic, offset: takeOffset(in: topic))
+                try deliverToSources(record, to: topic, offset: allocateNextOffset(in: topic))
             }
         }
         throw TopologyError("The topology cannot deserialize the dead letters that it reads.")
     }
 
-    private func takeOffset(in topic: String) -> Int64 {
+    private func allocateNextOffset(in topic: String) -> Int64 {
         defer { nextOffsets[topic, default: 0] += 1 }
         return nextOffsets[topic, default: 0]
     }
 
     /// Passes a record to the source that reads `topic`, if the topology has such a source.
-    private func deliver(_ record: StreamRecord<[UInt8], [UInt8]>, to topic: String, offset: Int64)
+    private func deliverToSources(_ record: StreamRecord<[UInt8], [UInt8]>, to topic: String, offset: Int64)
         throws
     {
         let records = [
@@ -214,7 +214,7 @@ public final class TopologyTestDriver {
 }
 
 /// A record collector that keeps the output in memory, and treats every topic as having one partition.
-private final class Collector: RecordCollector {
+private final class OutputCollector: RecordCollector {
     private var records: [(topic: String, record: StreamRecord<[UInt8], [UInt8]>)] = []
 
     func send(_ output: OutputRecord) throws {
@@ -225,7 +225,7 @@ private final class Collector: RecordCollector {
         records.append((output.topic, record))
     }
 
-    func take() -> [(topic: String, record: StreamRecord<[UInt8], [UInt8]>)] {
+    func takeRecords() -> [(topic: String, record: StreamRecord<[UInt8], [UInt8]>)] {
         defer { records = [] }
         return records
     }

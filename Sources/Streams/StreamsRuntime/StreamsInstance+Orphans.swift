@@ -21,10 +21,10 @@ extension StreamsInstance {
                             + "Give the stores and operators their previous names. To abandon the state, set "
                             + "allow.orphaned.state=true."))
             case .failure(let error) where error.isTransient:
-                // A few failures are normal while a coordinator loads.
+                // A few failed requests are normal while the group coordinator loads its state.
                 if failures >= 8 || !error.shouldRetryAfterBackoff {
                     log.warn(
-                        about: "orphans", "Describing the group failed and is retried: \(error)")
+                        about: "orphans", "The request to describe the streams group failed and will be retried: \(error)")
                 }
                 let backoff = Duration.milliseconds(50).doubled(failures, upTo: .seconds(1))
                 loop.scheduleTimer(at: loop.now + backoff) { [weak self] in
@@ -55,12 +55,12 @@ extension StreamsInstance {
                 }
                 let added = used.filter { topics[$0] == nil }
                 let unused = Set(topics.keys).subtracting(used)
-                func diff(_ removed: Set<String>) -> String? {
+                func describeRemovedTopics(_ removed: Set<String>) -> String? {
                     let lines =
                         removed.sorted().map { "- " + $0 } + added.sorted().map { "+ " + $0 }
                     return removed.isEmpty ? nil : lines.joined(separator: "\n")
                 }
-                if let previous { return done(.success(diff(unused.intersection(previous)))) }
+                if let previous { return done(.success(describeRemovedTopics(unused.intersection(previous)))) }
                 // Only a streams group records its topology, so the takeover of a classic group must rely on names.
                 // Older versions of the classic application can have left topics behind, so an unused topic is reported
                 // only if a new topic is also needed.
@@ -71,7 +71,7 @@ extension StreamsInstance {
                 cluster.fetchGroupIDs { result in
                     done(
                         result.map { groups in
-                            diff(candidates.filter { Self.owner(of: $0, among: groups) == id })
+                            describeRemovedTopics(candidates.filter { Self.owningApplicationID(of: $0, among: groups) == id })
                         })
                 }
             }
@@ -85,7 +85,7 @@ extension StreamsInstance {
     }
 
     /// Returns the group with the longest ID that fits the topic's name, because one ID can be a prefix of another.
-    private static func owner(of topic: String, among groups: Set<String>) -> String? {
+    private static func owningApplicationID(of topic: String, among groups: Set<String>) -> String? {
         groups.filter { isInternalTopic(topic, of: $0) }.max { $0.count < $1.count }
     }
 }

@@ -14,14 +14,14 @@ extension StreamsInstance {
         then: @escaping (Result<QueryResult<Value>, any Error>) -> Void
     ) {
         guard isActive else {
-            return then(.failure(QueryError(.notRunning, "The application is \(state).")))
+            return then(.failure(QueryError(.notRunning, "The store cannot be queried, because the application is \(state).")))
         }
         let owner = task.map { id in status.update { $0.stateOwners[id] } } ?? threads.keys.min()
         guard let handle = owner.flatMap({ threads[$0] }) else {
             return then(
                 .failure(
-                    task.map { QueryError.notPresent(name, $0) }
-                        ?? QueryError(.notRunning, "The application is starting.")))
+                    task.map { QueryError.notPresentError(name, $0) }
+                        ?? QueryError(.notRunning, "The application is starting. Retry the query later.")))
         }
         var timer: TimerID?
         let finish = { [loop] (result: Result<QueryResult<Value>, any Error>) in
@@ -39,7 +39,7 @@ extension StreamsInstance {
         handle.cell.post { cell in
             let result = Result {
                 guard let thread = cell.thread else {
-                    throw QueryError(.notRunning, "The thread has stopped.")
+                    throw QueryError(.notRunning, "The thread that has store \(name) has stopped.")
                 }
                 return try thread.query(name, task: task, options: options, read: read)
             }
@@ -61,7 +61,7 @@ extension TopologyPlan {
                 .unknownStore, "The topology has no store \(name). Its stores are \(names).")
         }
         guard found.definitions[name]?.storeType == ObjectIdentifier(type) else {
-            throw QueryError(.unknownStore, "Store \(name) is not a \(type).")
+            throw QueryError(.unknownStore, "Store \(name) is not a \(type). Use the types with which the store was defined.")
         }
         return found
     }
@@ -75,7 +75,7 @@ extension InstanceStatus.Values {
         partition: ((Int32) -> Int32)?
     ) throws -> KeyLocation {
         guard let serde: Serde<Key> = subtopology.definitions[name]?.keySerde(of: type) else {
-            throw QueryError(.unknownStore, "Store \(name) is not a \(Store.self).")
+            throw QueryError(.unknownStore, "Store \(name) is not a \(Store.self). Use the types with which the store was defined.")
         }
         let topics = inputTopics[subtopology.id] ?? []
         guard let first = topics.first, let count = topics.compactMap({ partitionCounts[$0] }).max()
@@ -89,12 +89,12 @@ extension InstanceStatus.Values {
                 of: SharedBytes(
                     serde.serialize(key, context: SerializationContext(topic: first, isKey: true))),
                 among: count)
-        func has(_ partitions: [String: Set<Int32>]) -> Bool {
+        func containsPartition(_ partitions: [String: Set<Int32>]) -> Bool {
             topics.contains { partitions[$0]?.contains(number) == true }
         }
         return KeyLocation(
-            partition: number, activeHost: hosts.first { has($0.activePartitions) }?.host,
-            standbyHosts: hosts.filter { has($0.standbyPartitions) }.map(\.host))
+            partition: number, activeHost: hosts.first { containsPartition($0.activePartitions) }?.host,
+            standbyHosts: hosts.filter { containsPartition($0.standbyPartitions) }.map(\.host))
     }
 
     /// Returns the tasks of a sub-topology whose state this instance has open, in order.

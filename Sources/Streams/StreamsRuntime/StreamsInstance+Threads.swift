@@ -24,13 +24,13 @@ extension StreamsInstance {
         let instance = LoopBound(self, on: loop)
         handle.cell.post { [isPaused] cell in
             cell.thread = StreamThread(index: index, context: context, runtime: runtime) { report in
-                instance.post { $0.handle(report, from: index) }
+                instance.post { $0.handleThreadReport(report, from: index) }
             }
             cell.thread?.isPaused = isPaused
         }
-        member.onEffect = { [weak self] in self?.perform($0, for: index) }
+        member.onEffect = { [weak self] in self?.performMembershipEffect($0, for: index) }
         if mayJoinGroup { member.start() }
-        publish(ThreadMetrics(index: index), ofThread: index)
+        publishThreadMetrics(ThreadMetrics(index: index), ofThread: index)
         divideMemoryLimits()
         return index
     }
@@ -66,17 +66,17 @@ extension StreamsInstance {
 
     // MARK: Messages
 
-    private func handle(_ report: ThreadReport, from index: Int) {
+    private func handleThreadReport(_ report: ThreadReport, from index: Int) {
         guard let handle = threads[index] else { return }
         handle.lastReport = loop.now
         switch report {
-        case .reconciled(let version): handle.member.notify { $0.reconciled(version: version) }
-        case .tasksAbandoned: handle.member.notify { $0.tasksAbandoned() }
-        case .needsHeartbeat: handle.member.notify { $0.heartbeatNow() }
+        case .reconciled(let version): handle.member.notify { $0.markReconciled(version: version) }
+        case .tasksAbandoned: handle.member.notify { $0.handleTasksAbandoned() }
+        case .needsHeartbeat: handle.member.notify { $0.requestImmediateHeartbeat() }
         case .progress(let metrics, let offsets):
             handle.member.notify { $0.taskOffsets = offsets }
-            publish(metrics, ofThread: index)
-        case .failed(let error): handleUncaught(error, in: handle, index: index)
+            publishThreadMetrics(metrics, ofThread: index)
+        case .failed(let error): handleUncaughtError(error, in: handle, index: index)
         case .stopped:
             handle.cell.post { $0.thread = nil }
             let leavesGroup = isActive || (closeOptions.leavesGroup && state == .stopping)
@@ -84,7 +84,7 @@ extension StreamsInstance {
         }
     }
 
-    private func handleUncaught(_ error: any Error, in handle: ThreadHandle, index: Int) {
+    private func handleUncaughtError(_ error: any Error, in handle: ThreadHandle, index: Int) {
         status.update { $0.metrics.uncaughtErrors += 1 }
         switch isActive ? settings.runtime.uncaughtErrorHandler(error) : .stopInstance {
         case .replaceThread:
@@ -95,24 +95,24 @@ extension StreamsInstance {
         }
     }
 
-    private func perform(_ effect: MembershipStateMachine.Effect, for index: Int) {
+    private func performMembershipEffect(_ effect: MembershipStateMachine.Effect, for index: Int) {
         guard let handle = threads[index] else { return }
         switch effect {
         case .update(let update): handle.post { $0.update(update) }
-        case .abandonTasks: handle.post { $0.membershipLost() }
+        case .abandonTasks: handle.post { $0.handleMembershipLost() }
         case .hostsChanged(let hosts): status.update { $0.hosts = hosts }
         case .warn(let message): log.warn(about: String(message.prefix(16)), message)
         case .fail(let error): if isActive { fail(error) }
         case .left:
             threads[index] = nil
-            if isActive { publish(nil, ofThread: index) }
+            if isActive { publishThreadMetrics(nil, ofThread: index) }
             divideMemoryLimits()
             handle.onRemoved.take()?(.success(index))
             finishIfStopped()
         }
     }
 
-    private func publish(_ metrics: ThreadMetrics?, ofThread index: Int) {
+    private func publishThreadMetrics(_ metrics: ThreadMetrics?, ofThread index: Int) {
         let isRunning = status.update { status in
             status.metrics.threads =
                 (status.metrics.threads.filter { $0.index != index } + (metrics.map { [$0] } ?? []))
@@ -131,7 +131,7 @@ extension StreamsInstance {
                 about: "blocked",
                 "Thread \(index) has been blocked for longer than max.poll.interval.ms, so its tasks move to other "
                     + "threads. Check its processors for blocking calls.")
-            handle.member.handle { machine, _ in machine.threadBlocked() }
+            handle.member.handle { machine, _ in machine.handleThreadBlocked() }
         }
         loop.scheduleTimer(at: loop.now + .seconds(1)) { [weak self] in
             self?.checkForBlockedThreads()

@@ -22,9 +22,9 @@ extension StreamsInstance {
             guard let self, isActive else { return }
             do {
                 let topics = try inputTopics(among: result.get().keys.sorted())
-                try apply(topics, waited: loop.now - start, then: then)
+                try handleMatchedTopics(topics, waited: loop.now - start, then: then)
             } catch let error as ClientError where error.isTransient {
-                log.warn(about: "patterns", "Listing the topics failed and is retried: \(error)")
+                log.warn(about: "patterns", "The request to list the cluster's topics failed and will be retried: \(error)")
             } catch {
                 return fail(
                     (error as? ClientError).map { ApplicationError(.broker, $0.description) }
@@ -51,7 +51,7 @@ extension StreamsInstance {
         return topics
     }
 
-    private func apply(_ topics: [Int: [String]], waited: Duration, then: ([Int: [String]]) -> Void)
+    private func handleMatchedTopics(_ topics: [Int: [String]], waited: Duration, then: ([Int: [String]]) -> Void)
         throws(ApplicationError)
     {
         if let context {
@@ -59,7 +59,7 @@ extension StreamsInstance {
             guard !new.isEmpty else { return }
             return log.write(
                 .warning,
-                "Topics \(new.sorted()) now match a source pattern. To read them, stop all instances and restart."
+                "Topics \(new.sorted()) now match a source pattern. To read these topics, stop all " + "instances, and start the application again."
             )
         }
         guard let empty = plan.subtopologies.first(where: { topics[$0.id]?.isEmpty != false })

@@ -48,7 +48,7 @@ package final class StreamsInstance {
     let status: InstanceStatus
     let log: ThrottledLog
     let cluster: LoopAdmin
-    /// The threads by index.
+    /// The handles of the processing threads, by thread index.
     var threads: [Int: ThreadHandle] = [:]
     /// The data that the threads share, or nil until the source patterns are resolved.
     var context: InstanceContext?
@@ -153,7 +153,7 @@ package final class StreamsInstance {
         setState(.stopping)
         for index in threads.keys.sorted() { stopThread(index) }
         closeTimer = loop.scheduleTimer(at: loop.now + options.timeout) { [weak self] in
-            self?.closeTimedOut()
+            self?.handleCloseTimeout()
         }
         finishIfStopped()
     }
@@ -167,7 +167,7 @@ package final class StreamsInstance {
         close(CloseOptions())
     }
 
-    private func closeTimedOut() {
+    private func handleCloseTimeout() {
         let running = status.current.metrics.threads.map(\.index).filter {
             threads[$0]?.member.isClosing == false
         }
@@ -182,23 +182,23 @@ package final class StreamsInstance {
         }
         for index in threads.keys.sorted() where threads[index]?.member.isClosing == false {
             // The thread stops as soon as it runs again, and `finishIfStopped` then unlocks the state directory.
-            threads[index]?.post { $0.membershipLost() }
+            threads[index]?.post { $0.handleMembershipLost() }
         }
-        finish()
+        finishShutdown()
     }
 
     func finishIfStopped() {
         guard threads.isEmpty, !isActive else { return }
         directory.take()?.unlock()
-        if state == .stopping { finish() }
+        if state == .stopping { finishShutdown() }
     }
 
-    private func finish() {
+    private func finishShutdown() {
         if let timer = closeTimer.take() { loop.cancelTimer(timer) }
         setState(failure == nil ? .stopped : .failed)
         for handle in threads.values {
             handle.onRemoved.take()?(
-                .failure(ApplicationError(.timedOut, "The thread did not stop in time.")))
+                .failure(ApplicationError(.timedOut, "The processing thread did not stop in time.")))
         }
         // Close the cluster client later, because this method can run inside one of its callbacks.
         loop.atEndOfIteration { [self] in

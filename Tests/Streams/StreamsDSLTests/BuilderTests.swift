@@ -5,7 +5,7 @@ import StreamsDSL
 import Testing
 
 @Suite struct BuilderTests {
-    private struct Opaque {}
+    private struct TypeWithoutSerde {}
 
     private struct Order: Codable, Equatable, DefaultSerdeProviding {
         var total: Int
@@ -15,14 +15,14 @@ import Testing
     private let builder = StreamsBuilder()
     private var input: KStream<String, String> { builder.stream("in") }
 
-    private func run(_ records: [(String?, String?)]) throws -> TopologyTestDriver {
+    private func runTopology(_ records: [(String?, String?)]) throws -> TopologyTestDriver {
         let driver = try TopologyTestDriver(builder.build())
         let topic = driver.input("in", key: .string, value: .string)
         for (key, value) in records { try topic.pipe(key: key, value: value) }
         return driver
     }
 
-    private func buildError(_ define: (StreamsBuilder, KStream<String, String>) -> Void) -> String {
+    private func topologyErrorMessage(_ define: (StreamsBuilder, KStream<String, String>) -> Void) -> String {
         let builder = StreamsBuilder()
         define(builder, builder.stream("in"))
         do {
@@ -33,36 +33,36 @@ import Testing
         }
     }
 
-    @Test func `the word count of the documentation counts words`() throws {
+    @Test func `the documented word count topology emits the count of each word`() throws {
         builder.stream("in", key: .string, value: .string)
             .flatMapValues { $0.split(separator: " ").map(String.init) }
             .groupBy { _, word in word }
             .count(as: "counts")
             .toStream()
             .to("word-counts")
-        let counts = try run([(nil, "a b a"), (nil, nil), ("k", "a")])
+        let counts = try runTopology([(nil, "a b a"), (nil, nil), ("k", "a")])
             .output("word-counts", key: .string, value: .int64)
         #expect(try counts.readTable() == ["a": 3, "b": 1])
     }
 
-    @Test func `key-preserving operators forward tombstones, and key-changing operators drop them`()
+    @Test func `a stateless operator forwards a tombstone only if the operator preserves keys`()
         throws
     {
         let input = input
         input.filter { _, _ in false }.mapValues { $0 + "!" }.to("kept")
         input.map { key, value in (value, key) }.to("mapped")
         input.selectKey { _, value in value }.to("rekeyed")
-        let driver = try run([("a", "1"), ("b", nil)])
-        func read(_ topic: String) throws -> [String] {
+        let driver = try runTopology([("a", "1"), ("b", nil)])
+        func readOutput(_ topic: String) throws -> [String] {
             try driver.output(topic, key: .string, value: .string).readRecords()
                 .map { "\($0.key ?? "~")=\($0.value ?? "~")" }
         }
-        #expect(try read("kept") == ["b=~"])
-        #expect(try read("mapped") == ["1=a"])
-        #expect(try read("rekeyed") == ["1=1"])
+        #expect(try readOutput("kept") == ["b=~"])
+        #expect(try readOutput("mapped") == ["1=a"])
+        #expect(try readOutput("rekeyed") == ["1=1"])
     }
 
-    @Test func `a serde is inherited from the input before the default of its type is used`() throws
+    @Test func `an operator prefers the serde of its input to the default serde of the type`() throws
     {
         let reversed = Serde<String>(
             serialize: { text, _ in text.utf8.reversed() },
@@ -70,7 +70,7 @@ import Testing
         builder.stream("in", key: reversed, value: .string)
             .mapValues { Order(total: $0.count) }.groupByKey()
             .reduce { Order(total: $0.total + $1.total) }.toStream().to("out")
-        let output = try run([("ab", "x"), ("ab", "yz")]).output(
+        let output = try runTopology([("ab", "x"), ("ab", "yz")]).output(
             "out", key: .string, value: .string)
         #expect(try output.readTable() == ["ab": #"{"total":3}"#])
     }
@@ -78,7 +78,7 @@ import Testing
     @Test func `building an invalid topology throws an error instead of crashing`() {
         let second = Duration.seconds(1)
         let mistakes: [(String, (StreamsBuilder, KStream<String, String>) -> Void)] = [
-            ("no serde for Opaque", { $1.mapValues { _ in Opaque() }.to("out") }),
+            ("no serde for Opaque", { $1.mapValues { _ in TypeWithoutSerde() }.to("out") }),
             ("already used", { $1.peek(named: "a") { _, _ in }.to("out", named: "a") }),
             ("not valid", { _ = $1.groupByKey().windowed(by: .tumbling(.zero)).count() }),
             ("not valid", { _ = $1.groupByKey().sessions(by: .inactivity(.zero)).count() }),
@@ -112,7 +112,7 @@ import Testing
             ),
         ]
         for (expected, define) in mistakes {
-            let error = buildError(define)
+            let error = topologyErrorMessage(define)
             #expect(
                 error.split(separator: expected, omittingEmptySubsequences: false).count > 1,
                 "\(error)")
@@ -120,7 +120,7 @@ import Testing
     }
 
     @Test func `a processor wrapper decorates the processors of the DSL`() throws {
-        struct Doubling: ProcessorWrapper {
+        struct RecordDoublingWrapper: ProcessorWrapper {
             func wrap<Key, Value>(
                 _ processor: any Processor<Key, Value>, context: ProcessingContext
             )
@@ -131,7 +131,7 @@ import Testing
                 }
             }
         }
-        let builder = StreamsBuilder(StreamsBuilderOptions(processorWrapper: Doubling()))
+        let builder = StreamsBuilder(StreamsBuilderOptions(processorWrapper: RecordDoublingWrapper()))
         builder.stream("in", key: .string, value: .string).groupByKey().count().toStream().to("out")
         let driver = try TopologyTestDriver(builder.build(), cacheBytes: 0)
         try driver.input("in", key: .string, value: .string).pipe(key: "a", value: "b")
@@ -157,7 +157,7 @@ import Testing
             let store = try context.store(lengths)
             return ClosureProcessor<String, String> { try store.put($0.key ?? "", $0.value?.count) }
         }
-        let driver = try run([])
+        let driver = try runTopology([])
         try driver.input("global", key: .string, value: .string).pipe(key: "a", value: "xyz")
         #expect(try driver.store(lengths).get("a") == 3)
     }

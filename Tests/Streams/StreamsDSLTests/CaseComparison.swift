@@ -14,12 +14,12 @@ extension DifferentialCase {
         if let error = expected.buildError { return "Only Kafka rejects the topology: \(error)" }
         let description = Self.lines(ofDescription: topology.describe().description)
         let kafkaDescription = Self.lines(ofDescription: expected.description ?? "")
-        if let found = Self.difference("The description", description, kafkaDescription) {
+        if let found = Self.describeDifference("The description", description, kafkaDescription) {
             return found
         }
         // Kafka lists no internal topics for a sub-topology whose pattern has not matched a topic yet.
         if let topics = expected.topics, !operators.contains(where: { $0.pattern == true }),
-            let found = Self.difference(
+            let found = Self.describeDifference(
                 "The internal topics", try Self.internalTopics(topology), topics)
         {
             return found
@@ -28,8 +28,8 @@ extension DifferentialCase {
             topology, options: ProcessingOptions(applicationID: "app"),
             cacheBytes: cache ? 1 << 20 : 0, throttlesWindows: throttle == true)
         for (index, (step, records)) in zip(steps, expected.steps ?? []).enumerated() {
-            let (ours, theirs) = Self.normalized(try step.perform(in: driver), records)
-            if let found = Self.difference("Step \(index)", ours, theirs) { return found }
+            let (ours, theirs) = Self.normalized(try step.performStep(in: driver), records)
+            if let found = Self.describeDifference("Step \(index)", ours, theirs) { return found }
         }
         try driver.close()
         return nil
@@ -43,7 +43,7 @@ extension DifferentialCase {
         }
     }
 
-    private static func difference(_ subject: String, _ ours: [String], _ theirs: [String])
+    private static func describeDifference(_ subject: String, _ ours: [String], _ theirs: [String])
         -> String?
     {
         guard ours != theirs else { return nil }
@@ -56,12 +56,12 @@ extension DifferentialCase {
     /// Kafka writes the changelogs of its buffers without timestamps, and writes the changelog of a suppression in hash
     /// order. For these topics, the comparison ignores the timestamps and the order of different keys.
     private static func normalized(_ ours: [String], _ theirs: [String]) -> ([String], [String]) {
-        func fields(_ line: String) -> [Substring] {
+        func splitFields(_ line: String) -> [Substring] {
             line.split(separator: " ", omittingEmptySubsequences: false)
         }
-        let buffers = Set(theirs.map(fields).filter { $0[3] == "-" }.map { $0[0] })
+        let buffers = Set(theirs.map(splitFields).filter { $0[3] == "-" }.map { $0[0] })
         func normalized(_ lines: [String]) -> [String] {
-            let records = lines.map(fields)
+            let records = lines.map(splitFields)
             let buffered = records.filter { buffers.contains($0[0]) }.sorted {
                 ($0[0], $0[1]) < ($1[0], $1[1])
             }
@@ -84,7 +84,7 @@ extension DifferentialCase {
 
 extension DifferentialCase.Step {
     /// Returns the records that the step produces, ordered by topic.
-    fileprivate func perform(in driver: TopologyTestDriver) throws -> [String] {
+    fileprivate func performStep(in driver: TopologyTestDriver) throws -> [String] {
         if let topic {
             try driver.input(topic, key: .string, value: .string).pipe(
                 key: key, value: value, timestamp: time,
@@ -94,14 +94,14 @@ extension DifferentialCase.Step {
         }
         return driver.producedTopics.flatMap { topic in
             driver.readRawRecords(from: topic).map { record in
-                "\(topic) \(escaped(record.key)) \(escaped(record.value)) \(record.timestamp)"
-                    + record.headers.map { " \($0.key)=\(escaped($0.value))" }.joined()
+                "\(topic) \(escapedText(record.key)) \(escapedText(record.value)) \(record.timestamp)"
+                    + record.headers.map { " \($0.key)=\(escapedText($0.value))" }.joined()
             }
         }
     }
 
     /// Writes a zero byte as a period, and other bytes that are not plain text as a percent sign and two digits.
-    private func escaped(_ bytes: [UInt8]?) -> String {
+    private func escapedText(_ bytes: [UInt8]?) -> String {
         bytes?.map { byte -> String in
             if byte == 0 { return "." }
             if byte > 0x22, byte < 127, !"%.\\".utf8.contains(byte) {

@@ -20,7 +20,7 @@ struct CaseInterpreter {
             storeType: test.inMemory ? .inMemory : .persistent, storesHeaders: test.headers,
             optimizations: test.optimize ? .all : [])
         var interpreter = CaseInterpreter(builder: StreamsBuilder(options))
-        for op in test.operators { interpreter.results.append(try interpreter.apply(op)) }
+        for op in test.operators { interpreter.results.append(try interpreter.applyOperator(op)) }
         let used = Set(test.operators.flatMap(\.in))
         for (index, result) in interpreter.results.enumerated() where !used.contains(index) {
             (result as? Stream)?.to("out\(index)")
@@ -35,7 +35,7 @@ struct CaseInterpreter {
         return input
     }
 
-    private func apply(_ op: Operator) throws -> Any {
+    private func applyOperator(_ op: Operator) throws -> Any {
         let topic = op.topic ?? ""
         switch op.op {
         case "stream":
@@ -54,64 +54,64 @@ struct CaseInterpreter {
             return try (input(op, 0) as WindowedTable).suppressUntilWindowCloses(named: op.name)
         case "windowedJoin":
             let table: WindowedTable = try input(op, 0)
-            return join(op, table.filter { keeps(nil, $1) }, table)
+            return applyJoin(op, table.filter { passesFilter(nil, $1) }, table)
         default:
-            if let stream = results[op.in[0]] as? Stream { return try apply(op, to: stream) }
-            return try apply(op, to: input(op, 0) as Table)
+            if let stream = results[op.in[0]] as? Stream { return try applyOperator(op, to: stream) }
+            return try applyOperator(op, to: input(op, 0) as Table)
         }
     }
 
-    private func apply(_ op: Operator, to stream: Stream) throws -> Any {
+    private func applyOperator(_ op: Operator, to stream: Stream) throws -> Any {
         let (name, all) = (op.name, stream.withNulls)
-        @Sendable func pairs(_ key: String?, _ value: String?) -> [(String, String)] {
+        @Sendable func flatMappedPairs(_ key: String?, _ value: String?) -> [(String, String)] {
             [("a", concat(value, "f", key)), ("b", concat(value, "g", key))]
         }
         switch (op.op, op.nulls ?? false) {
-        case ("filter", true): return all.filter(named: name) { keeps($0, $1) }
-        case ("filter", false): return stream.filter(named: name) { keeps($0, $1) }
-        case ("filterNot", _): return stream.filterNot(named: name) { keeps($0, $1) }
+        case ("filter", true): return all.filter(named: name) { passesFilter($0, $1) }
+        case ("filter", false): return stream.filter(named: name) { passesFilter($0, $1) }
+        case ("filterNot", _): return stream.filterNot(named: name) { passesFilter($0, $1) }
         case ("map", _): return all.map(named: name) { (newKey($1), newValue($1)) } as Stream
         case ("selectKey", _): return all.selectKey(named: name) { newKey($1) } as Stream
         case ("mapValues", true): return all.mapValues(named: name) { newValue($1) } as Stream
         case ("mapValues", false): return stream.mapValues(named: name) { newValue($0) } as Stream
         case ("flatMap", true):
-            return all.flatMap(named: name) { pairs($0, $1).map { ($0, $1) } } as Stream
-        case ("flatMap", false): return stream.flatMap(named: name, pairs)
-        case ("flatMapValues", true): return all.flatMapValues(named: name) { copies($1) } as Stream
-        case ("flatMapValues", false): return stream.flatMapValues(named: name) { copies($0) }
+            return all.flatMap(named: name) { flatMappedPairs($0, $1).map { ($0, $1) } } as Stream
+        case ("flatMap", false): return stream.flatMap(named: name, flatMappedPairs)
+        case ("flatMapValues", true): return all.flatMapValues(named: name) { flatMappedValues($1) } as Stream
+        case ("flatMapValues", false): return stream.flatMapValues(named: name) { flatMappedValues($0) }
         case ("peek", _): return stream.peek(named: name) { _, _ in }
         case ("forEach", _): return stream.forEach(named: name) { _, _ in }
         case ("print", _): return stream.print(named: name) { _ in }
         case ("route", _):
             return stream.route(named: name) { record, _ in "route\(checksum(record.value) % 2)" }
         case ("merge", _): return stream.merge(try input(op, 1), named: name)
-        case ("split", _): return split(op, stream)
+        case ("split", _): return applySplit(op, stream)
         case ("repartition", _):
             return stream.repartition(named: name, partitions: name == nil ? nil : 1)
-        case ("process", _), ("processValues", _): return process(op, stream)
+        case ("process", _), ("processValues", _): return applyProcessor(op, stream)
         case ("toTable", _): return stream.toTable(as: op.materialized(), named: name)
-        case ("aggregate", _), ("windowAggregate", _): return aggregate(op, op.group(stream))
-        case ("cogroup", _), ("windowCogroup", _): return try cogroup(op, stream)
-        default: return try join(op, stream)
+        case ("aggregate", _), ("windowAggregate", _): return applyAggregation(op, op.group(stream))
+        case ("cogroup", _), ("windowCogroup", _): return try applyCogroup(op, stream)
+        default: return try applyJoin(op, stream)
         }
     }
 
-    private func split(_ op: Operator, _ stream: Stream) -> Stream {
+    private func applySplit(_ op: Operator, _ stream: Stream) -> Stream {
         let split = stream.split(named: op.name)
         let first =
             op.nulls == true
-            ? split.branchWithNulls { !keeps($0, $1) } : split.branch { !keeps($0, $1) }
+            ? split.branchWithNulls { !passesFilter($0, $1) } : split.branch { !passesFilter($0, $1) }
         _ = split.branch(named: "second") { checksum($1) % 4 == 0 }
         let rest = split.defaultBranch()
         first.to("first\(position)")
         return rest
     }
 
-    private func process(_ op: Operator, _ stream: Stream) -> Stream {
+    private func applyProcessor(_ op: Operator, _ stream: Stream) -> Stream {
         let store = Stores.keyValue("p\(position)", key: .string, value: .string).inMemory()
         guard op.op == "process" else {
             return stream.processValues(stores: [store], named: op.name) {
-                PreviousValue(context: $0, values: try $0.store(store))
+                PreviousValueProcessor(context: $0, values: try $0.store(store))
             }
         }
         return stream.process(stores: [store], named: op.name) {
@@ -120,25 +120,25 @@ struct CaseInterpreter {
             return ClosureProcessor<String, String> { record in
                 try context.forward(
                     StreamRecord(
-                        key: newKey(record.value), value: values.exchange(record.key, record.value),
+                        key: newKey(record.value), value: values.swapStoredValue(record.key, record.value),
                         timestamp: record.timestamp + 1, headers: record.headers))
             }
         }
     }
 
-    private func counted<Key>(_ counts: KTable<Key, Int64>) -> KTable<Key, String> {
+    private func countsAsText<Key>(_ counts: KTable<Key, Int64>) -> KTable<Key, String> {
         counts.mapValues(as: Materialized()) { String($0) }
     }
 
-    private func aggregate(_ op: Operator, _ group: KGroupedStream<String, String>) -> Any {
+    private func applyAggregation(_ op: Operator, _ group: KGroupedStream<String, String>) -> Any {
         if op.twice == true { group.count().toStream().to("twice\(position)") }
         let (name, store): (_, Materialized<String, String>?) = (op.name, op.materialized())
-        let add: @Sendable (String, String, String) -> String? = { added($1, to: $2) }
+        let add: @Sendable (String, String, String) -> String? = { addToAggregate($1, to: $2) }
         let tombstone: @Sendable (String, String) -> String? = { concat($1, "+", nil) }
         let reduce: @Sendable (String, String) -> String = { concat($0, "r", $1) }
         guard let windows = op.windows else {
             if op.function == "count" {
-                return counted(group.count(as: op.materialized(), named: name))
+                return countsAsText(group.count(as: op.materialized(), named: name))
             }
             if op.function == "reduce" { return group.reduce(as: store, named: name, reduce) }
             return group.aggregate(from: "i", as: store, named: name, add)
@@ -147,7 +147,7 @@ struct CaseInterpreter {
         guard let time = windows.time else {
             let sessions = group.sessions(by: windows.sessions, emit: emit)
             if op.function == "count" {
-                return counted(sessions.count(as: op.materialized(), named: name))
+                return countsAsText(sessions.count(as: op.materialized(), named: name))
             }
             if op.function == "reduce" { return sessions.reduce(as: store, named: name, reduce) }
             return sessions.aggregate(
@@ -156,17 +156,17 @@ struct CaseInterpreter {
         }
         let windowed = group.windowed(by: time, emit: emit)
         if op.function == "count" {
-            return counted(windowed.count(as: op.materialized(), named: name))
+            return countsAsText(windowed.count(as: op.materialized(), named: name))
         }
         if op.function == "reduce" { return windowed.reduce(as: store, named: name, reduce) }
         return windowed.aggregate(from: "i", as: store, named: name, add, onTombstone: tombstone)
     }
 
-    private func cogroup(_ op: Operator, _ stream: Stream) throws -> Any {
+    private func applyCogroup(_ op: Operator, _ stream: Stream) throws -> Any {
         let (first, second) = (
             op.group(stream, suffix: "a"), op.group(try input(op, 1), suffix: "b")
         )
-        let both = first.cogroup(from: "i") { added($1, to: $2) }.cogroup(second) {
+        let both = first.cogroup(from: "i") { addToAggregate($1, to: $2) }.cogroup(second) {
             concat($2, "*", $1)
         }
         guard let windows = op.windows else {
@@ -180,8 +180,8 @@ struct CaseInterpreter {
         }
     }
 
-    private func join(_ op: Operator, _ stream: Stream) throws -> Stream {
-        let joiner: @Sendable (String?, String?, String?) -> String? = { joined($1, $2) }
+    private func applyJoin(_ op: Operator, _ stream: Stream) throws -> Stream {
+        let joiner: @Sendable (String?, String?, String?) -> String? = { joinValues($1, $2) }
         let grace = op.grace.map { Duration.milliseconds($0) }
         switch (op.op, op.type) {
         case ("globalJoin", let type):
@@ -215,11 +215,11 @@ struct CaseInterpreter {
         }
     }
 
-    private func apply(_ op: Operator, to table: Table) throws -> Any {
+    private func applyOperator(_ op: Operator, to table: Table) throws -> Any {
         let (name, store): (_, Materialized<String, String>?) = (op.name, op.materialized())
         switch op.op {
         case "toStream": return table.toStream(named: name)
-        case "tableFilter": return table.filter(as: store, named: name) { keeps($0, $1) }
+        case "tableFilter": return table.filter(as: store, named: name) { passesFilter($0, $1) }
         case "tableMapValues": return table.mapValues(as: store, named: name) { newValue($0) }
         case "transformValues":
             return table.transformValues(as: store, named: name) { _ in
@@ -230,31 +230,31 @@ struct CaseInterpreter {
                 maxRecords: op.maxRecords ?? .max, maxBytes: op.maxBytes ?? .max,
                 whenFull: .emitEarly)
             return table.suppress(for: .milliseconds(op.delay ?? 0), buffer: buffer, named: name)
-        case "tableAggregate": return aggregate(op, table)
-        case "tableJoin": return join(op, table, try input(op, 1))
+        case "tableAggregate": return applyAggregation(op, table)
+        case "tableJoin": return applyJoin(op, table, try input(op, 1))
         case "foreignJoin":
             let (other, settings) = (
                 try input(op, 1) as Table, TableJoined<String, String>(name: name)
             )
             if op.type == "inner" {
                 return table.join(foreign: other, on: { newKey($1) }, with: settings, as: store) {
-                    joined($1, $2)
+                    joinValues($1, $2)
                 }
             }
             return table.leftJoin(foreign: other, on: { newKey($1) }, with: settings, as: store) {
-                joined($1, $2)
+                joinValues($1, $2)
             }
         default: throw UnknownOperator(name: op.op)
         }
     }
 
-    private func aggregate(_ op: Operator, _ table: Table) -> Table {
+    private func applyAggregation(_ op: Operator, _ table: Table) -> Table {
         let group: KGroupedTable<String, String> = table.groupBy(named: op.group) {
             (op.rekey == true ? newKey($1) : "all", newValue($1))
         }
         if op.twice == true { group.count().toStream().to("twice\(position)") }
         if op.function == "count" {
-            return counted(group.count(as: op.materialized(), named: op.name))
+            return countsAsText(group.count(as: op.materialized(), named: op.name))
         }
         if op.function == "reduce" {
             return group.reduce(
@@ -262,38 +262,38 @@ struct CaseInterpreter {
                 subtract: { concat($0, "-", $1) })
         }
         return group.aggregate(
-            from: "i", as: op.materialized(), named: op.name, add: { added($1, to: $2) },
+            from: "i", as: op.materialized(), named: op.name, add: { addToAggregate($1, to: $2) },
             subtract: { concat($2, "-", $1) })
     }
 
-    private func join<Key>(
+    private func applyJoin<Key>(
         _ op: Operator, _ left: KTable<Key, String>, _ right: KTable<Key, String>
     )
         -> KTable<Key, String>
     {
         let store: Materialized<Key, String>? = op.materialized()
         if op.type == "inner" {
-            return left.join(right, as: store, named: op.name) { joined($1, $2) }
+            return left.join(right, as: store, named: op.name) { joinValues($1, $2) }
         }
         if op.type == "left" {
-            return left.leftJoin(right, as: store, named: op.name) { joined($1, $2) }
+            return left.leftJoin(right, as: store, named: op.name) { joinValues($1, $2) }
         }
-        return left.outerJoin(right, as: store, named: op.name) { joined($1, $2) }
+        return left.outerJoin(right, as: store, named: op.name) { joinValues($1, $2) }
     }
 }
 
 /// A processor that prefixes each value with the previous value of the same key.
-private struct PreviousValue: FixedKeyProcessor {
+private struct PreviousValueProcessor: FixedKeyProcessor {
     let context: FixedKeyProcessorContext<String, String>
     let values: KeyValueStore<String, String>
 
     func process(_ record: FixedKeyRecord<String, String>) throws {
-        try context.forward(record.withValue(values.exchange(record.key, record.value)))
+        try context.forward(record.withValue(values.swapStoredValue(record.key, record.value)))
     }
 }
 
 extension KeyValueStore<String, String> {
-    fileprivate func exchange(_ key: String?, _ value: String?) throws -> String {
+    fileprivate func swapStoredValue(_ key: String?, _ value: String?) throws -> String {
         let previous = try get(key ?? "~")
         try put(key ?? "~", value)
         return concat(previous, "p", value)

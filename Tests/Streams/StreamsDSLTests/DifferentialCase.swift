@@ -48,7 +48,7 @@ struct DifferentialCase: Codable, Sendable {
 
 func checksum(_ text: String?) -> Int { text?.utf8.reduce(0) { $0 + Int($1) } ?? 0 }
 
-func keeps(_ key: String?, _ value: String?) -> Bool { (checksum(key) + checksum(value)) % 3 != 0 }
+func passesFilter(_ key: String?, _ value: String?) -> Bool { (checksum(key) + checksum(value)) % 3 != 0 }
 
 func newKey(_ value: String?) -> String? {
     let number = checksum(value) % 7
@@ -64,14 +64,14 @@ func newValue(_ value: String?) -> String? {
     checksum(value) % 11 == 3 ? nil : concat(value, "m", "")
 }
 
-func joined(_ a: String?, _ b: String?) -> String? {
+func joinValues(_ a: String?, _ b: String?) -> String? {
     (checksum(a) + checksum(b)) % 17 == 0 ? nil : concat(a, "&", b)
 }
 
-func added(_ value: String, to sum: String) -> String? {
+func addToAggregate(_ value: String, to sum: String) -> String? {
     checksum(value) % 13 == 0 ? nil : concat(sum, "+", value)
 }
 
-func copies(_ value: String?) -> [String] {
+func flatMappedValues(_ value: String?) -> [String] {
     Array(repeating: concat(value, "f", ""), count: checksum(value) % 3)
 }

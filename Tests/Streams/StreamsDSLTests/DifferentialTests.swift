@@ -25,7 +25,7 @@ import Testing
         }
     }
 
-    @Test func `random topologies have the names, internal topics and records of Kafka Streams`() {
+    @Test func `random topologies behave exactly as they do in Kafka Streams`() {
         for test in cases {
             do {
                 if let difference = try test.firstDifference() {
@@ -37,7 +37,7 @@ import Testing
         }
     }
 
-    @Test func `the differential cases cover every operator and variant`() {
+    @Test func `the cases recorded from Kafka Streams cover every variant of every DSL operator`() {
         let completed = cases.filter { $0.expected.steps?.count == $0.steps.count }
         var covered: Set<String> = []
         for test in completed where test.expected.steps?.contains(where: { !$0.isEmpty }) == true {

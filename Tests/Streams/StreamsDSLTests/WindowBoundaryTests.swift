@@ -18,7 +18,7 @@ import Testing
         return try TopologyTestDriver(builder.build(), options: options)
     }
 
-    private func pipe(_ times: [Int64], to topic: String = "in", in driver: TopologyTestDriver)
+    private func pipeRecords(_ times: [Int64], to topic: String = "in", in driver: TopologyTestDriver)
         throws
     {
         for time in times {
@@ -28,7 +28,7 @@ import Testing
     }
 
     /// Counts records with these timestamps, and returns the final `start-end=count` of each window.
-    private func count(_ times: [Int64], _ aggregate: (KGroupedStream<String, String>) -> Counts)
+    private func windowCounts(_ times: [Int64], _ aggregate: (KGroupedStream<String, String>) -> Counts)
         throws -> String
     {
         let driver = try makeDriver { input, _ in
@@ -36,7 +36,7 @@ import Testing
                 (key.map { "\($0.window.start)-\($0.window.end)" }, count.map { String($0) })
             }
         }
-        try pipe(times, in: driver)
+        try pipeRecords(times, in: driver)
         let rows = try driver.output("out", key: .string, value: .string).readTable()
         return rows.map { "\($0)=\($1)" }.sorted().joined(separator: " ")
     }
@@ -55,7 +55,7 @@ import Testing
             (hopping, [25, 24], "20-30=2 25-35=1"),
         ]
         for (windows, times, expected) in cases {
-            #expect(try count(times) { $0.windowed(by: windows).count() } == expected, "\(times)")
+            #expect(try windowCounts(times) { $0.windowed(by: windows).count() } == expected, "\(times)")
         }
     }
 
@@ -65,13 +65,13 @@ import Testing
             ([20, 30], "10-20=1 20-30=2 21-31=1"), ([20, 31], "10-20=1 21-31=1"),
         ]
         for (times, expected) in cases {
-            #expect(try count(times) { $0.windowed(by: windows).count() } == expected, "\(times)")
+            #expect(try windowCounts(times) { $0.windowed(by: windows).count() } == expected, "\(times)")
         }
     }
 
     @Test
     func
-        `a session includes records within the gap and closes after the gap plus the grace period`()
+        `a session window accepts records within its gap until the gap and the grace period have passed`()
         throws
     {
         let windows = SessionWindows.inactivity(.milliseconds(10), grace: .milliseconds(20))
@@ -83,7 +83,7 @@ import Testing
             ([50, 19], "50-50=1"),
         ]
         for (times, expected) in cases {
-            #expect(try count(times) { $0.sessions(by: windows).count() } == expected, "\(times)")
+            #expect(try windowCounts(times) { $0.sessions(by: windows).count() } == expected, "\(times)")
         }
     }
 
@@ -93,10 +93,10 @@ import Testing
     {
         let windows = TimeWindows.tumbling(.milliseconds(10), grace: .milliseconds(5))
         for (time, expected): (Int64, String) in [(24, ""), (25, "10-20=1")] {
-            let emitted = try count([10, time]) {
+            let emitted = try windowCounts([10, time]) {
                 $0.windowed(by: windows, emit: .onWindowClose).count()
             }
-            let suppressed = try count([10, time]) {
+            let suppressed = try windowCounts([10, time]) {
                 $0.windowed(by: windows).count().suppressUntilWindowCloses()
             }
             #expect(emitted == expected && suppressed == expected, "\(time)")
@@ -110,14 +110,14 @@ import Testing
         let window = JoinWindow(
             before: .milliseconds(2), after: .milliseconds(5), grace: .seconds(1))
         let driver = try makeDriver { $0.join(stream: $1, window: window) { _, _, right in right } }
-        try pipe([100], in: driver)
-        try pipe([97, 98, 105, 106], to: "other", in: driver)
+        try pipeRecords([100], in: driver)
+        try pipeRecords([97, 98, 105, 106], to: "other", in: driver)
         #expect(
             try driver.output("out", key: .string, value: .string).readValues() == ["98", "105"])
     }
 
     @Test
-    func `the dead letter of a buffered result never has the value of another topic's record`()
+    func `the dead letter of a buffered result does not contain an unrelated input record`()
         throws
     {
         var options = ProcessingOptions(applicationID: "app")
@@ -126,7 +126,7 @@ import Testing
             input.merge(other).toTable().suppress(for: .milliseconds(10)).toStream()
                 .filter { _, _ in throw SerializationError("The filter failed.") }
         }
-        try pipe([0], in: driver)
+        try pipeRecords([0], in: driver)
         // This record also has offset 0. It advances stream time, which emits the first record's result.
         try driver.input("other", key: .string, value: .string).pipe(
             key: "b", value: "b", timestamp: 10)

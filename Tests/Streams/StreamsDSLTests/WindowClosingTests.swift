@@ -6,17 +6,17 @@ import Testing
 
 @Suite struct WindowClosingTests {
     /// Returns a topology in which each operator that holds records back writes to a topic of its own.
-    private func topology() throws -> Topology {
+    private func makeFinalResultsTopology() throws -> Topology {
         let builder = StreamsBuilder()
         let input = builder.stream("in", key: .string, value: .string)
         let (group, second) = (input.groupByKey(), Duration.seconds(1))
-        func write(_ table: KTable<Windowed<String>, Int64>, to topic: String) {
+        func writeCounts(_ table: KTable<Windowed<String>, Int64>, to topic: String) {
             table.toStream().mapValues { String($0) }.to(topic)
         }
-        write(group.windowed(by: .tumbling(second), emit: .onWindowClose).count(), to: "tumbling")
-        write(group.windowed(by: .sliding(second), emit: .onWindowClose).count(), to: "sliding")
-        write(group.sessions(by: .inactivity(second), emit: .onWindowClose).count(), to: "session")
-        write(
+        writeCounts(group.windowed(by: .tumbling(second), emit: .onWindowClose).count(), to: "tumbling")
+        writeCounts(group.windowed(by: .sliding(second), emit: .onWindowClose).count(), to: "sliding")
+        writeCounts(group.sessions(by: .inactivity(second), emit: .onWindowClose).count(), to: "session")
+        writeCounts(
             group.windowed(by: .tumbling(second)).count().suppressUntilWindowCloses(),
             to: "suppressed")
         let other = builder.stream("other", key: .string, value: .string)
@@ -30,55 +30,55 @@ import Testing
 
     private let topics = ["tumbling", "sliding", "session", "suppressed", "unmatched", "delayed"]
 
-    private func timestamps(in driver: TopologyTestDriver) -> [[Int64]] {
+    private func outputTimestamps(in driver: TopologyTestDriver) -> [[Int64]] {
         topics.map { driver.readRawRecords(from: $0).map(\.timestamp) }
     }
 
     @Test func `final results are not lost when stream time jumps past the retention period`()
         throws
     {
-        let driver = try TopologyTestDriver(topology(), throttlesWindows: true)
+        let driver = try TopologyTestDriver(makeFinalResultsTopology(), throttlesWindows: true)
         let input = driver.input("in", key: .string, value: .string)
         for time: Int64 in [5000, 1_000_000] {
             try input.pipe(key: "a", value: "1", timestamp: time)
         }
         try driver.advanceWallClock(by: .seconds(1))
         try input.pipe(key: "a", value: "1", timestamp: 2_000_000)
-        #expect(timestamps(in: driver) == topics.map { _ in [5000, 1_000_000] })
+        #expect(outputTimestamps(in: driver) == topics.map { _ in [5000, 1_000_000] })
     }
 
     @Test func `the wall clock closes windows when the input is quiet`() throws {
         var options = ProcessingOptions(applicationID: "app")
         options.quietInputTimeout = .seconds(10)
-        let driver = try TopologyTestDriver(topology(), options: options)
+        let driver = try TopologyTestDriver(makeFinalResultsTopology(), options: options)
         try driver.input("in", key: .string, value: .string).pipe(
             key: "a", value: "1", timestamp: 5000)
         try driver.advanceWallClock(by: .seconds(9))
-        #expect(timestamps(in: driver) == topics.map { _ in [] })
+        #expect(outputTimestamps(in: driver) == topics.map { _ in [] })
         try driver.advanceWallClock(by: .seconds(1))
-        #expect(timestamps(in: driver) == topics.map { _ in [5000] })
+        #expect(outputTimestamps(in: driver) == topics.map { _ in [5000] })
     }
 
-    @Test func `the largest timestamp closes windows without an overflow`() throws {
-        let driver = try TopologyTestDriver(topology())
+    @Test func `a record with the maximum timestamp closes windows without an integer overflow`() throws {
+        let driver = try TopologyTestDriver(makeFinalResultsTopology())
         let input = driver.input("in", key: .string, value: .string)
         for time: Int64 in [5000, .max - 1, .max, .max, 0] {
             try input.pipe(key: "a", value: "1", timestamp: time)
         }
-        #expect(timestamps(in: driver).map(\.first) == topics.map { _ in 5000 })
+        #expect(outputTimestamps(in: driver).map(\.first) == topics.map { _ in 5000 })
     }
 
     @Test
     func `buffered window results are emitted after the stores are restored from their changelogs`()
         throws
     {
-        final class Collector: RecordCollector {
+        final class OutputCollector: RecordCollector {
             var records: [OutputRecord] = []
             func send(_ record: OutputRecord) { records.append(record) }
         }
-        let plan = try TopologyPlan(topology(), applicationID: "app").merged
+        let plan = try TopologyPlan(makeFinalResultsTopology(), applicationID: "app").merged
         /// Runs a new task on one record, and returns its output.
-        func run(restoring changelog: [OutputRecord], at time: Int64) throws -> [OutputRecord] {
+        func runTask(restoring changelog: [OutputRecord], at time: Int64) throws -> [OutputRecord] {
             let state = try TaskState(stores: plan.stores, persistentBackend: nil)
             for store in state.stores {
                 for record in changelog where record.topic == store.descriptor.changelogTopic {
@@ -88,7 +88,7 @@ import Testing
                     )
                 }
             }
-            let collector = Collector()
+            let collector = OutputCollector()
             let task = StreamTask(
                 id: StreamTaskID(subtopology: 0, partition: 0), subtopology: plan, state: state,
                 options: ProcessingOptions(applicationID: "app"), collector: collector)
@@ -101,7 +101,7 @@ import Testing
             try task.close()
             return collector.records
         }
-        let output = try run(restoring: run(restoring: [], at: 5000), at: 9000)
+        let output = try runTask(restoring: runTask(restoring: [], at: 5000), at: 9000)
         for topic in topics {
             #expect(output.filter { $0.topic == topic }.map(\.timestamp) == [5000], "\(topic)")
         }

@@ -5,7 +5,7 @@ import Testing
 @Suite("Error handlers")
 struct ErrorHandlerTests {
     /// An input whose third record fails in one processing step.
-    struct Failure: Sendable {
+    struct FailureCase: Sendable {
         let kind: StreamsError.Kind
         let node: String
         let badValue: String
@@ -14,12 +14,12 @@ struct ErrorHandlerTests {
     }
 
     private static let failures = [
-        Failure(kind: .deserialization, node: "source", badValue: "x"),
-        Failure(kind: .processing, node: "count", badValue: "13"),
-        Failure(kind: .production, node: "sink", badValue: "7"),
+        FailureCase(kind: .deserialization, node: "source", badValue: "x"),
+        FailureCase(kind: .processing, node: "count", badValue: "13"),
+        FailureCase(kind: .production, node: "sink", badValue: "7"),
     ]
 
-    private func fixture(resuming kinds: [StreamsError.Kind]) throws -> TaskFixture {
+    private func makeTaskFixture(resuming kinds: [StreamsError.Kind]) throws -> TaskFixture {
         try TaskFixture { options in
             options.deadLetterTopic = "dead"
             if kinds.contains(.deserialization) { options.deserializationErrorHandler = .resume }
@@ -30,9 +30,9 @@ struct ErrorHandlerTests {
 
     @Test(arguments: failures)
     func `an error stops the task even if the handlers of the other steps skip records`(
-        failure: Failure
+        failure: FailureCase
     ) throws {
-        let fixture = try fixture(resuming: Self.failures.map(\.kind).filter { $0 != failure.kind })
+        let fixture = try makeTaskFixture(resuming: Self.failures.map(\.kind).filter { $0 != failure.kind })
         let error = try #require(fixture.process(failure.input))
         #expect(error.kind == failure.kind && error.processor == failure.node)
         #expect(error.input == InputPosition(topic: "in", partition: 2, offset: 2))
@@ -40,10 +40,10 @@ struct ErrorHandlerTests {
     }
 
     @Test(arguments: failures)
-    func `a skipped record is counted, becomes a dead letter and has its offset committed`(
-        failure: Failure
+    func `a task commits past a record that an error handler skips to the dead letter topic`(
+        failure: FailureCase
     ) throws {
-        let fixture = try fixture(resuming: [failure.kind])
+        let fixture = try makeTaskFixture(resuming: [failure.kind])
         #expect(fixture.process(failure.input) == nil)
         #expect(fixture.values(in: "out") == ["1", "2"])
         #expect(fixture.values(in: "dead") == [failure.badValue])
@@ -54,7 +54,7 @@ struct ErrorHandlerTests {
     @Test func `a dead letter has the topic, partition and offset of its input record as headers`()
         throws
     {
-        let fixture = try fixture(resuming: [.deserialization])
+        let fixture = try makeTaskFixture(resuming: [.deserialization])
         fixture.process(["1", "x"])
         let headers = fixture.collector.records.last?.headers.suffix(3).map {
             "\($0.key)=\(String(decoding: $0.value ?? [], as: UTF8.self))"
@@ -63,7 +63,7 @@ struct ErrorHandlerTests {
         #expect(headers == expected)
     }
 
-    @Test func `the dead letters of a handler replace the default dead letter`() throws {
+    @Test func `the dead letters that an error handler returns replace the default dead letter`() throws {
         let fixture = try TaskFixture { options in
             options.deadLetterTopic = "dead"
             options.processingErrorHandler = ErrorHandler { _, record in
@@ -78,7 +78,7 @@ struct ErrorHandlerTests {
     func `the production error handler can skip only the undeliverable records of sinks`(
         purpose: OutputRecord.Purpose
     ) throws {
-        let fixture = try fixture(resuming: [.production])
+        let fixture = try makeTaskFixture(resuming: [.production])
         let result = Result {
             try fixture.task.handleProductionError(
                 SerializationError("rejected"),

@@ -8,7 +8,7 @@ import Testing
 /// The number of batches that the child process of the crash test has written.
 private let writtenBatches = Atomic(0)
 
-private func key(_ number: Int) -> [UInt8] {
+private func numberedKey(_ number: Int) -> [UInt8] {
     [16, 8, 0].map { UInt8(truncatingIfNeeded: number >> $0) }
 }
 
@@ -31,16 +31,16 @@ private struct NumberedBatches {
         let value = [UInt8](repeating: UInt8(truncatingIfNeeded: batch), count: 1024)
         let puts = (0..<Self.entriesPerBatch).map {
             StateMutation.put(
-                keyspace: data, key: key(batch * Self.entriesPerBatch + $0), value: value)
+                keyspace: data, key: numberedKey(batch * Self.entriesPerBatch + $0), value: value)
         }
-        try backend.write(puts + [.put(keyspace: counter, key: [], value: key(batch + 1))])
+        try backend.write(puts + [.put(keyspace: counter, key: [], value: numberedKey(batch + 1))])
     }
 
     /// Returns the number of batches, and checks that each of them is complete.
-    func verifiedCount() throws -> Int {
+    func verifiedBatchCount() throws -> Int {
         let count = try backend.value(for: [], in: counter)?.reduce(0) { $0 << 8 + Int($1) } ?? 0
         let keys = try backend.scan(ByteRange(), in: data, reversed: false, limit: .max).map(\.key)
-        let isPrefix = keys == (0..<count * Self.entriesPerBatch).map(key)
+        let isPrefix = keys == (0..<count * Self.entriesPerBatch).map(numberedKey)
         #expect(isPrefix, "\(keys.count) keys after \(count) batches")
         return count
     }
@@ -56,7 +56,7 @@ final class RocksDBTests {
         }
     }
 
-    @Test func `RocksDB matches the in-memory backend for random batches, scans and reopens`()
+    @Test func `RocksDB returns the same entries as the in-memory backend after random operations`()
         throws
     {
         var random = PRNG(seed: 4)
@@ -78,7 +78,7 @@ final class RocksDBTests {
                     randomKey(), randomKey(), randomKey(), randomRange()
                 )
                 let deletesRange = random.next() % 16 == 0
-                func batch(_ keyspace: Int) -> [StateMutation] {
+                func makeBatch(_ keyspace: Int) -> [StateMutation] {
                     [
                         .put(keyspace: keyspace, key: first, value: value),
                         deletesRange
@@ -86,8 +86,8 @@ final class RocksDBTests {
                             : .delete(keyspace: keyspace, key: second),
                     ]
                 }
-                try backend.write(batch(space.real))
-                model.write(batch(space.model))
+                try backend.write(makeBatch(space.real))
+                model.write(makeBatch(space.model))
                 let (probe, scanned) = (randomKey(), randomRange())
                 let (reversed, limit) = (Bool.random(using: &random), Int(random.next() % 30) + 1)
                 try #require(
@@ -125,11 +125,11 @@ final class RocksDBTests {
         }
     }
 
-    @Test func `every completed batch survives SIGKILL, and no batch survives in part`()
+    @Test func `RocksDB contains exactly the completed write batches after SIGKILL`()
         async throws
     {
         await crashWriter()
-        #expect(try NumberedBatches(in: directory.path).verifiedCount() >= 300)
+        #expect(try NumberedBatches(in: directory.path).verifiedBatchCount() >= 300)
     }
 
     @Test
@@ -142,11 +142,11 @@ final class RocksDBTests {
             withExtendedLifetime(batches) { _ = kill(getpid(), SIGKILL) }
         }
         try ScratchDirectory.corrupt(try #require(files(containing: ".log").last), at: 100_000)
-        #expect((1..<10).contains(try NumberedBatches(in: directory.path).verifiedCount()))
+        #expect((1..<10).contains(try NumberedBatches(in: directory.path).verifiedBatchCount()))
     }
 
     @Test(arguments: [".sst", "MANIFEST", "CURRENT"], [false, true])
-    func `a corrupt or missing file is reported as corrupt, and the deleted database reopens empty`(
+    func `a RocksDB database with a corrupt or missing file is unusable until it is deleted`(
         name: String, isMissing: Bool
     ) throws {
         let batches = try NumberedBatches(in: directory.path)
@@ -159,15 +159,15 @@ final class RocksDBTests {
             try ScratchDirectory.corrupt(file, at: 8)
         }
         let error = #expect(throws: StateStoreError.self) {
-            try NumberedBatches(in: directory.path).verifiedCount()
+            try NumberedBatches(in: directory.path).verifiedBatchCount()
         }
         #expect(error?.kind == .corrupt)
         #expect(error?.description.firstRange(of: directory.path) != nil)
         try RocksDBBackendFactory(memoryBytes: 1 << 20).deleteBackend(in: directory.path)
-        #expect(try NumberedBatches(in: directory.path).verifiedCount() == 0)
+        #expect(try NumberedBatches(in: directory.path).verifiedBatchCount() == 0)
     }
 
-    @Test func `an open database is locked against this process and other processes`() async throws
+    @Test func `an open RocksDB database cannot be opened a second time by any process`() async throws
     {
         let batches = try NumberedBatches(in: directory.path)
         try batches.write(0)
@@ -186,13 +186,13 @@ final class RocksDBTests {
             #expect(opening?.kind == .locked && deletion?.kind == .locked)
         }
         try batches.backend.close()
-        #expect(try NumberedBatches(in: directory.path).verifiedCount() == 1)
+        #expect(try NumberedBatches(in: directory.path).verifiedBatchCount() == 1)
     }
 
     @Test(
         .enabled(
             if: ScratchDirectory().limit(toMebibytes: 1), "Mounting a tmpfs needs CAP_SYS_ADMIN."))
-    func `a full disk fails the write, and keeps the earlier batches`() throws {
+    func `a RocksDB write that fails on a full disk leaves the earlier batches intact`() throws {
         try #require(directory.limit(toMebibytes: 3))
         let batches = try NumberedBatches(in: directory.path)
         var written = 0
@@ -207,12 +207,12 @@ final class RocksDBTests {
         #expect(throws: StateStoreError.self) { try batches.backend.close() }
         try #require(directory.limit(toMebibytes: 32))
         let reopened = try NumberedBatches(in: directory.path)
-        #expect(try reopened.verifiedCount() == written)
+        #expect(try reopened.verifiedBatchCount() == written)
         try reopened.write(written)
     }
 
     @Test
-    func `eight tasks stay within one memory budget while they write and read ten times as much`()
+    func `eight RocksDB backends stay within a shared memory budget that their data far exceeds`()
         throws
     {
         let budget: Int64 = 4 << 20
@@ -226,9 +226,9 @@ final class RocksDBTests {
                 guard batch % 8 == 0 else { continue }
                 buffersPeak = max(buffersPeak, factory.statistics["write_buffer_bytes"] ?? .max)
             }
-            #expect(try task.verifiedCount() == 320)
+            #expect(try task.verifiedBatchCount() == 320)
             for number in 0..<50 {
-                _ = try task.backend.value(for: key(number) + [0], in: task.data)
+                _ = try task.backend.value(for: numberedKey(number) + [0], in: task.data)
             }
             cachePeak = max(cachePeak, factory.statistics["block_cache_usage_bytes"] ?? .max)
         }

@@ -28,7 +28,7 @@ final class StoreFixture<Store>: ChangelogWriter {
     }
 
     /// Returns a new store that was restored from this store's changelog.
-    func restored(_ definition: StoreDefinition<Store>) throws -> Store {
+    func restoredCopy(_ definition: StoreDefinition<Store>) throws -> Store {
         let copy = try StoreFixture(definition)
         for record in changelog { try copy.state.stores[0].restore(record) }
         try copy.commit()
@@ -36,6 +36,6 @@ final class StoreFixture<Store>: ChangelogWriter {
     }
 }
 
-func hex(_ bytes: [UInt8]?) -> String {
+func hexString(_ bytes: [UInt8]?) -> String {
     bytes?.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined() ?? "null"
 }

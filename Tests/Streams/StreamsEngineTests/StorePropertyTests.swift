@@ -27,12 +27,12 @@ struct StorePropertyTests {
             try fixture.commit()
             try #require(downstream == model && wrongOldValues == 0)
         }
-        let restored = try fixture.restored(definition).all().collect()
+        let restored = try fixture.restoredCopy(definition).all().collect()
         #expect(Dictionary(uniqueKeysWithValues: restored.map { ($0.key, $0.value) }) == model)
     }
 
     @Test(arguments: [false, true])
-    func `a session store and its restored copy find the same sessions as a model with retention`(
+    func `a session store and its restored copy find the same sessions as a reference model`(
         isCached: Bool
     ) throws {
         var random = PRNG(seed: 5)
@@ -62,13 +62,13 @@ struct StorePropertyTests {
             try #require(try matchesModel(fixture.store, key: session.key, around: end))
         }
         try fixture.commit()
-        let restored = try fixture.restored(definition)
+        let restored = try fixture.restoredCopy(definition)
         for time in stride(from: latestEnd - 160_000, through: latestEnd, by: 10_000) {
             try #require(try matchesModel(restored, key: 0, around: time))
         }
     }
 
-    @Test func `a store rejects writes through a query handle and all access after it is closed`()
+    @Test func `a store rejects an access that its read-only or closed state does not allow`()
         throws
     {
         let fixture = try StoreFixture(Stores.keyValue("s", key: .int, value: .int))

@@ -18,7 +18,7 @@ struct StoreTests {
     }
 
     @Test(arguments: [false, true], BackendKind.allCases)
-    func `a key-value store matches a dictionary through commits and aborts`(
+    func `a key-value store has the same contents as a dictionary after random commits and aborts`(
         isCached: Bool, kind: BackendKind
     ) throws {
         var random = PRNG(seed: 1)
@@ -57,25 +57,25 @@ struct StoreTests {
         }
     }
 
-    @Test func `the in-memory backend stays ordered when ranges of a deep tree are deleted`() {
+    @Test func `the in-memory backend keeps its keys in order after large range deletions`() {
         let backend = InMemoryBackend()
         let space = backend.openKeyspace(named: "s")
-        func key(_ number: Int) -> [UInt8] { [UInt8(number / 256), UInt8(number % 256)] }
-        func keys() -> [[UInt8]] {
+        func numberedKey(_ number: Int) -> [UInt8] { [UInt8(number / 256), UInt8(number % 256)] }
+        func storedKeys() -> [[UInt8]] {
             backend.scan(ByteRange(), in: space, reversed: false, limit: .max).map(\.key)
         }
-        backend.write((0..<5000).map { .put(keyspace: space, key: key($0), value: []) })
+        backend.write((0..<5000).map { .put(keyspace: space, key: numberedKey($0), value: []) })
         backend.write([
-            .deleteRange(keyspace: space, range: ByteRange(lower: key(3), upper: key(4998)))
+            .deleteRange(keyspace: space, range: ByteRange(lower: numberedKey(3), upper: numberedKey(4998)))
         ])
-        backend.write([.put(keyspace: space, key: key(2500), value: [])])
-        #expect(keys() == [0, 1, 2, 2500, 4998, 4999].map(key))
+        backend.write([.put(keyspace: space, key: numberedKey(2500), value: [])])
+        #expect(storedKeys() == [0, 1, 2, 2500, 4998, 4999].map(numberedKey))
         backend.write([.deleteRange(keyspace: space, range: ByteRange())])
-        #expect(keys().isEmpty)
+        #expect(storedKeys().isEmpty)
     }
 
     @Test(arguments: [false, true], BackendKind.allCases)
-    func `a window store and its restored copy match a model with retention`(
+    func `a window store and its restored copy return the same windows as a reference model`(
         isCached: Bool, kind: BackendKind
     ) throws {
         var random = PRNG(seed: 2)
@@ -106,7 +106,7 @@ struct StoreTests {
             if step % 70 == 0 { try fixture.commit() }
         }
         try fixture.commit()
-        let restored = try fixture.restored(definition)
+        let restored = try fixture.restoredCopy(definition)
         for key in model.keys { try expectWindows(restored, of: key, from: 0) }
         let stored = try backend.scan(
             ByteRange(), in: backend.openKeyspace(named: "s"), reversed: false, limit: .max)
@@ -114,7 +114,7 @@ struct StoreTests {
     }
 
     @Test(arguments: BackendKind.allCases)
-    func `a versioned store matches a model and deletes expired versions`(kind: BackendKind) throws
+    func `a versioned store returns the same versions as a reference model with history retention`(kind: BackendKind) throws
     {
         var random = PRNG(seed: 3)
         let backend = try kind.open(in: directory)
@@ -161,7 +161,7 @@ struct StoreTests {
         #expect(try createdBeforeCommit.next()?.value == 2)
     }
 
-    @Test func `window, join and session changelog keys have Kafka's layout`() throws {
+    @Test func `the changelog keys of windowed stores have the same byte layout as in Kafka Streams`() throws {
         var keys: [String] = []
         for duplicates in [false, true] {
             let window = try StoreFixture(
@@ -170,13 +170,13 @@ struct StoreTests {
                     retention: .seconds(1),
                     retainsDuplicates: duplicates))
             try window.store.put("k", "v", windowStart: 10)
-            keys += window.changelog.map { hex($0.key) }
+            keys += window.changelog.map { hexString($0.key) }
         }
         let sessions = try StoreFixture(
             Stores.session("s", key: .string, value: .string, retention: .seconds(1)))
         try sessions.store.put(Windowed("k", window: Window(start: 1, end: 2)), "v")
         try sessions.store.put(Windowed("k", window: Window(start: 8, end: 9)), "w")
-        keys.append(hex(sessions.changelog[0].key))
+        keys.append(hexString(sessions.changelog[0].key))
         #expect(
             keys == [
                 "6b000000000000000a00000000", "6b000000000000000a00000001",
@@ -189,7 +189,7 @@ struct StoreTests {
 
     @Test
     func
-        `a cache flush emits the last value of each key in update order, except for keys created and deleted`()
+        `a record cache flush emits only the net change of each key, in update order`()
         throws
     {
         let fixture = try StoreFixture(
@@ -206,11 +206,11 @@ struct StoreTests {
         try fixture.store.put("a", nil)
         try fixture.commit()
         #expect(updates == ["b:->2", "a:->4", "a:4>-"])
-        #expect(fixture.changelog.map { hex($0.value) } == ["32", "34", "null"])
+        #expect(fixture.changelog.map { hexString($0.value) } == ["32", "34", "null"])
     }
 
     @Test
-    func `a reopened store has the committed values, headers and offset, and no later writes`()
+    func `a reopened store contains exactly the state of its last commit`()
         throws
     {
         let backend = InMemoryBackend()

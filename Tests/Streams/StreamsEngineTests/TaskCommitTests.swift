@@ -22,7 +22,7 @@ struct TaskCommitTests {
     }
 
     @Test
-    func `store writes reach the changelog when a commit starts and the backend when it completes`()
+    func `store writes reach the changelog before a commit writes them to the backend`()
         throws
     {
         let fixture = try TaskFixture(backend: backend)
@@ -30,9 +30,9 @@ struct TaskCommitTests {
         #expect(fixture.values(in: TaskFixture.changelog).isEmpty)
         _ = try fixture.task.prepareCommit()
         #expect(fixture.values(in: TaskFixture.changelog).count == 1)
-        #expect(try TaskState.saved(in: backend) == (nil, nil))
+        #expect(try TaskState.savedCountAndOffset(in: backend) == (nil, nil))
         try fixture.task.completeCommit(changelogOffsets: [TaskFixture.changelog: 1])
-        #expect(try TaskState.saved(in: backend) == (2, 1))
+        #expect(try TaskState.savedCountAndOffset(in: backend) == (2, 1))
     }
 
     @Test func `closing a task during a commit discards the writes since the previous commit`()
@@ -46,7 +46,7 @@ struct TaskCommitTests {
         _ = try fixture.task.prepareCommit()
         try fixture.task.close()
         try fixture.task.state.commit()
-        #expect(try TaskState.saved(in: backend) == (1, 1))
+        #expect(try TaskState.savedCountAndOffset(in: backend) == (1, 1))
     }
 
     @Test func `a store that is restored from its source topic saves the committed input offset`()
@@ -58,7 +58,7 @@ struct TaskCommitTests {
         // A record that arrives during the commit is not part of the commit.
         try fixture.add(["1"])
         try fixture.task.completeCommit(changelogOffsets: [:])
-        #expect(try TaskState.saved(in: backend) == (2, 2))
+        #expect(try TaskState.savedCountAndOffset(in: backend) == (2, 2))
         #expect(fixture.collector.records.allSatisfy { $0.topic == "out" })
     }
 
@@ -86,7 +86,7 @@ struct TaskCommitTests {
         #expect(restarted.task.streamTime == 70)
     }
 
-    @Test func `commit metadata survives encoding, and malformed metadata is ignored`() {
+    @Test func `the metadata of a committed offset is decoded only if it is well formed`() {
         let metadata = CommitMetadata(partitionTime: 9, processorMetadata: ["a": 1, "b": .max])
         #expect(CommitMetadata(encoded: metadata.encoded) == metadata)
         #expect(CommitMetadata(encoded: "AQAAAAAAAAAF") == CommitMetadata(partitionTime: 5))
@@ -104,7 +104,7 @@ struct TaskCommitTests {
         #expect(processed == [0, 0, 1] && fixture.task.totals.enforcedProcessing == 1)
     }
 
-    @Test func `restoration resumes at the saved changelog offset and ignores earlier records`()
+    @Test func `restoration ignores changelog records below the store's saved offset`()
         throws
     {
         let first = try openStandby()
@@ -119,10 +119,10 @@ struct TaskCommitTests {
         try second.restore(
             [changelogRecord(count: 1, at: 0)], from: TaskFixture.changelog, position: 1)
         try second.commit()
-        #expect(try TaskState.saved(in: backend) == (5, 5) && second.restoredRecords == 0)
+        #expect(try TaskState.savedCountAndOffset(in: backend) == (5, 5) && second.restoredRecords == 0)
     }
 
-    @Test func `restoration applies tombstones and skips records without a key`() throws {
+    @Test func `restoration applies a changelog tombstone only if the tombstone has a key`() throws {
         let standby = try openStandby()
         var tombstone = changelogRecord(count: 0, at: 1)
         tombstone.value = nil
@@ -131,10 +131,10 @@ struct TaskCommitTests {
         ]
         try standby.restore(records, from: TaskFixture.changelog, position: 3)
         try standby.commit()
-        #expect(try TaskState.saved(in: backend) == (nil, 3) && standby.restoredRecords == 2)
+        #expect(try TaskState.savedCountAndOffset(in: backend) == (nil, 3) && standby.restoredRecords == 2)
     }
 
-    @Test func `a promoted standby task continues with the restored count`() throws {
+    @Test func `a standby task that becomes active continues counting from its restored state`() throws {
         let standby = try openStandby()
         try standby.restore(
             [changelogRecord(count: 8, at: 0)], from: TaskFixture.changelog, position: 1)
@@ -150,6 +150,6 @@ struct TaskCommitTests {
             [changelogRecord(count: 8, at: 0)], from: TaskFixture.changelog, position: 1)
         try standby.commit()
         try standby.state.wipe()
-        #expect(try TaskState.saved(in: backend) == (nil, nil))
+        #expect(try TaskState.savedCountAndOffset(in: backend) == (nil, nil))
     }
 }

@@ -5,7 +5,7 @@ import StreamsCore
 ///
 /// The values are decimal numbers. The processor throws an error for 13, and the sink cannot serialize the count 3.
 final class TaskFixture {
-    final class Collector: RecordCollector {
+    final class OutputCollector: RecordCollector {
         var records: [OutputRecord] = []
         func send(_ record: OutputRecord) { records.append(record) }
     }
@@ -14,7 +14,7 @@ final class TaskFixture {
     static let changelog = "app-counts-changelog"
 
     let task: StreamTask
-    let collector = Collector()
+    let collector = OutputCollector()
     private var positions: [Int64] = [0, 0]
 
     /// Opens the task's state in `backend`, and starts the task at the `committed` offsets.
@@ -101,7 +101,7 @@ final class TaskFixture {
 
 extension TaskState {
     /// Returns the count and the changelog offset that the state of a `TaskFixture` has in `backend`.
-    static func saved(in backend: any StateBackend) throws -> (count: Int?, offset: Int64?) {
+    static func savedCountAndOffset(in backend: any StateBackend) throws -> (count: Int?, offset: Int64?) {
         let subtopology = try TaskFixture.subtopology()
         let state = try TaskState(stores: subtopology.stores, persistentBackend: backend)
         let store: KeyValueStore<String, Int>? = subtopology.store(

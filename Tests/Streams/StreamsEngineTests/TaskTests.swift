@@ -8,13 +8,13 @@ struct TaskTests {
     private typealias Context = ProcessorContext<String, String>
     private typealias Step = ClosureProcessor<String, String>
 
-    private final class Collector: RecordCollector {
+    private final class OutputCollector: RecordCollector {
         var timestamps: [Int64] = []
         func send(_ record: OutputRecord) { timestamps.append(record.timestamp) }
     }
 
     /// Returns a topology that copies `in` and `other` to `out` through one processor.
-    private func pipeline(_ make: @escaping @Sendable (Context) throws -> Step) throws -> Topology {
+    private func makeSingleProcessorTopology(_ make: @escaping @Sendable (Context) throws -> Step) throws -> Topology {
         var topology = Topology()
         let source = try topology.addSource(
             "source", topics: ["in", "other"], key: .string, value: .string)
@@ -23,7 +23,7 @@ struct TaskTests {
         return topology
     }
 
-    private func counting(store name: String) throws -> Topology {
+    private func makeCountingTopology(store name: String) throws -> Topology {
         let counts = Stores.keyValue(name, key: .string, value: .int64).withCaching()
         var topology = Topology()
         try topology.addRepartitionTopic("words")
@@ -40,10 +40,10 @@ struct TaskTests {
     }
 
     @Test
-    func `the test driver processes repartition topics and lets a test read changelog topics`()
+    func `the test driver routes records through internal topics that a test can read`()
         throws
     {
-        let driver = try TopologyTestDriver(counting(store: "counts"))
+        let driver = try TopologyTestDriver(makeCountingTopology(store: "counts"))
         for key in ["a", "b", "a"] {
             try driver.input("in", key: .string, value: .string).pipe(key: key, value: "")
         }
@@ -53,7 +53,7 @@ struct TaskTests {
                 == [1, 1, 2])
     }
 
-    @Test func `a description has Kafka's format, and a renamed store appears in the state diff`()
+    @Test func `a topology's Kafka-style description and its state summary identify each store by name`()
         throws
     {
         let expected = """
@@ -73,35 +73,35 @@ struct TaskTests {
 
 
             """
-        #expect(try counting(store: "a").describe().description == expected)
-        let saved = try StateSummary(TopologyPlan(counting(store: "a"), applicationID: "app"))
-        let renamed = try StateSummary(TopologyPlan(counting(store: "b"), applicationID: "app"))
+        #expect(try makeCountingTopology(store: "a").describe().description == expected)
+        let saved = try StateSummary(TopologyPlan(makeCountingTopology(store: "a"), applicationID: "app"))
+        let renamed = try StateSummary(TopologyPlan(makeCountingTopology(store: "b"), applicationID: "app"))
         #expect(StateSummary(text: saved.text) == saved)
         #expect(renamed.orphanedState(since: saved) == "- store a key-value\n+ store b key-value")
     }
 
     @Test
     func
-        `a task merges inputs by timestamp, waits for lag and commits the first unprocessed offset`()
+        `a task processes its inputs in timestamp order even if it must wait for a lagging input`()
         throws
     {
         let plan = try TopologyPlan(
-            pipeline { context in Step(context.forward) }, applicationID: "app")
-        let collector = Collector()
+            makeSingleProcessorTopology { context in Step(context.forward) }, applicationID: "app")
+        let collector = OutputCollector()
         let task = StreamTask(
             id: StreamTaskID(subtopology: 0, partition: 0), subtopology: plan.merged,
             state: try TaskState(stores: [], persistentBackend: nil),
             options: ProcessingOptions(applicationID: "app"), collector: collector)
         try task.start(
             inputTopics: ["in", "other"], committed: [], cacheBudget: nil, global: nil, now: 0)
-        func records(_ times: [Int64]) -> [InputRecord] {
+        func makeInputRecords(_ times: [Int64]) -> [InputRecord] {
             times.enumerated().map {
                 InputRecord(offset: Int64($0), timestamp: $1, key: nil, value: [])
             }
         }
-        try task.add(records([1, 5, 9]), toInput: 0, position: 3, lag: 0, now: 0)
+        try task.add(makeInputRecords([1, 5, 9]), toInput: 0, position: 3, lag: 0, now: 0)
         #expect(try task.process(limit: 10, now: 0) == 0)
-        try task.add(records([2, 6]), toInput: 1, position: 3, lag: 4, now: 0)
+        try task.add(makeInputRecords([2, 6]), toInput: 1, position: 3, lag: 4, now: 0)
         _ = try task.process(limit: 10, now: 0)
         #expect(collector.timestamps == [1, 2, 5, 6])
         let expected = [
@@ -113,19 +113,19 @@ struct TaskTests {
 
     @Test
     func
-        `punctuations follow stream time, wall clock and anchors, and a quiet input advances stream time`()
+        `each punctuation runs when its own clock reaches the scheduled time`()
         throws
     {
-        let topology = try pipeline { context in
-            func emit(_ name: String) -> (Int64) throws -> Void {
+        let topology = try makeSingleProcessorTopology { context in
+            func makeEmittingPunctuator(_ name: String) -> (Int64) throws -> Void {
                 {
                     try context.forward(
                         StreamRecord(key: nil, value: "\(name)\($0)", timestamp: $0))
                 }
             }
-            try context.schedule(every: .milliseconds(10), .streamTime, emit("s"))
-            try context.schedule(every: .seconds(1), .wallClock, anchor: 30, emit("w"))
-            context.onQuietInput(emit("q"))
+            try context.schedule(every: .milliseconds(10), .streamTime, makeEmittingPunctuator("s"))
+            try context.schedule(every: .seconds(1), .wallClock, anchor: 30, makeEmittingPunctuator("w"))
+            context.onQuietInput(makeEmittingPunctuator("q"))
             return Step { _ in }
         }
         var options = ProcessingOptions(applicationID: "app")
@@ -139,14 +139,14 @@ struct TaskTests {
     }
 
     @Test(arguments: [false, true])
-    func `a processing error produces a dead letter, and the error identifies the input record`(
+    func `a processing error is reported with the input record that caused the error`(
         resumes: Bool
     ) throws {
         var options = ProcessingOptions(applicationID: "app")
         options.processingErrorHandler = resumes ? .resume : .fail
         options.deadLetterTopic = "dead"
         let driver = try TopologyTestDriver(
-            pipeline { _ in Step { _ in throw SerializationError("bad") } }, options: options)
+            makeSingleProcessorTopology { _ in Step { _ in throw SerializationError("bad") } }, options: options)
         var message = ""
         do {
             try driver.input("in", key: .string, value: .string).pipe(key: "k", value: "v")

@@ -7,7 +7,7 @@ struct CommitStateMachineTests {
     private static let disconnected = ClientError.disconnected(peer: "broker", cause: "reset")
 
     /// Returns a commit that started at time zero and has sent `step`.
-    private func commit(_ guarantee: ProcessingGuarantee, at step: CommitStateMachine.Step)
+    private func makeCommitInProgress(_ guarantee: ProcessingGuarantee, at step: CommitStateMachine.Step)
         -> CommitStateMachine
     {
         var options = RuntimeOptions()
@@ -22,7 +22,7 @@ struct CommitStateMachineTests {
 
     @Test
     func
-        `a commit flushes first, then commits the offsets or the transaction, and the stores last`()
+        `a thread commits its stores only after its output and its input offsets are committed`()
     {
         let cases: [(ProcessingGuarantee, [CommitStateMachine.Step], Duration)] = [
             (.atLeastOnce, [.commitOffsets, .commitStores], .seconds(30)),
@@ -32,7 +32,7 @@ struct CommitStateMachineTests {
             ),
         ]
         for (guarantee, expected, interval) in cases {
-            var commit = commit(guarantee, at: .flush)
+            var commit = makeCommitInProgress(guarantee, at: .flush)
             var steps: [CommitStateMachine.Step] = []
             let now = Instant.zero + .seconds(1)
             while commit.step != nil {
@@ -46,7 +46,7 @@ struct CommitStateMachineTests {
     }
 
     @Test
-    func `only an offset commit with a retriable error is retried, and only until task.timeout.ms`()
+    func `a failed commit step is retried only for retriable offset commit errors within task.timeout.ms`()
     {
         let cases: [(CommitStateMachine.Step, ClientError, seconds: Int, isRetried: Bool)] = [
             (.commitOffsets, Self.disconnected, 299, true),
@@ -59,7 +59,7 @@ struct CommitStateMachineTests {
             (.commitTransaction, Self.disconnected, 0, false),
         ]
         for (step, error, seconds, isRetried) in cases {
-            var commit = commit(step == .commitOffsets ? .atLeastOnce : .exactlyOnce, at: step)
+            var commit = makeCommitInProgress(step == .commitOffsets ? .atLeastOnce : .exactlyOnce, at: step)
             let now = Instant.zero + .seconds(seconds)
             #expect(commit.stepFailed(error, now: now) == isRetried, "\(step): \(error)")
             let due = [99, 100].map { commit.takeDueStep(now: now + .milliseconds($0)) }
@@ -68,7 +68,7 @@ struct CommitStateMachineTests {
     }
 
     @Test
-    func `a thread recovers from fencing and timeouts, but not from authorization or size errors`()
+    func `a stream thread recovers only from transient client errors such as fencing and timeouts`()
     {
         let recoverable: [ClientError] = [
             Self.disconnected, .transactionAborted,
@@ -83,7 +83,7 @@ struct CommitStateMachineTests {
         #expect((recoverable + fatal).filter(\.isRecoverable) == recoverable)
     }
 
-    @Test func `the recovery backoff doubles until the timeout, and a successful commit resets it`()
+    @Test func `the recovery backoff of a thread doubles with each failure since its last commit`()
     {
         var policy = RecoveryPolicy(timeout: .seconds(10))
         let backoffs = (0..<4).map { policy.failed(now: .zero + .seconds($0)) }

@@ -6,7 +6,7 @@ import Testing
 import WireMessages
 
 /// A group member for tests, which supply the responses of the coordinator and the events of the thread.
-private struct Member {
+private struct MemberFixture {
     var machine: MembershipStateMachine
     var now = Instant.zero
 
@@ -21,14 +21,14 @@ private struct Member {
         respond()
     }
 
-    mutating func next() -> MembershipStateMachine.Request? {
+    mutating func nextRequest() -> MembershipStateMachine.Request? {
         if machine.nextDeadline != .distantFuture { now = max(now, machine.nextDeadline) }
         return machine.nextRequest(now: now)
     }
 
     mutating func heartbeat() throws -> StreamsGroupHeartbeatRequest {
         var request: StreamsGroupHeartbeatRequest?
-        if case .heartbeat(let sent) = next() { request = sent }
+        if case .heartbeat(let sent) = nextRequest() { request = sent }
         return try #require(request)
     }
 
@@ -43,7 +43,7 @@ private struct Member {
         response.activeTasks = active.map { [.init(subtopologyID: "0", partitions: $0)] }
         response.warmupTasks = active.map { _ in [.init(subtopologyID: "0", partitions: warmup)] }
         response.status = status.map { [.init(statusCode: $0, statusDetail: "Detail.")] }
-        return machine.received(response, version: version, isRetry: false, now: now)
+        return machine.handleHeartbeatResponse(response, version: version, isRetry: false, now: now)
     }
 }
 
@@ -56,27 +56,27 @@ extension [MembershipStateMachine.Effect] {
 
 struct MembershipTests {
     @Test func `a revoked task is reported as owned until its thread has closed it`() throws {
-        var member = try Member()
+        var member = try MemberFixture()
         _ = try member.heartbeat()
         member.respond(active: [1], warmup: [2])
         let during = try member.heartbeat()
         #expect(during.activeTasks?.first?.partitions == [0, 1])
         #expect(during.warmupTasks?.first?.partitions == [2])
         member.respond()
-        member.machine.reconciled(version: 1)
+        member.machine.markReconciled(version: 1)
         #expect(try member.heartbeat().activeTasks == nil)
         member.respond()
-        member.machine.reconciled(version: 2)
+        member.machine.markReconciled(version: 2)
         #expect(member.machine.nextDeadline <= member.now)
         #expect(try member.heartbeat().activeTasks?.first?.partitions == [1])
     }
 
     @Test func `a fenced member rejoins only after its thread has abandoned its tasks`() throws {
-        var member = try Member()
+        var member = try MemberFixture()
         _ = try member.heartbeat()
         #expect(member.respond(error: .fencedMemberEpoch).contains(.abandonTasks))
         #expect(member.machine.nextDeadline == .distantFuture)
-        member.machine.tasksAbandoned()
+        member.machine.handleTasksAbandoned()
         #expect(try member.heartbeat().memberEpoch == 0)
     }
 
@@ -85,15 +85,15 @@ struct MembershipTests {
         `a member fetches its assignment with a describe request after a heartbeat response was lost`()
         throws
     {
-        var member = try Member()
+        var member = try MemberFixture()
         _ = try member.heartbeat()
-        _ = member.machine.failed(.disconnected(peer: "broker", cause: "reset"), now: member.now)
+        _ = member.machine.handleRequestFailure(.disconnected(peer: "broker", cause: "reset"), now: member.now)
         #expect(try member.heartbeat().activeTasks != nil)
         member.respond()
-        guard case .describe = member.next() else { throw ClientError.closed }
+        guard case .describe = member.nextRequest() else { throw ClientError.closed }
         let assignment: TaskAssignment = [StreamTaskID(subtopology: 0, partition: 7): .active]
         guard
-            case .update(let update) = member.machine.described((1, assignment), now: member.now)
+            case .update(let update) = member.machine.handleDescribedMember((1, assignment), now: member.now)
                 .first
         else { throw ClientError.closed }
         #expect(update.assignment == assignment)
@@ -103,7 +103,7 @@ struct MembershipTests {
     func `task offsets are sent only to a coordinator with heartbeat version 1`(version: Int16)
         throws
     {
-        var member = try Member()
+        var member = try MemberFixture()
         _ = try member.heartbeat()
         member.respond(version: version)
         #expect(try (member.heartbeat().taskOffsets != nil) == (version == 1))
@@ -111,8 +111,8 @@ struct MembershipTests {
         #expect(try member.heartbeat().taskOffsets == nil)
     }
 
-    @Test func `a closing member leaves its group only if the close options require it`() throws {
-        var (staying, leaving) = (try Member(), try Member())
+    @Test func `a closing member leaves its group only if the close options request a leave`() throws {
+        var (staying, leaving) = (try MemberFixture(), try MemberFixture())
         #expect(staying.machine.close(leavesGroup: false, stopsApplication: false) == [.left])
         #expect(leaving.machine.close(leavesGroup: true, stopsApplication: false).isEmpty)
         #expect(try leaving.heartbeat().memberEpoch == -1)
@@ -123,12 +123,12 @@ struct MembershipTests {
     func `a demoted task is reported as active until its thread has reopened it as a warm-up task`()
         throws
     {
-        var member = try Member()
+        var member = try MemberFixture()
         _ = try member.heartbeat()
         member.respond(active: [], warmup: [0])
         #expect(try member.heartbeat().activeTasks == nil)
         member.respond()
-        member.machine.reconciled(version: 2)
+        member.machine.markReconciled(version: 2)
         let report = try member.heartbeat()
         #expect(report.activeTasks?.isEmpty == true && report.warmupTasks?.first?.partitions == [0])
     }
@@ -137,18 +137,18 @@ struct MembershipTests {
     func `the member of a blocked thread leaves the group, and rejoins when the thread runs again`()
         throws
     {
-        var member = try Member()
-        #expect(member.machine.threadBlocked() == [.abandonTasks])
+        var member = try MemberFixture()
+        #expect(member.machine.handleThreadBlocked() == [.abandonTasks])
         #expect(try member.heartbeat().memberEpoch == -1)
         member.respond()
         #expect(member.machine.nextDeadline == .distantFuture)
-        member.machine.tasksAbandoned()
+        member.machine.handleTasksAbandoned()
         #expect(try member.heartbeat().memberEpoch == 0)
     }
 
     @Test func `a member ignores an assignment that arrives after it has started to leave`() throws
     {
-        var member = try Member()
+        var member = try MemberFixture()
         _ = try member.heartbeat()
         _ = member.machine.close(leavesGroup: true, stopsApplication: false)
         #expect(member.respond(active: [1]).isEmpty)
@@ -157,7 +157,7 @@ struct MembershipTests {
 
     @Test
     func
-        `a member stays in the group after a retriable heartbeat error, and stops after a fatal error`()
+        `a heartbeat error stops a group member only if the error is not retriable`()
         throws
     {
         let cases: [(ErrorCode, MembershipStateMachine.State, ApplicationError.Kind?)] = [
@@ -166,14 +166,14 @@ struct MembershipTests {
             (.groupAuthorizationFailed, .left, .broker), (.invalidRequest, .left, .broker),
         ]
         for (code, state, failure) in cases {
-            var member = try Member()
+            var member = try MemberFixture()
             _ = try member.heartbeat()
             let effects = member.respond(error: code)
             #expect(effects.failure == failure && member.machine.state == state, "\(code.name)")
         }
     }
 
-    @Test func `a group status stops the instance at once or after the timeout for that status`()
+    @Test func `an error status in a heartbeat response stops the instance once its timeout has passed`()
         throws
     {
         // KIP-1071 defines the status codes, from STALE_TOPOLOGY (0) to ASSIGNMENT_DELAYED (5).
@@ -182,7 +182,7 @@ struct MembershipTests {
             (3, .missingTopics, 300), (4, .shutdownRequested, 0), (5, nil, 400),
         ]
         for expected in cases {
-            var member = try Member()
+            var member = try MemberFixture()
             _ = try member.heartbeat()
             let start = member.now
             var failure = member.respond(status: expected.status).failure

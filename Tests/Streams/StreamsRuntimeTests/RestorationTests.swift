@@ -10,7 +10,7 @@ struct RestorationTests {
     private let input = TopicPartition("in", 0)
 
     /// Returns a newly opened task whose store has applied its changelog up to `offset`.
-    private func task(_ role: TaskRole = .active, at offset: Int64?, usesSourceTopic: Bool = false)
+    private func makeRestoringTask(_ role: TaskRole = .active, at offset: Int64?, usesSourceTopic: Bool = false)
         throws -> ManagedTask
     {
         var topology = Topology()
@@ -40,21 +40,21 @@ struct RestorationTests {
             (.warmup, 5, 5, false),
         ]
         for (role, offset, end, starts) in cases {
-            let task = try task(role, at: offset)
+            let task = try makeRestoringTask(role, at: offset)
             task.cursors[0].endOffset = end
             #expect(task.isRestored == starts, "\((role, offset, end))")
         }
     }
 
     @Test
-    func `local state is invalid if it is ahead of its changelog or the changelog was recreated`()
+    func `local state is invalid if it does not match the current changelog topic`()
         throws
     {
         let cases: [(end: Int64?, isRecreated: Bool, isInvalid: Bool)] = [
             (nil, false, false), (5, false, false), (4, false, true), (9, true, true),
         ]
         for (end, isRecreated, isInvalid) in cases {
-            let cursor = try task(at: 5).cursors[0]
+            let cursor = try makeRestoringTask(at: 5).cursors[0]
             (cursor.endOffset, cursor.isTopicRecreated) = (end, isRecreated)
             #expect(cursor.isInvalid == isInvalid, "\((end, isRecreated))")
         }
@@ -67,7 +67,7 @@ struct RestorationTests {
             (7, false), (5, false), (4, true), (nil, true),
         ]
         for (committed, isInvalid) in cases {
-            let task = try task(at: 5, usesSourceTopic: true)
+            let task = try makeRestoringTask(at: 5, usesSourceTopic: true)
             task.setCommitted(committed.map { [input: CommittedOffset(Offset($0))] } ?? [:])
             #expect(
                 task.cursors[0].endOffset == committed ?? 0

@@ -7,12 +7,12 @@ import Testing
 
 struct TopologySimulationTests {
     @Test(arguments: [1, 2, 4] as [UInt64])
-    func `exactly-once counts are exact while instances and brokers fail`(seed: UInt64) {
+    func `an exactly-once application counts each record once while instances and brokers fail`(seed: UInt64) {
         #expect(ExactCountScenario(seed: seed).violation == nil)
     }
 
     /// Runs a topology from `users` to `counts`, and returns the last count of each region.
-    private func regionCounts(_ builder: StreamsBuilder, _ guarantee: ProcessingGuarantee) throws
+    private func simulateRegionCounts(_ builder: StreamsBuilder, _ guarantee: ProcessingGuarantee) throws
         -> [String?: Int64]
     {
         var simulation = TopologySimulation(try builder.build(), applicationID: "regions")
@@ -44,7 +44,7 @@ struct TopologySimulationTests {
             }
             .count().toStream().to("counts", key: .string, value: .int64)
         #expect(
-            try Array(regionCounts(builder, .exactlyOnce).values) == Array(repeating: 4, count: 7))
+            try Array(simulateRegionCounts(builder, .exactlyOnce).values) == Array(repeating: 4, count: 7))
     }
 
     @Test func `an at-least-once count loses no record while instances and brokers fail`() throws {
@@ -52,7 +52,7 @@ struct TopologySimulationTests {
         builder.stream("users", key: Serde<String>.string, value: Serde<String>.string)
             .groupBy(key: Serde<String>.string) { _, region in region }
             .count().toStream().to("counts", key: .string, value: .int64)
-        #expect(try regionCounts(builder, .atLeastOnce).values.count { $0 >= 20 } == 7)
+        #expect(try simulateRegionCounts(builder, .atLeastOnce).values.count { $0 >= 20 } == 7)
     }
 
     @Test func `a processor error fails the simulation with the position of its record`() throws {

@@ -5,7 +5,7 @@ import Synchronization
 
 /// The commands with which a test controls and queries the application. Each is one line of words.
 enum Command {
-    private final class Flag: Sendable { let isBlocked = Atomic(false) }
+    private final class BlockedFlag: Sendable { let isBlocked = Atomic(false) }
 
     static func serve(_ application: StreamsApplication, cancel: @escaping @Sendable () -> Void)
         throws
@@ -27,7 +27,7 @@ enum Command {
                 let words = line.split(separator: " ").map(String.init)
                 if words == ["cancel"] { cancel() }
                 do {
-                    emit("response ok \(try await perform(words, on: application))")
+                    emit("response ok \(try await performCommand(words, on: application))")
                 } catch {
                     emit(
                         "response error \((error as? QueryError).map { "\($0.kind) " } ?? "")\(error)"
@@ -37,7 +37,7 @@ enum Command {
         }
     }
 
-    private static func perform(_ words: [String], on application: StreamsApplication) async throws
+    private static func performCommand(_ words: [String], on application: StreamsApplication) async throws
         -> String
     {
         switch words.first {
@@ -49,7 +49,7 @@ enum Command {
         case "remove-thread": return String(try await application.removeThread())
         case "metrics":
             return application.metrics.prometheusText.split(separator: "\n").joined(separator: "|")
-        default: return try await query(words, on: application)
+        default: return try await runStoreQuery(words, on: application)
         }
         return ""
     }
@@ -58,7 +58,7 @@ enum Command {
     private static func cancelQuery(_ query: StoreQuery<KeyValueStore<String, Int64>>) async throws
         -> String
     {
-        let flag = Flag()
+        let flag = BlockedFlag()
         defer { flag.isBlocked.store(false, ordering: .relaxed) }
         return try await withThrowingTaskGroup { group in
             group.addTask {
@@ -76,7 +76,7 @@ enum Command {
 
     /// Performs `VERB STORE KEY [stale | lag=OFFSETS | TOPIC:PARTITION:OFFSET]`. For `range`, KEY is the lower bound.
     /// For `all-windows` and `all-sessions`, KEY is `KEY,KEY,TIME,TIME` with inclusive bounds.
-    private static func query(_ words: [String], on application: StreamsApplication) async throws
+    private static func runStoreQuery(_ words: [String], on application: StreamsApplication) async throws
         -> String
     {
         guard words.count >= 3 else { throw ScenarioError("Unknown command \(words).") }
@@ -94,23 +94,23 @@ enum Command {
         func store<Store>(_ type: Store.Type) throws -> StoreQuery<Store> {
             try application.store(named: name, as: type, options: options)
         }
-        func list(_ items: [String]) -> String { items.sorted().joined(separator: " ") }
+        func sortedText(_ items: [String]) -> String { items.sorted().joined(separator: " ") }
         switch words[0] {
         case "get":
             return "\(try await store(KeyValueStore<String, Int64>.self).get(key).value ?? 0)"
         case "range":
             let results = try await store(KeyValueStore<String, Int64>.self).range(from: key)
-            return list(results.flatMap(\.value).map { "\($0.key)=\($0.value)" })
+            return sortedText(results.flatMap(\.value).map { "\($0.key)=\($0.value)" })
         case "locate":
             let location = try store(KeyValueStore<String, Int64>.self).locate(key)
             return
                 "\(location.partition) \(location.activeHost?.description ?? "-") \(location.standbyHosts)"
         case "windows":
             let windows = try await store(WindowStore<String, Int64>.self).fetch(key).value
-            return list(windows.map { "\($0.key.window.start)=\($0.value)" })
+            return sortedText(windows.map { "\($0.key.window.start)=\($0.value)" })
         case "sessions":
             let sessions = try await store(SessionStore<String, Int64>.self).findSessions(key).value
-            return list(sessions.map { "\($0.key.window.start)=\($0.value)" })
+            return sortedText(sessions.map { "\($0.key.window.start)=\($0.value)" })
         case "all-windows", "all-sessions":
             let bounds = key.split(separator: ",").map(String.init)
             let times = (Int64(bounds[2]) ?? 0)...(Int64(bounds[3]) ?? .max)
@@ -120,13 +120,13 @@ enum Command {
                     fromKey: bounds[0], throughKey: bounds[1], starts: times)
                 : try await store(SessionStore<String, Int64>.self).findAllSessions(
                     fromKey: bounds[0], throughKey: bounds[1], ends: times)
-            return list(
+            return sortedText(
                 results.flatMap(\.value).map { "\($0.key.key)@\($0.key.window.start)=\($0.value)" })
         case "cancel-query": return try await cancelQuery(store(KeyValueStore<String, Int64>.self))
         case "versions":
             let versions = try await store(VersionedStore<String, Int64>.self).versions(of: key)
                 .value
-            return list(versions.map { "\($0.timestamp)=\($0.value)" })
+            return sortedText(versions.map { "\($0.timestamp)=\($0.value)" })
         default: throw ScenarioError("Unknown command \(words).")
         }
     }

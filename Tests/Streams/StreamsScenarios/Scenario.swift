@@ -74,7 +74,7 @@ enum Scenario {
             Array(String(number).utf8)
         } deserialize: { bytes, _ in
             guard let number = Int(String(decoding: bytes, as: UTF8.self)) else {
-                throw ScenarioError("Not a number.")
+                throw ScenarioError("The record's value is not a number.")
             }
             return number
         }

@@ -33,7 +33,7 @@ enum StreamsScenarios {
             properties[String(parts[0])] = parts.dropFirst().joined()
         }
         if properties["test.driver"] == "true" {
-            return try drive(makeTopology(properties), properties)
+            return try runInTestDriver(makeTopology(properties), properties)
         }
         var configuration = try StreamsConfiguration(
             properties: properties.filter { !$0.key.hasPrefix("test.") })
@@ -60,7 +60,7 @@ enum StreamsScenarios {
     }
 
     /// Reads lines of the form `TOPIC TIMESTAMP KEY [VALUE]`, and prints the final rows of the output.
-    private static func drive(_ topology: Topology, _ properties: Scenario.Properties) throws {
+    private static func runInTestDriver(_ topology: Topology, _ properties: Scenario.Properties) throws {
         let driver = try TopologyTestDriver(topology)
         while let words = readLine()?.split(separator: " ").map(String.init) {
             try driver.input(words[0], key: .string, value: .string)

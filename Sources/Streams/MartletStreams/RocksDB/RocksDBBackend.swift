@@ -3,7 +3,7 @@ internal import StreamsCore
 
 /// The RocksDB database of one task. All keyspaces share one column family, and differ in a prefix of their keys.
 @safe final class RocksDBBackend: StateBackend {
-    private typealias Entries = [(key: [UInt8], value: [UInt8])]
+    private typealias KeyValueEntries = [(key: [UInt8], value: [UInt8])]
 
     private let path: String
     /// The factory, which is retained because its memory pool must outlive the database.
@@ -19,7 +19,7 @@ internal import StreamsCore
     init(path: String, factory: RocksDBBackendFactory) throws(StateStoreError) {
         self.path = path
         self.factory = factory
-        try unsafe crocks_open(factory.pool, path, &handle).check("open", path: path)
+        try unsafe crocks_open(factory.pool, path, &handle).throwIfFailed("open", path: path)
     }
 
     /// Releases the lock of a backend that was not closed. If closing fails, the changelogs restore the lost writes.
@@ -30,7 +30,7 @@ internal import StreamsCore
     func close() throws(StateStoreError) {
         guard let database = unsafe handle else { return }
         unsafe handle = nil
-        try unsafe crocks_close(database).check("close", path: path)
+        try unsafe crocks_close(database).throwIfFailed("close", path: path)
     }
 
     func openKeyspace(named name: String) throws(StateStoreError) -> Int {
@@ -58,10 +58,10 @@ internal import StreamsCore
     }
 
     func value(for key: [UInt8], in keyspace: Int) throws(StateStoreError) -> [UInt8]? {
-        let database = try unsafe openHandle()
+        let database = try unsafe requireOpenHandle()
         var value: [UInt8]?
         let status = unsafe withUnsafeMutablePointer(to: &value) { context in
-            unsafe key.withBytes { key in
+            unsafe key.withRocksDBBytes { key in
                 unsafe crocks_get(
                     database, UInt16(keyspace), key,
                     { context, _, value in
@@ -70,52 +70,52 @@ internal import StreamsCore
                     }, context)
             }
         }
-        try unsafe status.check("read", path: path)
+        try unsafe status.throwIfFailed("read", path: path)
         return value
     }
 
     func scan(_ range: ByteRange, in keyspace: Int, reversed: Bool, limit: Int)
         throws(StateStoreError) -> [(key: [UInt8], value: [UInt8])]
     {
-        let database = try unsafe openHandle()
+        let database = try unsafe requireOpenHandle()
         if range.isEmpty { return [] }
-        var entries: Entries = []
+        var entries: KeyValueEntries = []
         let status = unsafe withUnsafeMutablePointer(to: &entries) { context in
-            unsafe range.withBounds(in: keyspace) { range in
+            unsafe range.withRocksDBRange(in: keyspace) { range in
                 unsafe crocks_scan(
                     database, range, reversed, limit,
                     { context, key, value in
-                        let entries = unsafe context!.assumingMemoryBound(to: Entries.self)
+                        let entries = unsafe context!.assumingMemoryBound(to: KeyValueEntries.self)
                         unsafe entries.pointee.append((key.copied, value.copied))
                     }, context)
             }
         }
-        try unsafe status.check("read", path: path)
+        try unsafe status.throwIfFailed("read", path: path)
         return entries
     }
 
     func write(_ mutations: [StateMutation]) throws(StateStoreError) {
-        let database = try unsafe openHandle()
+        let database = try unsafe requireOpenHandle()
         for mutation in mutations {
             switch mutation {
             case .put(let keyspace, let key, let value):
-                unsafe key.withBytes { key in
-                    unsafe value.withBytes {
+                unsafe key.withRocksDBBytes { key in
+                    unsafe value.withRocksDBBytes {
                         unsafe crocks_put(database, UInt16(keyspace), key, $0)
                     }
                 }
             case .delete(let keyspace, let key):
-                unsafe key.withBytes { unsafe crocks_delete(database, UInt16(keyspace), $0) }
+                unsafe key.withRocksDBBytes { unsafe crocks_delete(database, UInt16(keyspace), $0) }
             case .deleteRange(let keyspace, let range):
                 // RocksDB rejects a range whose end precedes its start.
                 if range.isEmpty { continue }
-                unsafe range.withBounds(in: keyspace) { unsafe crocks_delete_range(database, $0) }
+                unsafe range.withRocksDBRange(in: keyspace) { unsafe crocks_delete_range(database, $0) }
             }
         }
-        try unsafe crocks_write(database).check("write", path: path)
+        try unsafe crocks_write(database).throwIfFailed("write", path: path)
     }
 
-    private func openHandle() throws(StateStoreError) -> OpaquePointer {
+    private func requireOpenHandle() throws(StateStoreError) -> OpaquePointer {
         guard let handle = unsafe handle else {
             throw StateStoreError(
                 .closed, "The local state in \(path) is closed. Look up the store again.")
@@ -131,7 +131,7 @@ extension crocks_bytes {
 }
 
 extension [UInt8] {
-    fileprivate func withBytes<Result>(_ body: (crocks_bytes) -> Result) -> Result {
+    fileprivate func withRocksDBBytes<Result>(_ body: (crocks_bytes) -> Result) -> Result {
         unsafe withUnsafeBufferPointer {
             unsafe body(crocks_bytes(start: $0.baseAddress, count: $0.count))
         }
@@ -139,11 +139,11 @@ extension [UInt8] {
 }
 
 extension ByteRange {
-    fileprivate func withBounds<Result>(in keyspace: Int, _ body: (crocks_range) -> Result)
+    fileprivate func withRocksDBRange<Result>(in keyspace: Int, _ body: (crocks_range) -> Result)
         -> Result
     {
-        unsafe lower.withBytes { first in
-            unsafe (upper ?? []).withBytes { end in
+        unsafe lower.withRocksDBBytes { first in
+            unsafe (upper ?? []).withRocksDBBytes { end in
                 unsafe body(
                     crocks_range(
                         keyspace: UInt16(keyspace), lower: first, upper: end,

@@ -28,7 +28,7 @@ package import StreamsCore
 
     package func deleteBackend(in directory: String) throws(StateStoreError) {
         let path = Self.databasePath(in: directory)
-        try unsafe crocks_destroy(path).check("delete", path: path)
+        try unsafe crocks_destroy(path).throwIfFailed("delete", path: path)
     }
 
     package var statistics: [String: Int64] {

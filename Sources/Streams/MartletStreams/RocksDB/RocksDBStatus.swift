@@ -3,7 +3,7 @@ internal import StreamsCore
 
 extension crocks_status {
     /// Throws if the operation failed, and releases the message. `action` is a verb such as "read".
-    func check(_ action: StaticString, path: String) throws(StateStoreError) {
+    func throwIfFailed(_ action: StaticString, path: String) throws(StateStoreError) {
         let kind: StateStoreError.Kind
         let remedy: String
         switch unsafe failure {
@@ -15,7 +15,7 @@ extension crocks_status {
         case .locked:
             kind = .locked
             remedy =
-                "Another instance uses the directory. Stop it, or give each instance its own state.dir."
+                "Another instance uses the directory. Stop that instance, or give each instance its own state.dir."
         case .disk_full:
             kind = .io
             remedy =

@@ -46,12 +46,12 @@ public class ProcessingContext {
     {
         guard let (definition, access) = task.findStore(name, processorName) else {
             throw ProcessorError(
-                "Store \(name) is not connected to processor \(processorName). Add it to the processor's stores."
+                "Store \(name) is not connected to processor \(processorName). Add the store to the processor."
             )
         }
         guard let store = definition.open(access, as: type) else {
             throw ProcessorError(
-                "Store \(name) is not a \(type). Use the types with which it was defined.")
+                "Store \(name) is not a \(type). Use the types with which the store was defined.")
         }
         return store
     }
@@ -95,7 +95,7 @@ public class ProcessingContext {
 
     /// Counts the current record as dropped, and reports the reason to the application's log.
     public final func recordDropped(_ reason: @autoclosure () -> String) {
-        task.drop(in: processorName, at: task.position, reason: reason())
+        task.reportDroppedRecord(in: processorName, at: task.position, reason: reason())
     }
 
     /// Calls `callback` with the new stream time whenever the wall clock advances it. See
@@ -110,7 +110,7 @@ public class ProcessingContext {
     }
 
     /// Returns the object that the processors of this task share under `name`. The first call creates it.
-    package final func shared<Object: AnyObject>(_ name: String, make: () throws -> Object)
+    package final func sharedObject<Object: AnyObject>(_ name: String, make: () throws -> Object)
         rethrows -> Object
     {
         if let object = task.sharedObjects[name] as? Object { return object }
@@ -145,16 +145,16 @@ public final class ProcessorContext<Key, Value>: ProcessingContext {
     /// the record.
     /// - Throws: ``ProcessorError`` or ``StreamsError``. The calling processor must not catch these errors.
     public func forward(_ record: StreamRecord<Key, Value>) throws {
-        let previous = try enter(timestamp: record.timestamp, headers: record.headers)
-        defer { leave(previous) }
+        let previous = try enterRecordContext(timestamp: record.timestamp, headers: record.headers)
+        defer { restoreRecordContext(previous) }
         for child in children { try child.receive(record) }
     }
 
     /// Passes a record to the child `name` only.
     /// - Throws: ``ProcessorError`` or ``StreamsError``. The calling processor must not catch these errors.
     public func forward(_ record: StreamRecord<Key, Value>, to name: String) throws {
-        let previous = try enter(timestamp: record.timestamp, headers: record.headers)
-        defer { leave(previous) }
+        let previous = try enterRecordContext(timestamp: record.timestamp, headers: record.headers)
+        defer { restoreRecordContext(previous) }
         guard let child = children.first(where: { $0.name == name }) else {
             throw ProcessorError("\(name) is not a child of processor \(processorName).")
         }
@@ -163,19 +163,19 @@ public final class ProcessorContext<Key, Value>: ProcessingContext {
 
     override func connect(_ child: any AnyProcessorNode) {
         guard let child = child as? ProcessorNode<Key, Value> else {
-            preconditionFailure("Topology checks the record types of a node's parents")
+            preconditionFailure("Topology must reject a node whose record types differ from its parent's types")
         }
         children.append(child)
     }
 
     /// Sets the task's current timestamp and headers for a forwarded record, as Kafka does. Returns the previous
     /// timestamp and headers, or nil if they have not changed.
-    private func enter(timestamp: Int64, headers: [RecordHeader]) throws(ProcessorError) -> (
+    private func enterRecordContext(timestamp: Int64, headers: [RecordHeader]) throws(ProcessorError) -> (
         Int64, [RecordHeader]
     )? {
         guard task.canForward else {
             throw ProcessorError(
-                "A processor cannot forward records while it is created or closed.")
+                "A processor cannot forward records while it is being created or closed.")
         }
         let stores = task.stores
         if timestamp == stores.record.timestamp, headers.isEmpty, stores.record.headers.isEmpty {
@@ -188,7 +188,7 @@ public final class ProcessorContext<Key, Value>: ProcessingContext {
         return (stores.record.timestamp, stores.record.headers)
     }
 
-    private func leave(_ previous: (Int64, [RecordHeader])?) {
+    private func restoreRecordContext(_ previous: (Int64, [RecordHeader])?) {
         if let previous { (task.stores.record.timestamp, task.stores.record.headers) = previous }
     }
 }

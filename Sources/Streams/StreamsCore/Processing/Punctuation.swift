@@ -50,7 +50,7 @@ final class PunctuationQueue {
     }
 
     /// Calls `run` once with each punctuation that is due. Punctuations that `run` adds wait for the next call.
-    func runDue(at time: Int64, _ run: (Punctuation) throws(StreamsError) -> Void)
+    func runDuePunctuations(at time: Int64, _ run: (Punctuation) throws(StreamsError) -> Void)
         throws(StreamsError)
     {
         let due = Array(punctuations.prefix { $0.dueTime <= time })

@@ -35,9 +35,9 @@ final class TypedSourceReader<Key, Value> {
         valueContext = SerializationContext(topic: topic, isKey: false)
     }
 
-    var erased: SourceReader { SourceReader(load: load, forward: forward) }
+    var erased: SourceReader { SourceReader(load: deserializeHead, forward: forward) }
 
-    private func load(_ record: InputRecord, partitionTime: Int64) throws(StreamsError) -> Int64? {
+    private func deserializeHead(_ record: InputRecord, partitionTime: Int64) throws(StreamsError) -> Int64? {
         if !record.headers.isEmpty || !head.headers.isEmpty {
             (keyContext.headers, valueContext.headers) = (record.headers, record.headers)
             head.headers = record.headers
@@ -123,7 +123,7 @@ struct SinkProcessor<Key, Value> {
                 output.value = try valueSerde.serialize(value, context: context)
             }
             if let partitioner {
-                output.partitioning = try partitioning(record, to: output.topic, by: partitioner)
+                output.partitioning = try choosePartitioning(record, to: output.topic, by: partitioner)
             }
         } catch {
             return try task.handle(error, as: .production, in: name)
@@ -131,7 +131,7 @@ struct SinkProcessor<Key, Value> {
         try task.send(output)
     }
 
-    private func partitioning(
+    private func choosePartitioning(
         _ record: StreamRecord<Key, Value>, to topic: String,
         by partitioner: StreamPartitioner<Key, Value>
     ) throws -> OutputRecord.Partitioning {
@@ -149,7 +149,7 @@ struct SinkProcessor<Key, Value> {
                     )
                 }
                 if partitions.isEmpty {
-                    task.drop(in: name, at: position, reason: "The partitioner chose no partition.")
+                    task.reportDroppedRecord(in: name, at: position, reason: "The sink's partitioner returned an empty list of partitions.")
                 }
                 return Set(partitions).sorted()
             }

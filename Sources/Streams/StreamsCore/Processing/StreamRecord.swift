@@ -39,17 +39,17 @@ extension StreamRecord {
         throws
         -> StreamRecord<[UInt8], [UInt8]>
     {
-        try converted(topic: topic, keySerde.serialize, valueSerde.serialize)
+        try convertingKeyAndValue(topic: topic, keySerde.serialize, valueSerde.serialize)
     }
 
     /// Returns the record with its key and value deserialized from the bytes of `topic`.
     package func deserialized<NewKey, NewValue>(
         from topic: String, keySerde: Serde<NewKey>, valueSerde: Serde<NewValue>
     ) throws -> StreamRecord<NewKey, NewValue> where Key == [UInt8], Value == [UInt8] {
-        try converted(topic: topic, keySerde.deserialize, valueSerde.deserialize)
+        try convertingKeyAndValue(topic: topic, keySerde.deserialize, valueSerde.deserialize)
     }
 
-    private func converted<NewKey, NewValue>(
+    private func convertingKeyAndValue<NewKey, NewValue>(
         topic: String, _ convertKey: (Key, SerializationContext) throws -> NewKey,
         _ convertValue: (Value, SerializationContext) throws -> NewValue
     ) throws -> StreamRecord<NewKey, NewValue> {

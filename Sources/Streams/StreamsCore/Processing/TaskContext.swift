@@ -1,6 +1,6 @@
 internal import Serialization
 
-/// The report of a dropped record.
+/// The report that a task passes to the runtime when it drops a record.
 package struct DroppedRecord: Sendable {
     package let processor: String?
     package let input: InputPosition?
@@ -9,7 +9,7 @@ package struct DroppedRecord: Sendable {
 
 /// The state that all nodes of one task share.
 final class TaskContext: ChangelogWriter {
-    typealias Hook = (processor: String, run: (Int64) throws -> Void)
+    typealias ProcessorTimeCallback = (processor: String, run: (Int64) throws -> Void)
 
     let id: StreamTaskID
     let options: ProcessingOptions
@@ -35,8 +35,8 @@ final class TaskContext: ChangelogWriter {
     var totals = ProcessingTotals()
     let streamTimePunctuations = PunctuationQueue()
     let wallClockPunctuations = PunctuationQueue()
-    var quietInputHooks: [Hook] = []
-    var commitHooks: [Hook] = []
+    var quietInputHooks: [ProcessorTimeCallback] = []
+    var commitHooks: [ProcessorTimeCallback] = []
     var sharedObjects: [String: AnyObject] = [:]
 
     init(
@@ -58,7 +58,7 @@ final class TaskContext: ChangelogWriter {
 
     /// Sets the record context to an input record that the task is about to deserialize or process.
     func enter(topic: String, offset: Int64, timestamp: Int64) {
-        // Comparing identical strings is cheaper than retaining and releasing them.
+        // The topic is assigned only if it changed, because a comparison is cheaper than a retain and a release.
         if stores.record.topic != topic { stores.record.topic = topic }
         if inputTopic != topic { inputTopic = topic }
         stores.record.partition = id.partition
@@ -101,7 +101,7 @@ final class TaskContext: ChangelogWriter {
 
     // MARK: Errors
 
-    func drop(in processor: String?, at input: InputPosition?, reason: @autoclosure () -> String) {
+    func reportDroppedRecord(in processor: String?, at input: InputPosition?, reason: @autoclosure () -> String) {
         totals.droppedRecords += 1
         onDrop?(DroppedRecord(processor: processor, input: input, reason: reason()))
     }
@@ -145,7 +145,7 @@ final class TaskContext: ChangelogWriter {
         let response = handler.handle(error, record)
         let deadLetters =
             response.deadLetters ?? options.deadLetterTopic.map {
-                [($0, deadLetter(for: error, record))]
+                [($0, makeDeadLetter(for: error, record))]
             } ?? []
         for (topic, letter) in deadLetters where collector != nil {
             totals.deadLetters += 1
@@ -157,11 +157,11 @@ final class TaskContext: ChangelogWriter {
                     origin: OutputOrigin(purpose: .deadLetter, processor: nil, input: error.input)))
         }
         guard response.resumes else { throw error }
-        drop(in: error.processor, at: error.input, reason: String(describing: error.cause))
+        reportDroppedRecord(in: error.processor, at: error.input, reason: String(describing: error.cause))
     }
 
     /// Returns the record with the error headers of KIP-1034. The stack trace header holds the error's description.
-    private func deadLetter(for error: StreamsError, _ record: FailedRecord) -> FailedRecord {
+    private func makeDeadLetter(for error: StreamsError, _ record: FailedRecord) -> FailedRecord {
         let fields: [(String, String?)] = [
             ("exception", String(reflecting: type(of: error.cause))),
             ("message", String(describing: error.cause)),

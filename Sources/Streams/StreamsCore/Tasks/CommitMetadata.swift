@@ -15,12 +15,12 @@ package struct CommitMetadata: Hashable, Sendable {
     package init?(encoded: String) {
         guard let bytes = SharedBytes(base64: encoded)?.array, bytes.first == 1 || bytes.first == 2
         else { return nil }
-        var reader = FieldReader(bytes, position: 1)
+        var reader = BigEndianReader(bytes, position: 1)
         guard let time = reader.int64() else { return nil }
         self.init(partitionTime: time)
         guard bytes[0] == 2, let count = reader.int32() else { return }
         for _ in 0..<max(count, 0) {
-            guard case let name?? = reader.sized(), let value = reader.int64() else { return nil }
+            guard case let name?? = reader.readLengthPrefixedBytes(), let value = reader.int64() else { return nil }
             processorMetadata[String(decoding: name, as: UTF8.self)] = value
         }
     }

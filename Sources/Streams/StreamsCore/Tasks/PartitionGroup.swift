@@ -42,7 +42,7 @@ final class RecordQueue {
     }
 
     /// Deserializes the first record, and skips invalid records that a handler or policy drops.
-    func loadHead(task: TaskContext) throws(StreamsError) {
+    func loadHeadRecord(task: TaskContext) throws(StreamsError) {
         while headTimestamp == nil, count > 0 {
             let record = records[start]
             task.enter(topic: topic, offset: record.offset, timestamp: record.timestamp)

@@ -110,7 +110,7 @@ package final class StreamTask {
         if !records.isEmpty {
             queue.append(records)
             if queue.headTimestamp == nil {
-                try queue.loadHead(task: context)
+                try queue.loadHeadRecord(task: context)
                 group.offer(input)
             }
             queue.idleDeadline = nil
@@ -140,7 +140,7 @@ package final class StreamTask {
             if group.hasEmptyQueue { context.totals.enforcedProcessing += 1 }
             guard let (timestamp, input) = group.poll() else { break }
             needsCommit = true
-            try processHead(of: group.queues[input], timestamp: timestamp)
+            try processHeadRecord(of: group.queues[input], timestamp: timestamp)
             group.offer(input)
             if context.streamTime >= context.streamTimePunctuations.nextDueTime {
                 try punctuate(context.streamTimePunctuations, at: context.streamTime)
@@ -152,7 +152,7 @@ package final class StreamTask {
         return count
     }
 
-    private func processHead(of queue: RecordQueue, timestamp: Int64) throws(StreamsError) {
+    private func processHeadRecord(of queue: RecordQueue, timestamp: Int64) throws(StreamsError) {
         let record = queue.head
         queue.partitionTime = max(queue.partitionTime, timestamp)
         context.streamTime = max(context.streamTime, timestamp)
@@ -165,7 +165,7 @@ package final class StreamTask {
         try queue.reader.forward()
         context.input = nil
         queue.removeHead()
-        try queue.loadHead(task: context)
+        try queue.loadHeadRecord(task: context)
     }
 
     // MARK: Time
@@ -186,7 +186,7 @@ package final class StreamTask {
         guard time > context.streamTime else { return }
         (context.streamTime, quietStreamTime, needsCommit) = (time, time, true)
         for hook in context.quietInputHooks {
-            try run(hook, at: time)
+            try runCallback(hook, at: time)
             // The results of this operator must reach the next operator before the next operator closes its windows.
             try flushCaches()
         }
@@ -209,15 +209,15 @@ package final class StreamTask {
     }
 
     private func punctuate(_ queue: PunctuationQueue, at time: Int64) throws(StreamsError) {
-        try queue.runDue(at: time) { punctuation throws(StreamsError) in
+        try queue.runDuePunctuations(at: time) { punctuation throws(StreamsError) in
             guard let callback = punctuation.callback else { return }
             needsCommit = true
             context.totals.punctuations += 1
-            try run((punctuation.processor, callback), at: time)
+            try runCallback((punctuation.processor, callback), at: time)
         }
     }
 
-    private func run(_ hook: TaskContext.Hook, at time: Int64) throws(StreamsError) {
+    private func runCallback(_ hook: TaskContext.ProcessorTimeCallback, at time: Int64) throws(StreamsError) {
         context.stores.record = RecordContext(timestamp: time)
         do {
             try hook.run(time)

@@ -71,7 +71,7 @@ public struct Topology: Sendable {
         _ make: @escaping @Sendable (ProcessorContext<Key, Value>) throws -> P
     ) throws(TopologyError) -> TopologyNode<Key, Value> {
         try checkNameIsUnused(name)
-        try check(parents, of: name)
+        try checkParents(parents, of: name)
         for store in stores { try addStore(store) }
         let role = NodeDefinition.Role.processor { task, wrapper in
             let context = ProcessorContext<Key, Value>(processorName: name, task: task)
@@ -140,7 +140,7 @@ public struct Topology: Sendable {
         make: @escaping @Sendable (TaskContext, String?) -> SinkProcessor<Key, Value>
     ) throws(TopologyError) {
         try checkNameIsUnused(name)
-        try check(parents, of: name)
+        try checkParents(parents, of: name)
         let role = NodeDefinition.Role.sink(topic: topic) {
             ProcessorNode(ClosureProcessor(make($0, $1).process), name: name, task: $0)
         }
@@ -173,7 +173,7 @@ public struct Topology: Sendable {
                 existing.storeType == store.storeType
             else {
                 throw TopologyError(
-                    "A different store named \(name) was already added. Rename one of them.")
+                    "A different store named \(name) was already added. Rename one of the two stores.")
             }
         } else {
             stores[name] = store
@@ -194,11 +194,11 @@ public struct Topology: Sendable {
         for name in names where !nodes[index].stores.contains(name) {
             guard stores[name] != nil else {
                 throw TopologyError(
-                    "Store \(name) of processor \(processor) does not exist. Add it first.")
+                    "Store \(name) of processor \(processor) does not exist. Add the store first.")
             }
             guard globalSources[name] == nil else {
                 throw TopologyError(
-                    "Store \(name) is global. All processors can read it without a connection.")
+                    "Store \(name) is global. All processors can read a global store without being connected to it.")
             }
             nodes[index].stores.append(name)
         }
@@ -215,7 +215,7 @@ public struct Topology: Sendable {
     ) throws(TopologyError) {
         guard stores[store.name] == nil else {
             throw TopologyError(
-                "A store named \(store.name) was already added. Rename one of them.")
+                "A store named \(store.name) was already added. Rename one of the two stores.")
         }
         let source = try addSource(
             names.source, topics: .names([topic]), key: key, value: value,
@@ -277,14 +277,14 @@ public struct Topology: Sendable {
         }
     }
 
-    private func check<Key, Value>(_ parents: [TopologyNode<Key, Value>], of name: String)
+    private func checkParents<Key, Value>(_ parents: [TopologyNode<Key, Value>], of name: String)
         throws(TopologyError)
     {
-        guard !parents.isEmpty else { throw TopologyError("\(name) needs at least one parent.") }
+        guard !parents.isEmpty else { throw TopologyError("Node \(name) needs at least one parent.") }
         for parent in parents {
             guard let node = nodes.last(where: { $0.name == parent.name }) else {
                 throw TopologyError(
-                    "The parent \(parent.name) of \(name) does not exist. Add it first.")
+                    "The parent \(parent.name) of \(name) does not exist. Add the parent first.")
             }
             guard node.outputType == ObjectIdentifier(StreamRecord<Key, Value>.self) else {
                 throw TopologyError(
@@ -318,7 +318,7 @@ public struct Topology: Sendable {
             for topic in other.names where try topics.contains(topic) { overlaps = true }
             if overlaps {
                 throw TopologyError(
-                    "Sources \(node.name) and \(source) read the same topic. Use one source for it."
+                    "Sources \(node.name) and \(source) read the same topic. Read the topic with a single source."
                 )
             }
         }

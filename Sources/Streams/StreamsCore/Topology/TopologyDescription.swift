@@ -41,7 +41,7 @@ public struct TopologyDescription: Hashable, Sendable, CustomStringConvertible {
         for group in groups {
             let suffix = group.isGlobal ? " for global store (will not generate tasks)" : ""
             text += "  Sub-topology: \(group.id)\(suffix)\n"
-            for node in group.nodes { text += "    \(Self.text(of: node))\n" }
+            for node in group.nodes { text += "    \(Self.descriptionText(of: node))\n" }
             if !group.isGlobal { text += "\n" }
         }
         return text
@@ -53,7 +53,7 @@ public struct TopologyDescription: Hashable, Sendable, CustomStringConvertible {
         var lines = ["flowchart TD"]
         // Returns the identifier of a vertex, and declares the vertex on first use. Names can contain any character, so
         // identifiers are generated.
-        func vertex(_ label: String, _ open: String, _ close: String) -> String {
+        func mermaidVertex(_ label: String, _ open: String, _ close: String) -> String {
             if let known = identifiers[open + label] { return known }
             let identifier = "n\(identifiers.count)"
             identifiers[open + label] = identifier
@@ -61,42 +61,42 @@ public struct TopologyDescription: Hashable, Sendable, CustomStringConvertible {
             lines.append("    \(identifier)\(open)\"\(escaped)\"\(close)")
             return identifier
         }
-        func node(_ name: String) -> String { vertex(name, "(", ")") }
-        func topic(_ name: String) -> String { vertex(name, "[[", "]]") }
+        func processorVertex(_ name: String) -> String { mermaidVertex(name, "(", ")") }
+        func topicVertex(_ name: String) -> String { mermaidVertex(name, "[[", "]]") }
         for group in groups {
             lines.append(
                 "    subgraph s\(group.id)[\"Sub-topology \(group.id)\(group.isGlobal ? " (global)" : "")\"]"
             )
-            for member in group.nodes { _ = node(member.name) }
+            for member in group.nodes { _ = processorVertex(member.name) }
             lines.append("    end")
         }
         var edges: [String] = []
         for member in groups.flatMap(\.nodes) {
-            let this = node(member.name)
+            let this = processorVertex(member.name)
             switch member.kind {
             case .source(let topics):
                 edges += (topics.pattern.map { [$0] } ?? topics.names).map {
-                    "\(topic($0)) --> \(this)"
+                    "\(topicVertex($0)) --> \(this)"
                 }
             case .processor(let stores):
-                edges += stores.map { "\(this) -.- \(vertex($0, "[(", ")]"))" }
-            case .sink(let name): edges += name.map { ["\(this) --> \(topic($0))"] } ?? []
+                edges += stores.map { "\(this) -.- \(mermaidVertex($0, "[(", ")]"))" }
+            case .sink(let name): edges += name.map { ["\(this) --> \(topicVertex($0))"] } ?? []
             }
-            edges += member.successors.map { "\(this) --> \(node($0))" }
+            edges += member.successors.map { "\(this) --> \(processorVertex($0))" }
         }
         return (lines + edges.map { "    " + $0 }).joined(separator: "\n") + "\n"
     }
 
-    private static func text(of node: Node) -> String {
-        func list(_ names: [String]) -> String { names.joined(separator: ", ") }
-        let successors = "\n      --> " + (node.successors.isEmpty ? "none" : list(node.successors))
-        let predecessors = "\n      <-- " + list(node.predecessors)
+    private static func descriptionText(of node: Node) -> String {
+        func commaSeparated(_ names: [String]) -> String { names.joined(separator: ", ") }
+        let successors = "\n      --> " + (node.successors.isEmpty ? "none" : commaSeparated(node.successors))
+        let predecessors = "\n      <-- " + commaSeparated(node.predecessors)
         switch node.kind {
         case .source(let topics):
-            let names = topics.pattern ?? "[\(list(JavaHashOrder.sorted(topics.names)))]"
+            let names = topics.pattern ?? "[\(commaSeparated(JavaHashOrder.sorted(topics.names)))]"
             return "Source: \(node.name) (topics: \(names))" + successors
         case .processor(let stores):
-            return "Processor: \(node.name) (stores: [\(list(stores))])" + successors + predecessors
+            return "Processor: \(node.name) (stores: [\(commaSeparated(stores))])" + successors + predecessors
         case .sink(let topic):
             return
                 "Sink: \(node.name) (\(topic.map { "topic: \($0)" } ?? "extractor class: closure"))"
@@ -130,11 +130,11 @@ extension Topology {
             nodes[definition.name] = TopologyDescription.Node(name: definition.name, kind: kind)
             parents[definition.name] = definition.parents
         }
-        func precedes(_ a: String, _ b: String) -> Bool { (sizes[b] ?? 1, a) < (sizes[a] ?? 1, b) }
-        func inserting(_ name: String, into names: [String]) -> [String] {
+        func isListedBefore(_ a: String, _ b: String) -> Bool { (sizes[b] ?? 1, a) < (sizes[a] ?? 1, b) }
+        func insertingInOrder(_ name: String, into names: [String]) -> [String] {
             var names = names
             if !names.contains(name) {
-                names.insert(name, at: names.firstIndex { precedes(name, $0) } ?? names.count)
+                names.insert(name, at: names.firstIndex { isListedBefore(name, $0) } ?? names.count)
             }
             return names
         }
@@ -151,13 +151,13 @@ extension Topology {
         }
         for name in JavaHashOrder.sorted(definitions.map(\.name)) {
             for parent in parents[name] ?? [] {
-                let predecessors = inserting(parent, into: nodes[name]?.predecessors ?? [])
-                let successors = inserting(name, into: nodes[parent]?.successors ?? [])
+                let predecessors = insertingInOrder(parent, into: nodes[name]?.predecessors ?? [])
+                let successors = insertingInOrder(name, into: nodes[parent]?.successors ?? [])
                 nodes[name]?.predecessors = predecessors
                 nodes[parent]?.successors = successors
                 addPaths(from: parent, count: sizes[name] ?? 1)
             }
         }
-        return definitions.map(\.name).sorted(by: precedes).compactMap { nodes[$0] }
+        return definitions.map(\.name).sorted(by: isListedBefore).compactMap { nodes[$0] }
     }
 }

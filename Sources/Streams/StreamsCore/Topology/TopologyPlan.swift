@@ -12,15 +12,15 @@ package struct TopologyPlan: Sendable {
             throw TopologyError("The topology is empty. Add at least one source.")
         }
         let groups = topology.nodeGroups
-        func make(_ id: Int, _ nodes: [NodeDefinition]) -> Subtopology {
+        func makeSubtopology(_ id: Int, _ nodes: [NodeDefinition]) -> Subtopology {
             Subtopology(id: id, nodes: nodes, topology: topology, applicationID: applicationID)
         }
         subtopologies = groups.indices.filter { !topology.isGlobal(groups[$0]) }.map {
-            make($0, groups[$0])
+            makeSubtopology($0, groups[$0])
         }
         let globalNodes = Array(groups.filter(topology.isGlobal).joined())
-        global = globalNodes.isEmpty ? nil : make(-1, globalNodes)
-        merged = make(
+        global = globalNodes.isEmpty ? nil : makeSubtopology(-1, globalNodes)
+        merged = makeSubtopology(
             0, topology.nodes.filter { node in !globalNodes.contains { $0.name == node.name } })
         for topic in merged.repartitionSourceTopics + merged.changelogTopics
         where topic.name.utf8.count > 249 {
@@ -73,11 +73,11 @@ package struct Subtopology: Sendable {
     }
 
     fileprivate init(id: Int, nodes: [NodeDefinition], topology: Topology, applicationID: String) {
-        func resolve(_ topic: String) -> String {
+        func qualifiedTopicName(_ topic: String) -> String {
             topology.internalTopics[topic] == nil ? topic : "\(applicationID)-\(topic)"
         }
         self.id = id
-        self.nodes = nodes.map { $0.renamingTopics(resolve) }
+        self.nodes = nodes.map { $0.renamingTopics(qualifiedTopicName) }
         definitions = topology.stores
         wrapper = topology.processorWrapper
 
@@ -87,14 +87,14 @@ package struct Subtopology: Sendable {
         repartitionSourceTopics = inputs.compactMap { name in
             topology.internalTopics[name].map {
                 InternalTopic(
-                    name: resolve(name), partitions: $0.partitions,
+                    name: qualifiedTopicName(name), partitions: $0.partitions,
                     configs: Self.repartitionConfigs.merging($0.configs) { $1 })
             }
         }
         repartitionSinkTopics = Set(nodes.compactMap(\.sinkTopic)).filter {
             topology.internalTopics[$0] != nil
         }
-        .map(resolve).sorted()
+        .map(qualifiedTopicName).sorted()
 
         var seen: Set<String> = []
         stores = nodes.flatMap { JavaHashOrder.sorted($0.stores) }.filter {
@@ -104,7 +104,7 @@ package struct Subtopology: Sendable {
             topology.stores[name].map {
                 StoreDescriptor(
                     $0.configuration, applicationID: applicationID,
-                    sourceTopic: topology.sourceChangelogs[name].map(resolve))
+                    sourceTopic: topology.sourceChangelogs[name].map(qualifiedTopicName))
             }
         }
         changelogTopics = stores.filter { !$0.usesSourceTopic }.compactMap { store in
@@ -170,7 +170,7 @@ extension Topology {
     /// The connected components of the graph, in the order of their first nodes. A shared store connects processors.
     var nodeGroups: [[NodeDefinition]] {
         var roots = Array(nodes.indices)
-        func root(_ index: Int) -> Int {
+        func findGroupRoot(_ index: Int) -> Int {
             var index = index
             while roots[index] != index { index = roots[index] }
             return index
@@ -181,13 +181,13 @@ extension Topology {
             for other in node.parents.compactMap({ nodeIndexes[$0] })
                 + node.stores.compactMap({ storeUsers[$0] })
             {
-                let (a, b) = (root(index), root(other))
+                let (a, b) = (findGroupRoot(index), findGroupRoot(other))
                 roots[max(a, b)] = min(a, b)
             }
             nodeIndexes[node.name] = index
             for store in node.stores { storeUsers[store] = index }
         }
-        return Dictionary(grouping: nodes.indices, by: root).sorted { $0.key < $1.key }
+        return Dictionary(grouping: nodes.indices, by: findGroupRoot).sorted { $0.key < $1.key }
             .map { $0.value.map { nodes[$0] } }
     }
 
@@ -202,10 +202,10 @@ enum JavaHashOrder {
     static func sorted(_ names: [String]) -> [String] {
         var capacity = 16
         while names.count * 4 > capacity * 3 { capacity *= 2 }
-        func bucket(_ name: String) -> Int {
+        func hashBucket(_ name: String) -> Int {
             let hash = name.utf16.reduce(UInt32(0)) { $0 &* 31 &+ UInt32($1) }
             return Int(hash ^ hash >> 16) & (capacity - 1)
         }
-        return names.enumerated().map { (bucket($1), $0, $1) }.sorted { $0 < $1 }.map(\.2)
+        return names.enumerated().map { (hashBucket($1), $0, $1) }.sorted { $0 < $1 }.map(\.2)
     }
 }

@@ -34,7 +34,7 @@ public struct BranchedKStream<Key, Value> {
             }
         }
         self.routes = routes
-        splitter = source.continued(by: node, serdes: source.serdes)
+        splitter = source.continuedStream(by: node, serdes: source.serdes)
     }
 
     /// Adds a branch for the records that `accepts` selects. The branch receives no tombstones. `named` is appended to
@@ -56,14 +56,14 @@ public struct BranchedKStream<Key, Value> {
         let graph = splitter.graph
         let name = splitter.node.name + (named ?? String(routes.branches.count + 1))
         graph.require(
-            !routes.hasDefault, "Branch \(name) follows the default branch. Add it earlier.")
+            !routes.hasDefault, "Branch \(name) follows the default branch. Add the default branch last.")
         graph.name(name)
         routes.branches.append((name, accepts))
         let node = graph.add(name, after: [splitter.node]) { topology, node in
             try topology.addPassThrough(
                 name, parents: node.parentNames, of: StreamRecord<Key, Value>.self)
         }
-        return splitter.continued(by: node, serdes: splitter.serdes)
+        return splitter.continuedStream(by: node, serdes: splitter.serdes)
     }
 
     /// Adds the last branch, which receives all remaining records.

@@ -31,7 +31,7 @@ public struct CogroupedKStream<Key, Aggregate> {
         _ add: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?
     ) -> Self {
         var copy = self
-        copy.members.append(CogroupedInput(group: group, aggregator: .folding(from: initial, add)))
+        copy.members.append(CogroupedInput(group: group, aggregator: .foldingAggregator(from: initial, add)))
         return copy
     }
 
@@ -41,7 +41,7 @@ public struct CogroupedKStream<Key, Aggregate> {
     )
         -> KTable<Key, Aggregate>
     {
-        build(KeyedAggregation(), as: materialized, named: named, merge: nil)
+        addCogroupAggregation(KeyedAggregation(), as: materialized, named: named, merge: nil)
     }
 
     /// Aggregates the streams by key and time window.
@@ -49,7 +49,7 @@ public struct CogroupedKStream<Key, Aggregate> {
         _ windows: TimeWindows, as materialized: Materialized<Key, Aggregate>? = nil,
         named: String? = nil
     ) -> KTable<Windowed<Key>, Aggregate> {
-        build(
+        addCogroupAggregation(
             TimeWindowAggregation(windows: windows, emit: .onUpdate), as: materialized,
             named: named,
             merge: nil)
@@ -61,12 +61,12 @@ public struct CogroupedKStream<Key, Aggregate> {
         named: String? = nil,
         merge: @escaping @Sendable (Key, Aggregate, Aggregate) throws -> Aggregate
     ) -> KTable<Windowed<Key>, Aggregate> {
-        build(
+        addCogroupAggregation(
             SessionAggregation(windows: windows, emit: .onUpdate), as: materialized, named: named,
             merge: merge)
     }
 
-    private func build<ResultKey>(
+    private func addCogroupAggregation<ResultKey>(
         _ kind: some AggregationKind<Key, ResultKey>,
         as materialized: Materialized<Key, Aggregate>?,
         named: String?, merge: (@Sendable (Key, Aggregate, Aggregate) throws -> Aggregate)?
@@ -74,7 +74,7 @@ public struct CogroupedKStream<Key, Aggregate> {
         let prefix = "COGROUPKSTREAM-AGGREGATE-"
         let store = graph.store(materialized, inheriting: SerdePair(keySerde), prefix: prefix)
         let output = TableOutput()
-        let inputs = members.map { $0.prepare(kind, store: store, output: output, merge: merge) }
+        let inputs = members.map { $0.prepareAggregation(kind, store: store, output: output, merge: merge) }
         let sources = inputs.flatMap(\.sources)
         graph.copartition(sources)
         let aggregations = inputs.enumerated().map { index, input in
@@ -98,7 +98,7 @@ private protocol CogroupMember<Key, Aggregate> {
     associatedtype Aggregate
 
     /// Repartitions the stream if necessary. Returns its sources, and a function that adds its named processor.
-    func prepare<ResultKey>(
+    func prepareAggregation<ResultKey>(
         _ kind: some AggregationKind<Key, ResultKey>, store: StoreSpec<Key, Aggregate>,
         output: TableOutput, merge: (@Sendable (Key, Aggregate, Aggregate) throws -> Aggregate)?
     ) -> (sources: [String], add: (String) -> GraphNode)
@@ -109,18 +109,18 @@ private struct CogroupedInput<Key, Value, Aggregate>: CogroupMember {
     let aggregator: Aggregator<Key, Value, Aggregate>
     let repartition = SharedRepartition()
 
-    func prepare<ResultKey>(
+    func prepareAggregation<ResultKey>(
         _ kind: some AggregationKind<Key, ResultKey>, store: StoreSpec<Key, Aggregate>,
         output: TableOutput, merge: (@Sendable (Key, Aggregate, Aggregate) throws -> Aggregate)?
     ) -> (sources: [String], add: (String) -> GraphNode) {
-        let input = group.partitioned(storeName: store.name, through: repartition, isShared: true)
+        let input = group.repartitionIfNeeded(storeName: store.name, through: repartition, isShared: true)
         var aggregator = aggregator
         if let merge { aggregator.merge = merge }
         return (
             input.sources,
             {
                 input.addAggregation(
-                    $0, kind, kind.handler, aggregator, store: store, output: output)
+                    $0, kind, kind.makeRecordHandler, aggregator, store: store, output: output)
             }
         )
     }

@@ -8,7 +8,7 @@ extension KStream {
         -> KGroupedStream<Key, Value>
     {
         KGroupedStream(
-            input: continued(by: node, serdes: serdes.overridden(key: key, value: value)),
+            input: continuedStream(by: node, serdes: serdes.overridingSerdes(key: key, value: value)),
             name: named)
     }
 
@@ -44,7 +44,7 @@ public struct KGroupedStream<Key, Value> {
         -> KTable<Key, Int64>
     {
         skipNameOfUnnamedCount(materialized)
-        return aggregate(keyed, keyed.handler, .counting, as: materialized, named: named)
+        return aggregate(keyed, keyed.makeRecordHandler, .counting, as: materialized, named: named)
     }
 
     /// Combines the values of each key. The first value of a key is its first aggregate.
@@ -52,7 +52,7 @@ public struct KGroupedStream<Key, Value> {
         as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
         _ combine: @escaping @Sendable (_ aggregate: Value, _ value: Value) throws -> Value
     ) -> KTable<Key, Value> {
-        reduce(keyed, keyed.handler, as: materialized, named: named, combine)
+        reduce(keyed, keyed.makeRecordHandler, as: materialized, named: named, combine)
     }
 
     /// Folds the values of each key into an aggregate. If `add` returns nil, the row is deleted.
@@ -64,7 +64,7 @@ public struct KGroupedStream<Key, Value> {
         _ add: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?
     ) -> KTable<Key, Aggregate> {
         aggregate(
-            keyed, keyed.handler, .folding(from: initial, add), as: materialized, named: named)
+            keyed, keyed.makeRecordHandler, .foldingAggregator(from: initial, add), as: materialized, named: named)
     }
 
     /// Groups the records of each key into time windows for a following aggregation.
@@ -99,7 +99,7 @@ public struct KGroupedStream<Key, Value> {
         var materialized = materialized ?? Materialized()
         materialized.valueSerde = materialized.valueSerde ?? input.serdes.value
         return aggregate(
-            kind, handler, .reducing(combine), as: materialized, named: named,
+            kind, handler, .reducingAggregator(combine), as: materialized, named: named,
             prefix: "KSTREAM-REDUCE-")
     }
 
@@ -114,7 +114,7 @@ public struct KGroupedStream<Key, Value> {
         let store = graph.store(
             materialized, inheriting: SerdePair(input.serdes.key), prefix: prefix)
         let processor = graph.name(prefix, given: named)
-        let input = partitioned(storeName: store.name, through: repartition, isShared: name != nil)
+        let input = repartitionIfNeeded(storeName: store.name, through: repartition, isShared: name != nil)
         let output = TableOutput()
         let node = input.addAggregation(
             processor, kind, handler, aggregator, store: store, output: output)
@@ -124,12 +124,12 @@ public struct KGroupedStream<Key, Value> {
     }
 
     /// Returns the input, which is repartitioned if necessary.
-    func partitioned(storeName: String, through shared: SharedRepartition, isShared: Bool)
+    func repartitionIfNeeded(storeName: String, through shared: SharedRepartition, isShared: Bool)
         -> KStream<Key, Value>
     {
         guard input.isRekeyed else { return input }
         let topic = Repartition(baseName: name ?? storeName, serdes: input.serdes)
-        return input.repartitioned(
+        return input.repartitionedStream(
             through: shared.node(for: topic, isShared: isShared, in: input.graph),
             serdes: input.serdes)
     }
@@ -147,7 +147,7 @@ public struct TimeWindowedKStream<Key, Value> {
         -> KTable<Windowed<Key>, Int64>
     {
         if kind.windows.kind != .sliding { group.skipNameOfUnnamedCount(materialized) }
-        return group.aggregate(kind, kind.handler, .counting, as: materialized, named: named)
+        return group.aggregate(kind, kind.makeRecordHandler, .counting, as: materialized, named: named)
     }
 
     /// Combines the values of each key and window.
@@ -155,7 +155,7 @@ public struct TimeWindowedKStream<Key, Value> {
         as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
         _ combine: @escaping @Sendable (_ aggregate: Value, _ value: Value) throws -> Value
     ) -> KTable<Windowed<Key>, Value> {
-        group.reduce(kind, kind.handler, as: materialized, named: named, combine)
+        group.reduce(kind, kind.makeRecordHandler, as: materialized, named: named, combine)
     }
 
     /// Folds the values of each key and window. Without `onTombstone`, a tombstone leaves the aggregate unchanged.
@@ -166,7 +166,7 @@ public struct TimeWindowedKStream<Key, Value> {
         onTombstone: (@Sendable (Key, Aggregate) throws -> Aggregate?)? = nil
     ) -> KTable<Windowed<Key>, Aggregate> {
         group.aggregate(
-            kind, kind.handler, .folding(from: initial, onTombstone: onTombstone, add),
+            kind, kind.makeRecordHandler, .foldingAggregator(from: initial, onTombstone: onTombstone, add),
             as: materialized,
             named: named)
     }
@@ -184,7 +184,7 @@ public struct SessionWindowedKStream<Key, Value> {
         -> KTable<Windowed<Key>, Int64>
     {
         group.skipNameOfUnnamedCount(materialized)
-        return group.aggregate(kind, kind.handler, .counting, as: materialized, named: named)
+        return group.aggregate(kind, kind.makeRecordHandler, .counting, as: materialized, named: named)
     }
 
     /// Combines the values of each session. `combine` also merges sessions.
@@ -192,7 +192,7 @@ public struct SessionWindowedKStream<Key, Value> {
         as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
         _ combine: @escaping @Sendable (_ aggregate: Value, _ value: Value) throws -> Value
     ) -> KTable<Windowed<Key>, Value> {
-        group.reduce(kind, kind.handler, as: materialized, named: named, combine)
+        group.reduce(kind, kind.makeRecordHandler, as: materialized, named: named, combine)
     }
 
     /// Aggregates the values of each session. For each record, `merge` first combines the initial value with the
@@ -205,9 +205,9 @@ public struct SessionWindowedKStream<Key, Value> {
         merge: @escaping @Sendable (Key, Aggregate, Aggregate) throws -> Aggregate,
         onTombstone: (@Sendable (Key, Aggregate) throws -> Aggregate?)? = nil
     ) -> KTable<Windowed<Key>, Aggregate> {
-        var aggregator = Aggregator.folding(from: initial, onTombstone: onTombstone, add)
+        var aggregator = Aggregator.foldingAggregator(from: initial, onTombstone: onTombstone, add)
         aggregator.merge = merge
-        return group.aggregate(kind, kind.handler, aggregator, as: materialized, named: named)
+        return group.aggregate(kind, kind.makeRecordHandler, aggregator, as: materialized, named: named)
     }
 }
 
@@ -220,7 +220,7 @@ extension KStream {
     ) -> GraphNode {
         let next = graph.add(name, after: [node]) { topology, node in
             try topology.addOperator(
-                name, parents: node.parentNames, stores: [kind.definition(store)]
+                name, parents: node.parentNames, stores: [kind.storeDefinition(store)]
             ) {
                 [sendsOld = output.sendsOldValues] context in
                 try handler(aggregator, store, context, sendsOld)
@@ -240,8 +240,8 @@ extension KTable {
     ) {
         self.init(
             graph: graph, node: node,
-            serdes: SerdePair(store.serdes.key.map(kind.resultSerde), store.serdes.value),
+            serdes: SerdePair(store.serdes.key.map(kind.resultKeySerde), store.serdes.value),
             sources: sources, storeName: store.settings.name, output: output,
-            view: { kind.view(store) }, provideOldValues: { _ in true })
+            view: { kind.makeTableView(store) }, provideOldValues: { _ in true })
     }
 }

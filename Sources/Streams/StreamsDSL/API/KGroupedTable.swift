@@ -16,19 +16,19 @@ extension KTable {
         let topics = GroupRepartitionTopics()
         enableOldValues()
         let next = graph.add(name, after: [node]) { [input = node] topology, node in
-            let key = try serdes.key.required(by: "The grouping \(name)")
+            let key = try serdes.key.requireSerde(by: "The grouping \(name)")
             let (topic, isVersioned) = (topics.firstName ?? name, input.isVersioned)
             try topology.addOperator(name, parents: node.parentNames) {
                 (context: ProcessorContext<NewKey, Change<NewValue>>) in
                 let keys = TopicSerde(key, topic: topic, isKey: true, in: context)
-                return Self.regroup(context, keys: keys, isVersioned: isVersioned, select)
+                return Self.makeRegroupingHandler(context, keys: keys, isVersioned: isVersioned, select)
             }
         }
         return KGroupedTable(graph: graph, node: next, serdes: serdes, name: named, topics: topics)
     }
 
     /// Returns the processor that moves a row from its old group to its new group (Kafka's `KTableRepartitionMap`).
-    private static func regroup<NewKey, NewValue>(
+    private static func makeRegroupingHandler<NewKey, NewValue>(
         _ context: ProcessorContext<NewKey, Change<NewValue>>, keys: TopicSerde<NewKey>,
         isVersioned: Bool, _ select: @escaping (Key, Value) throws -> (NewKey?, NewValue?)
     ) -> RecordHandler<Key, Change<Value>> {
@@ -37,7 +37,7 @@ extension KTable {
                 return context.dropForMissingKey()
             }
             if isVersioned, !change.isLatest { return }
-            func group(_ value: Value?) throws -> (key: NewKey, value: NewValue)? {
+            func selectGroup(_ value: Value?) throws -> (key: NewKey, value: NewValue)? {
                 guard let value, case (let key?, let value?) = try select(key, value) else {
                     return nil
                 }
@@ -46,7 +46,7 @@ extension KTable {
             func forward(_ key: NewKey, _ change: Change<NewValue>) throws {
                 try context.forward(record.withKey(key).withValue(change))
             }
-            let (new, old) = (try group(change.new), try group(change.old))
+            let (new, old) = (try selectGroup(change.new), try selectGroup(change.old))
             if let new, let old, try keys.encode(new.key) == keys.encode(old.key) {
                 return try forward(new.key, Change(new: new.value, old: old.value))
             }
@@ -87,7 +87,7 @@ public struct KGroupedTable<Key, Value> {
         add: @escaping @Sendable (_ aggregate: Value, _ value: Value) throws -> Value,
         subtract: @escaping @Sendable (_ aggregate: Value, _ value: Value) throws -> Value
     ) -> KTable<Key, Value> {
-        build(
+        addTableAggregation(
             graph.store(materialized, inheriting: serdes, prefix: "KTABLE-AGGREGATE-"),
             prefix: "KTABLE-REDUCE-", named: named,
             add: { _, value, aggregate in try aggregate.map { try add($0, value) } ?? value },
@@ -101,14 +101,14 @@ public struct KGroupedTable<Key, Value> {
         add: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?,
         subtract: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?
     ) -> KTable<Key, Aggregate> {
-        build(
+        addTableAggregation(
             graph.store(
                 materialized, inheriting: SerdePair(serdes.key), prefix: "KTABLE-AGGREGATE-"),
             prefix: "KTABLE-AGGREGATE-", named: named, add: { try add($0, $1, $2 ?? initial()) },
             subtract: subtract)
     }
 
-    private func build<Aggregate>(
+    private func addTableAggregation<Aggregate>(
         _ store: StoreSpec<Key, Aggregate>, prefix: String, named: String?,
         add: @escaping @Sendable (Key, Value, Aggregate?) throws -> Aggregate?,
         subtract: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?
@@ -153,7 +153,7 @@ public struct KGroupedTable<Key, Value> {
             return shared
         }
         let repartition = graph.add(source, after: [node]) { [serdes] topology, node in
-            let (key, value) = try serdes.required(by: "Topic \(topic)")
+            let (key, value) = try serdes.requireSerde(by: "Topic \(topic)")
             try topology.addRepartitionTopic(topic)
             try topology.addSink(
                 sink, topic: topic, parents: node.parentNames.map(TopologyNode.init(named:)),

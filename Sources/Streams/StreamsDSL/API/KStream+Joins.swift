@@ -56,7 +56,7 @@ extension KStream {
         key: Serde<Key>? = nil, value: Serde<Value>? = nil,
         _ joiner: @escaping @Sendable (Key, Value, Row) throws -> Result?
     ) -> KStream<Key, Result> {
-        partitionedForJoin(named: named, serdes: serdes.overridden(key: key, value: value))
+        partitionedForJoin(named: named, serdes: serdes.overridingSerdes(key: key, value: value))
             .joinTable(table, isLeftJoin: false, grace: grace, named: named) { key, value, row in
                 guard let key, let row else { return nil }
                 return try joiner(key, value, row)
@@ -69,7 +69,7 @@ extension KStream {
         key: Serde<Key>? = nil, value: Serde<Value>? = nil,
         _ joiner: @escaping @Sendable (Key?, Value, Row?) throws -> Result?
     ) -> KStream<Key, Result> {
-        partitionedForJoin(named: named, serdes: serdes.overridden(key: key, value: value))
+        partitionedForJoin(named: named, serdes: serdes.overridingSerdes(key: key, value: value))
             .joinTable(table, isLeftJoin: true, grace: grace, named: named, joiner)
     }
 
@@ -97,10 +97,10 @@ extension KStream {
     // MARK: Construction
 
     private func partitionedForJoin(named: String?, serdes: SerdePair<Key, Value>) -> KStream {
-        guard isRekeyed else { return continued(by: node, serdes: serdes) }
+        guard isRekeyed else { return continuedStream(by: node, serdes: serdes) }
         let topic = Repartition(baseName: named ?? node.name, serdes: serdes)
         let isShared = topic.baseName == node.name
-        return repartitioned(
+        return repartitionedStream(
             through: joinRepartition.node(for: topic, isShared: isShared, in: graph), serdes: serdes
         )
     }
@@ -123,16 +123,16 @@ extension KStream {
             [serdes] topology, node in
             guard let grace else {
                 return try topology.addOperator(
-                    name, parents: node.parentNames, reading: join.table.stores, join.handler)
+                    name, parents: node.parentNames, reading: join.table.stores, join.makeRecordHandler)
             }
-            let serdes = try serdes.required(by: "The buffer of \(name)")
+            let serdes = try serdes.requireSerde(by: "The buffer of \(name)")
             let buffer = Stores.keyValue(name + "-Buffer", key: .bytes, value: BufferedRecord.serde)
             try topology.addOperator(
                 name, parents: node.parentNames, stores: [buffer], reading: join.table.stores
             ) { (context: ProcessorContext<Key, Result>) in
                 try GraceBuffer(
                     storeName: buffer.name, grace: grace, serdes: serdes, context: context,
-                    join: join.handler(context)
+                    join: join.makeRecordHandler(context)
                 ).process
             }
         }
@@ -154,9 +154,9 @@ extension KStream {
             tableKey: tableKey, joiner: joiner)
         let next = graph.add(name, after: [node], traits: isLeftJoin ? .acceptsNullKeys : []) {
             topology, node in
-            try topology.addOperator(name, parents: node.parentNames, join.handler)
+            try topology.addOperator(name, parents: node.parentNames, join.makeRecordHandler)
         }
-        return continued(by: next, serdes: SerdePair(serdes.key))
+        return continuedStream(by: next, serdes: SerdePair(serdes.key))
     }
 
     private func joinStream<Other, Result>(
@@ -167,25 +167,25 @@ extension KStream {
         let key = settings.keySerde ?? serdes.key ?? other.serdes.key
         let left = partitionedForJoin(
             named: settings.name.map { $0 + "-left" },
-            serdes: serdes.overridden(key: key, value: settings.leftSerde))
+            serdes: serdes.overridingSerdes(key: key, value: settings.leftSerde))
         let right = other.partitionedForJoin(
             named: settings.name.map { $0 + "-right" },
-            serdes: other.serdes.overridden(key: key, value: settings.rightSerde))
+            serdes: other.serdes.overridingSerdes(key: key, value: settings.rightSerde))
         graph.copartition(left.sources + right.sources)
         let plan = StreamJoinPlan(type: type, window: window, settings: settings, graph: graph)
         let (leftSerdes, rightSerdes) = (left.serdes, right.serdes)
         graph.add(plan.left.window, after: [left.node]) { topology, node in
-            try plan.writeWindow(plan.left, leftSerdes, parents: node.parentNames, to: &topology)
+            try plan.addWindowProcessor(plan.left, leftSerdes, parents: node.parentNames, to: &topology)
         }
         let rightWindow = graph.add(plan.right.window, after: [right.node]) { topology, node in
-            try plan.writeWindow(plan.right, rightSerdes, parents: node.parentNames, to: &topology)
+            try plan.addWindowProcessor(plan.right, rightSerdes, parents: node.parentNames, to: &topology)
         }
         let next = graph.add(
             plan.merge, after: [left.node, right.node],
             traits: type == .inner ? [] : .acceptsNullKeys
         ) { topology, node in
-            let (key, value) = try leftSerdes.required(by: "Store \(plan.left.store)")
-            let otherValue = try rightSerdes.value.required(by: "Store \(plan.right.store)")
+            let (key, value) = try leftSerdes.requireSerde(by: "Store \(plan.left.store)")
+            let otherValue = try rightSerdes.value.requireSerde(by: "Store \(plan.right.store)")
             let join = StreamStreamJoin(
                 type: type, window: window, leftStore: plan.left.store,
                 rightStore: plan.right.store,

@@ -26,37 +26,37 @@ extension KStream {
 
     /// Adds an operator that changes neither keys nor values.
     @usableFromInline
-    func preservingStep(_ prefix: String, named: String?, _ body: @escaping Step<Key, Value>)
+    func addRecordPreservingStep(_ prefix: String, named: String?, _ body: @escaping Step<Key, Value>)
         -> KStream
     {
-        continued(by: addStep(prefix, named: named, body), serdes: serdes)
+        continuedStream(by: addStep(prefix, named: named, body), serdes: serdes)
     }
 
     /// Adds an operator that changes values.
     @usableFromInline
-    func step<NewValue>(_ prefix: String, named: String?, _ body: @escaping Step<Key, NewValue>)
+    func addValueStep<NewValue>(_ prefix: String, named: String?, _ body: @escaping Step<Key, NewValue>)
         -> KStream<Key, NewValue>
     {
-        continued(
+        continuedStream(
             by: addStep(prefix, named: named, traits: .changesValue, body),
             serdes: SerdePair(serdes.key))
     }
 
     /// Adds an operator that changes keys and values.
     @usableFromInline
-    func rekeyingStep<NewKey, NewValue>(
+    func addRekeyingStep<NewKey, NewValue>(
         _ prefix: String, named: String?, _ body: @escaping Step<NewKey, NewValue>
     ) -> KStream<NewKey, NewValue> {
-        rekeyed(by: addStep(prefix, named: named, traits: .changesKey, body), serdes: SerdePair())
+        rekeyedStream(by: addStep(prefix, named: named, traits: .changesKey, body), serdes: SerdePair())
     }
 
     /// Adds an operator that changes keys.
     @usableFromInline
-    func keySelectingStep<NewKey>(named: String?, _ body: @escaping Step<NewKey, Value>)
+    func addKeySelectingStep<NewKey>(named: String?, _ body: @escaping Step<NewKey, Value>)
         -> KStream<NewKey, Value>
     {
         let next = addStep("KSTREAM-KEY-SELECT-", named: named, traits: .changesKey, body)
-        return rekeyed(by: next, serdes: SerdePair(nil, serdes.value))
+        return rekeyedStream(by: next, serdes: SerdePair(nil, serdes.value))
     }
 
     func addStep<NewKey, NewValue>(
@@ -72,14 +72,14 @@ extension KStream {
         }
     }
 
-    func continued<NewValue>(by next: GraphNode, serdes: SerdePair<Key, NewValue>) -> KStream<
+    func continuedStream<NewValue>(by next: GraphNode, serdes: SerdePair<Key, NewValue>) -> KStream<
         Key, NewValue
     > {
         KStream<Key, NewValue>(
             graph: graph, node: next, serdes: serdes, sources: sources, isRekeyed: isRekeyed)
     }
 
-    func rekeyed<NewKey, NewValue>(by next: GraphNode, serdes: SerdePair<NewKey, NewValue>)
+    func rekeyedStream<NewKey, NewValue>(by next: GraphNode, serdes: SerdePair<NewKey, NewValue>)
         -> KStream<NewKey, NewValue>
     {
         next.outputType = ObjectIdentifier(StreamRecord<NewKey, NewValue>.self)
@@ -87,7 +87,7 @@ extension KStream {
             graph: graph, node: next, serdes: serdes, sources: sources, isRekeyed: true)
     }
 
-    func repartitioned(through topic: GraphNode, serdes: SerdePair<Key, Value>) -> KStream {
+    func repartitionedStream(through topic: GraphNode, serdes: SerdePair<Key, Value>) -> KStream {
         graph.attach(topic, to: node)
         return KStream(
             graph: graph, node: topic, serdes: serdes, sources: [topic.name], isRekeyed: false)

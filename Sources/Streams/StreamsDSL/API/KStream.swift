@@ -58,7 +58,7 @@ public struct KStream<Key, Value> {
     public func flatMapValues<NewValue>(
         named: String? = nil, _ transform: @escaping @Sendable (Value) throws -> [NewValue]
     ) -> KStream<Key, NewValue> {
-        step("KSTREAM-FLATMAPVALUES-", named: named) {
+        addValueStep("KSTREAM-FLATMAPVALUES-", named: named) {
             (record, context: ProcessorContext<Key, NewValue>) in
             guard let value = record.value else {
                 return try context.forward(record.withValue(nil))
@@ -73,7 +73,7 @@ public struct KStream<Key, Value> {
         named: String? = nil,
         _ transform: @escaping @Sendable (Key?, Value) throws -> (NewKey?, NewValue?)
     ) -> KStream<NewKey, NewValue> {
-        rekeyingStep("KSTREAM-MAP-", named: named) {
+        addRekeyingStep("KSTREAM-MAP-", named: named) {
             (record, context: ProcessorContext<NewKey, NewValue>) in
             guard let old = record.value else { return }
             let (key, value) = try transform(record.key, old)
@@ -88,7 +88,7 @@ public struct KStream<Key, Value> {
         named: String? = nil,
         _ transform: @escaping @Sendable (Key?, Value) throws -> [(NewKey, NewValue)]
     ) -> KStream<NewKey, NewValue> {
-        rekeyingStep("KSTREAM-FLATMAP-", named: named) {
+        addRekeyingStep("KSTREAM-FLATMAP-", named: named) {
             (record, context: ProcessorContext<NewKey, NewValue>) in
             guard let old = record.value else { return }
             for (key, value) in try transform(record.key, old) {
@@ -102,7 +102,7 @@ public struct KStream<Key, Value> {
     public func selectKey<NewKey>(
         named: String? = nil, _ select: @escaping @Sendable (Key?, Value) throws -> NewKey?
     ) -> KStream<NewKey, Value> {
-        keySelectingStep(named: named) { (record, context: ProcessorContext<NewKey, Value>) in
+        addKeySelectingStep(named: named) { (record, context: ProcessorContext<NewKey, Value>) in
             guard let value = record.value else { return }
             try context.forward(record.withKey(select(record.key, value)))
         }
@@ -147,7 +147,7 @@ public struct KStream<Key, Value> {
         merged.outputType = ObjectIdentifier(StreamRecord<Key, Value>.self)
         return KStream(
             graph: graph, node: merged,
-            serdes: other.serdes.overridden(key: serdes.key, value: serdes.value),
+            serdes: other.serdes.overridingSerdes(key: serdes.key, value: serdes.value),
             sources: sources + other.sources, isRekeyed: isRekeyed || other.isRekeyed)
     }
 
@@ -168,7 +168,7 @@ public struct KStream<Key, Value> {
             try topology.addProcessor(name, parents: parents, stores: stores, make)
             try topology.connect(processor: name, toStores: storeNames)
         }
-        return rekeyed(by: next, serdes: SerdePair())
+        return rekeyedStream(by: next, serdes: SerdePair())
     }
 
     /// Applies a processor that cannot change keys, so that no repartitioning follows (KIP-820).
@@ -183,7 +183,7 @@ public struct KStream<Key, Value> {
             try topology.addFixedKeyProcessor(name, parents: parents, stores: stores, make)
             try topology.connect(processor: name, toStores: storeNames)
         }
-        return continued(by: next, serdes: SerdePair(serdes.key))
+        return continuedStream(by: next, serdes: SerdePair(serdes.key))
     }
 
     // MARK: Topics and tables
@@ -194,9 +194,9 @@ public struct KStream<Key, Value> {
         partitioner: StreamPartitioner<Key, Value>? = nil, named: String? = nil
     ) {
         let name = graph.name("KSTREAM-SINK-", given: named)
-        let serdes = serdes.overridden(key: key, value: value)
+        let serdes = serdes.overridingSerdes(key: key, value: value)
         graph.add(name, after: [node]) { topology, node in
-            let (key, value) = try serdes.required(by: "The sink of topic \(topic)")
+            let (key, value) = try serdes.requireSerde(by: "The sink of topic \(topic)")
             try topology.addSink(
                 name, topic: topic, parents: node.parentNames.map(TopologyNode.init(named:)),
                 key: key, value: value, partitioner: partitioner ?? key.defaultPartitioner())
@@ -210,9 +210,9 @@ public struct KStream<Key, Value> {
         to topic: @escaping @Sendable (StreamRecord<Key, Value>, InputPosition?) throws -> String
     ) {
         let name = graph.name("KSTREAM-SINK-", given: named)
-        let serdes = serdes.overridden(key: key, value: value)
+        let serdes = serdes.overridingSerdes(key: key, value: value)
         graph.add(name, after: [node]) { topology, node in
-            let (key, value) = try serdes.required(by: "Sink \(name)")
+            let (key, value) = try serdes.requireSerde(by: "Sink \(name)")
             try topology.addSink(
                 name, parents: node.parentNames.map(TopologyNode.init(named:)), key: key,
                 value: value, partitioner: partitioner ?? key.defaultPartitioner(),
@@ -228,9 +228,9 @@ public struct KStream<Key, Value> {
     ) -> KStream {
         let topic = Repartition(
             baseName: named ?? graph.name("KSTREAM-REPARTITION-"),
-            serdes: serdes.overridden(key: key, value: value), partitioner: partitioner,
+            serdes: serdes.overridingSerdes(key: key, value: value), partitioner: partitioner,
             partitions: partitions, isExplicit: true)
-        return repartitioned(through: topic.makeNode(in: graph), serdes: topic.serdes)
+        return repartitionedStream(through: topic.makeNode(in: graph), serdes: topic.serdes)
     }
 
     /// Interprets the stream as the changelog of a table (KIP-523). Records without a key are dropped.
@@ -242,7 +242,7 @@ public struct KStream<Key, Value> {
         var input = self
         if isRekeyed {
             let topic = Repartition(baseName: name, serdes: store.serdes)
-            input = repartitioned(through: topic.makeNode(in: graph), serdes: store.serdes)
+            input = repartitionedStream(through: topic.makeNode(in: graph), serdes: store.serdes)
         }
         let table = SourceTable(store)
         let next = graph.add(name, after: [input.node]) { topology, node in

@@ -53,18 +53,18 @@ private struct ForeignKeyJoinBuilder<Key, Value, ForeignKey, Other, Result> {
         on foreignKey: @escaping @Sendable (Key, Value) throws -> ForeignKey?,
         _ joiner: @escaping @Sendable (Key, Value, Other?) throws -> Result?
     ) {
-        func name(_ prefix: String, _ suffix: String) -> String {
+        func nodeName(_ prefix: String, _ suffix: String) -> String {
             left.graph.name(prefix, given: settings.name, suffix: "-subscription-" + suffix)
         }
         (self.left, self.right, self.settings) = (left, right, settings)
-        let topic = name("KTABLE-FK-JOIN-SUBSCRIPTION-REGISTRATION-", "registration") + "-topic"
+        let topic = nodeName("KTABLE-FK-JOIN-SUBSCRIPTION-REGISTRATION-", "registration") + "-topic"
         names = (
-            name("KTABLE-FK-JOIN-SUBSCRIPTION-REGISTRATION-", "registration-processor"),
-            name("KTABLE-SINK-", "registration-sink"), name("KTABLE-SOURCE-", "registration-source")
+            nodeName("KTABLE-FK-JOIN-SUBSCRIPTION-REGISTRATION-", "registration-processor"),
+            nodeName("KTABLE-SINK-", "registration-sink"), nodeName("KTABLE-SOURCE-", "registration-source")
         )
         join = ForeignKeyJoin(
             isLeftJoin: isLeftJoin, subscriptionTopic: topic,
-            storeName: name("KTABLE-FK-JOIN-SUBSCRIPTION-STATE-STORE-", "store"), left: left.serdes,
+            storeName: nodeName("KTABLE-FK-JOIN-SUBSCRIPTION-STATE-STORE-", "store"), left: left.serdes,
             right: right.serdes, foreignKey: foreignKey, joiner: joiner)
     }
 
@@ -76,14 +76,14 @@ private struct ForeignKeyJoinBuilder<Key, Value, ForeignKey, Other, Result> {
         graph.copartition(sources)
         let (join, view) = (join, left.view())
         let resolver = graph.add(
-            name("SUBSCRIPTION-RESPONSE-RESOLVER-PROCESSOR-", "-subscription-response-resolver"),
+            nodeName("SUBSCRIPTION-RESPONSE-RESOLVER-PROCESSOR-", "-subscription-response-resolver"),
             after: [responses]
         ) { topology, node in
             try topology.addOperator(node.name, parents: node.parentNames, reading: view.stores) {
-                try join.resolve($0, with: view)
+                try join.makeResponseResolver($0, with: view)
             }
         }
-        let resultName = name("OUTPUT-", "-result")
+        let resultName = nodeName("OUTPUT-", "-result")
         let store = graph.store(
             materialized, inheriting: SerdePair(left.serdes.key), prefix: "KTABLE-FK-JOIN-OUTPUT-")
         let table = SourceTable(store)
@@ -93,7 +93,7 @@ private struct ForeignKeyJoinBuilder<Key, Value, ForeignKey, Other, Result> {
         return table.makeTable(graph: graph, node: result, serdes: store.serdes, sources: sources)
     }
 
-    private func name(_ prefix: String, _ suffix: String) -> String {
+    private func nodeName(_ prefix: String, _ suffix: String) -> String {
         graph.name("KTABLE-FK-JOIN-" + prefix, given: settings.name, suffix: suffix)
     }
 
@@ -102,10 +102,10 @@ private struct ForeignKeyJoinBuilder<Key, Value, ForeignKey, Other, Result> {
         let source = graph.add(names.source, after: [left.node]) {
             [input = left.node] topology, node in
             let topic = join.subscriptionTopic
-            _ = try join.left.required(by: "Topic \(topic)")
-            let key = try join.right.key.required(by: "Topic \(topic)")
+            _ = try join.left.requireSerde(by: "Topic \(topic)")
+            let key = try join.right.key.requireSerde(by: "Topic \(topic)")
             try topology.addOperator(names.send, parents: node.parentNames) {
-                [isVersioned = input.isVersioned] in try join.send($0, isVersioned: isVersioned)
+                [isVersioned = input.isVersioned] in try join.makeSubscriptionSender($0, isVersioned: isVersioned)
             }
             let custom: StreamPartitioner<ForeignKey, Subscription>? = partitioner.map { choose in
                 .custom { _, key, _, count in try key.map { [try choose($0, count)] } }
@@ -127,37 +127,37 @@ private struct ForeignKeyJoinBuilder<Key, Value, ForeignKey, Other, Result> {
         let store = Stores.keyValue(join.storeName, key: .bytes, value: Subscription.serde)
             .inMemory(graph.options.storeType == .inMemory).withHeaders()
         let prefix = "SUBSCRIPTION-PROCESSOR-"
-        let receiver = graph.add(name(prefix, "-subscription-receive"), after: [source]) {
+        let receiver = graph.add(nodeName(prefix, "-subscription-receive"), after: [source]) {
             topology, node in
             try topology.addOperator(
-                node.name, parents: node.parentNames, stores: [store], join.receive)
+                node.name, parents: node.parentNames, stores: [store], join.makeSubscriptionReceiver)
         }
-        let responder = graph.add(name(prefix, "-subscription-join-foreign"), after: [receiver]) {
+        let responder = graph.add(nodeName(prefix, "-subscription-join-foreign"), after: [receiver]) {
             topology, node in
             try topology.addOperator(node.name, parents: node.parentNames, reading: view.stores) {
-                try join.respond($0, from: view)
+                try join.makeSubscriptionResponder($0, from: view)
             }
         }
-        let publisher = graph.add(name(prefix, "-foreign-join-subscription"), after: [right.node]) {
+        let publisher = graph.add(nodeName(prefix, "-foreign-join-subscription"), after: [right.node]) {
             [input = right.node] topology, node in
             try topology.addOperator(node.name, parents: node.parentNames, stores: [store]) {
-                [isVersioned = input.isVersioned] in try join.publish($0, isVersioned: isVersioned)
+                [isVersioned = input.isVersioned] in try join.makeForeignUpdatePublisher($0, isVersioned: isVersioned)
             }
         }
         return [responder, publisher]
     }
 
     private func addResponseTopic(after responders: [GraphNode]) -> GraphNode {
-        let topic = name("SUBSCRIPTION-RESPONSE-", "-subscription-response") + "-topic"
+        let topic = nodeName("SUBSCRIPTION-RESPONSE-", "-subscription-response") + "-topic"
         let sink = graph.name(
             "KTABLE-SINK-", given: settings.name, suffix: "-subscription-response-sink")
         let source = graph.name(
             "KTABLE-SOURCE-", given: settings.name, suffix: "-subscription-response-source")
         return graph.add(source, after: responders) {
             [join, choose = settings.partitioner] topology, node in
-            let key = try join.left.key.required(by: "Topic \(topic)")
+            let key = try join.left.key.requireSerde(by: "Topic \(topic)")
             let value = SubscriptionResponse.serde(
-                try join.right.value.required(by: "Topic \(topic)"))
+                try join.right.value.requireSerde(by: "Topic \(topic)"))
             try topology.addRepartitionTopic(topic)
             try topology.addSink(
                 sink, topic: topic, parents: node.parentNames.map(TopologyNode.init(named:)),

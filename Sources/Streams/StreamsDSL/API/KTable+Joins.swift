@@ -75,7 +75,7 @@ extension KTable {
             graph: graph, node: next, serdes: store?.serdes ?? SerdePair(serdes.key),
             sources: sources + other.sources, storeName: store?.name, output: output,
             view: {
-                store.map { .store($0.name, history: $0.history) } ?? left.view(this: right.other)
+                store.map { .store($0.name, history: $0.history) } ?? left.makeTableView(this: right.other)
             },
             provideOldValues: { _ in enableOldValues() && other.enableOldValues() })
     }
@@ -87,7 +87,7 @@ extension TableJoinSide {
     ) throws {
         try topology.addOperator(name, parents: [input.name], reading: other.stores) {
             [isVersioned = input.isVersioned] context in
-            try handler(context, isVersioned: isVersioned, sendsOldValues: sendsOldValues)
+            try makeRecordHandler(context, isVersioned: isVersioned, sendsOldValues: sendsOldValues)
         }
     }
 }

@@ -43,16 +43,16 @@ extension KTable {
             "The buffer of \(name) has a negative limit.")
         enableOldValues()
         let next = graph.add(name, after: [node]) { topology, node in
-            _ = try suppression.serdes.required(by: "Store \(suppression.storeName)")
-            let store = SuppressionState.definition(
+            _ = try suppression.serdes.requireSerde(by: "Store \(suppression.storeName)")
+            let store = SuppressionState.storeDefinition(
                 suppression.storeName, changelog: buffer.changelog)
             try topology.addOperator(
-                name, parents: node.parentNames, stores: [store], suppression.handler)
+                name, parents: node.parentNames, stores: [store], suppression.makeRecordHandler)
         }
         next.isOutputVersioned = false
         return KTable(
             graph: graph, node: next, serdes: serdes, sources: sources, storeName: nil,
-            output: TableOutput(), view: { suppression.view(over: view()) },
+            output: TableOutput(), view: { suppression.makeTableView(over: view()) },
             provideOldValues: { _ in true })
     }
 }

@@ -31,7 +31,7 @@ public struct KTable<Key, Value> {
         as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
         _ isIncluded: @escaping @Sendable (Key, Value) throws -> Bool
     ) -> KTable {
-        let table = derive(
+        let table = addDerivedTable(
             "KTABLE-FILTER-", as: materialized, named: named, serdes: serdes,
             skipsEmptyUpdates: true
         ) { _ in { key, value in try value.flatMap { try isIncluded(key, $0) ? $0 : nil } } }
@@ -61,7 +61,7 @@ public struct KTable<Key, Value> {
         as materialized: Materialized<Key, NewValue>? = nil, named: String? = nil,
         _ transform: @escaping @Sendable (Key, Value) throws -> NewValue?
     ) -> KTable<Key, NewValue> {
-        derive("KTABLE-MAPVALUES-", as: materialized, named: named, serdes: SerdePair(serdes.key)) {
+        addDerivedTable("KTABLE-MAPVALUES-", as: materialized, named: named, serdes: SerdePair(serdes.key)) {
             _ in
             { key, value in try value.flatMap { try transform(key, $0) } }
         }
@@ -75,7 +75,7 @@ public struct KTable<Key, Value> {
         named: String? = nil,
         _ make: @escaping @Sendable (ProcessingContext) throws -> (Key, Value?) throws -> NewValue?
     ) -> KTable<Key, NewValue> {
-        derive(
+        addDerivedTable(
             Self.transformPrefix, as: materialized, named: named, serdes: SerdePair(serdes.key),
             stores: stores, make)
     }
@@ -96,7 +96,7 @@ public struct KTable<Key, Value> {
 
     private static var transformPrefix: String { "KTABLE-TRANSFORMVALUES-" }
 
-    private func derive<NewValue>(
+    private func addDerivedTable<NewValue>(
         _ prefix: String, as materialized: Materialized<Key, NewValue>?, named: String?,
         serdes: SerdePair<Key, NewValue>, stores: [any AnyStoreDefinition] = [],
         skipsEmptyUpdates: Bool = false,
@@ -118,17 +118,17 @@ public struct KTable<Key, Value> {
             // A versioned table needs every deletion, because each deletion is a version.
             let skipsEmpty = skipsEmptyUpdates && sendsOld && !input.isVersioned
             try topology.addOperator(name, parents: node.parentNames, stores: owned + stores) {
-                try derived.handler($0, sendsOldValues: sendsOld, skipsEmptyUpdates: skipsEmpty)
+                try derived.makeRecordHandler($0, sendsOldValues: sendsOld, skipsEmptyUpdates: skipsEmpty)
             }
         }
         next.isOutputVersioned = materialized.map { $0.history != nil }
         return KTable<Key, NewValue>(
             graph: graph, node: next,
-            serdes: serdes.overridden(key: materialized?.keySerde, value: materialized?.valueSerde),
+            serdes: serdes.overridingSerdes(key: materialized?.keySerde, value: materialized?.valueSerde),
             sources: sources, storeName: store?.name, output: output,
             view: {
                 store.map { .store($0.name, history: $0.history) }
-                    ?? derived.view(over: view(), stores: stores.map(\.name))
+                    ?? derived.makeTableView(over: view(), stores: stores.map(\.name))
             },
             provideOldValues: { store != nil || enableOldValues(force: $0) })
     }

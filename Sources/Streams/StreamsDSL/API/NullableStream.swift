@@ -14,7 +14,7 @@ public struct NullableStream<Key, Value> {
     public func filter(
         named: String? = nil, _ isIncluded: @escaping @Sendable (Key?, Value?) throws -> Bool
     ) -> KStream<Key, Value> {
-        base.preservingStep("KSTREAM-FILTER-", named: named) { record, context in
+        base.addRecordPreservingStep("KSTREAM-FILTER-", named: named) { record, context in
             if try isIncluded(record.key, record.value) { try context.forward(record) }
         }
     }
@@ -24,7 +24,7 @@ public struct NullableStream<Key, Value> {
     public func mapValues<NewValue>(
         named: String? = nil, _ transform: @escaping @Sendable (Key?, Value?) throws -> NewValue?
     ) -> KStream<Key, NewValue> {
-        base.step("KSTREAM-MAPVALUES-", named: named) {
+        base.addValueStep("KSTREAM-MAPVALUES-", named: named) {
             (record, context: ProcessorContext<Key, NewValue>) in
             try context.forward(record.withValue(transform(record.key, record.value)))
         }
@@ -35,7 +35,7 @@ public struct NullableStream<Key, Value> {
     public func flatMapValues<NewValue>(
         named: String? = nil, _ transform: @escaping @Sendable (Key?, Value?) throws -> [NewValue?]
     ) -> KStream<Key, NewValue> {
-        base.step("KSTREAM-FLATMAPVALUES-", named: named) {
+        base.addValueStep("KSTREAM-FLATMAPVALUES-", named: named) {
             (record, context: ProcessorContext<Key, NewValue>) in
             for value in try transform(record.key, record.value) {
                 try context.forward(record.withValue(value))
@@ -49,7 +49,7 @@ public struct NullableStream<Key, Value> {
         named: String? = nil,
         _ transform: @escaping @Sendable (Key?, Value?) throws -> (NewKey?, NewValue?)
     ) -> KStream<NewKey, NewValue> {
-        base.rekeyingStep("KSTREAM-MAP-", named: named) {
+        base.addRekeyingStep("KSTREAM-MAP-", named: named) {
             (record, context: ProcessorContext<NewKey, NewValue>) in
             let (key, value) = try transform(record.key, record.value)
             try context.forward(record.withKey(key).withValue(value))
@@ -62,7 +62,7 @@ public struct NullableStream<Key, Value> {
         named: String? = nil,
         _ transform: @escaping @Sendable (Key?, Value?) throws -> [(NewKey?, NewValue?)]
     ) -> KStream<NewKey, NewValue> {
-        base.rekeyingStep("KSTREAM-FLATMAP-", named: named) {
+        base.addRekeyingStep("KSTREAM-FLATMAP-", named: named) {
             (record, context: ProcessorContext<NewKey, NewValue>) in
             for (key, value) in try transform(record.key, record.value) {
                 try context.forward(record.withKey(key).withValue(value))
@@ -75,7 +75,7 @@ public struct NullableStream<Key, Value> {
     public func selectKey<NewKey>(
         named: String? = nil, _ select: @escaping @Sendable (Key?, Value?) throws -> NewKey?
     ) -> KStream<NewKey, Value> {
-        base.keySelectingStep(named: named) { (record, context: ProcessorContext<NewKey, Value>) in
+        base.addKeySelectingStep(named: named) { (record, context: ProcessorContext<NewKey, Value>) in
             try context.forward(record.withKey(select(record.key, record.value)))
         }
     }
@@ -86,7 +86,7 @@ public struct NullableStream<Key, Value> {
     )
         -> KStream<Key, Value>
     {
-        base.preservingStep("KSTREAM-PEEK-", named: named) { record, context in
+        base.addRecordPreservingStep("KSTREAM-PEEK-", named: named) { record, context in
             try action(record.key, record.value)
             try context.forward(record)
         }

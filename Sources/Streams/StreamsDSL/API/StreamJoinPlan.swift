@@ -4,14 +4,14 @@ import StreamsCore
 /// The names and stores of a stream-stream join (Kafka's `KStreamImplJoin`).
 struct StreamJoinPlan<Key, Left, Right> {
     /// The names of the two processors and the store of one input.
-    struct Side {
+    struct JoinSide {
         let window: String
         let join: String
         let store: String
     }
 
-    let left: Side
-    let right: Side
+    let left: JoinSide
+    let right: JoinSide
     let merge: String
     let unmatchedStore: String
     private let window: JoinWindow
@@ -23,8 +23,8 @@ struct StreamJoinPlan<Key, Left, Right> {
         type: JoinType, window: JoinWindow, settings: StreamJoined<Key, Left, Right>,
         graph: LogicalGraph
     ) {
-        func side(window: String, generated: String, suffix: String) -> Side {
-            Side(
+        func makeJoinSide(window: String, generated: String, suffix: String) -> JoinSide {
+            JoinSide(
                 window: window, join: settings.name.map { $0 + suffix } ?? generated,
                 store: (settings.storeName.map { $0 + suffix } ?? generated) + "-store")
         }
@@ -34,10 +34,10 @@ struct StreamJoinPlan<Key, Left, Right> {
             "KSTREAM-WINDOWED-", given: settings.name, suffix: "-other-windowed")
         let leftJoin = graph.name(type == .outer ? "KSTREAM-OUTERTHIS-" : "KSTREAM-JOINTHIS-")
         let rightJoin = graph.name(type == .inner ? "KSTREAM-JOINOTHER-" : "KSTREAM-OUTEROTHER-")
-        left = side(
+        left = makeJoinSide(
             window: leftWindow, generated: leftJoin,
             suffix: type == .outer ? "-outer-this-join" : "-this-join")
-        right = side(
+        right = makeJoinSide(
             window: rightWindow, generated: rightJoin,
             suffix: type == .inner ? "-other-join" : "-outer-other-join")
         merge = graph.name("KSTREAM-MERGE-", given: settings.name, suffix: "-merge")
@@ -55,11 +55,11 @@ struct StreamJoinPlan<Key, Left, Right> {
         )
     }
 
-    func writeWindow<Value>(
-        _ side: Side, _ serdes: SerdePair<Key, Value>, parents: [String],
+    func addWindowProcessor<Value>(
+        _ side: JoinSide, _ serdes: SerdePair<Key, Value>, parents: [String],
         to topology: inout Topology
     ) throws {
-        let (key, value) = try serdes.required(by: "Store \(side.store)")
+        let (key, value) = try serdes.requireSerde(by: "Store \(side.store)")
         var changelog = changelog
         if case .enabled(var configs) = changelog {
             // Every key of the changelog is unique, so compaction would have no effect.
@@ -72,7 +72,7 @@ struct StreamJoinPlan<Key, Left, Right> {
         ).inMemory(isInMemory).withHeaders().with(changelog)
         try topology.addOperator(side.window, parents: parents, stores: [store]) {
             (context: ProcessorContext<Key, Value>) in
-            try StreamStreamJoin<Key, Left, Right, Never>.windowHandler(
+            try StreamStreamJoin<Key, Left, Right, Never>.makeWindowStoreHandler(
                 storeName: store.name, context: context)
         }
     }
@@ -83,7 +83,7 @@ struct StreamJoinPlan<Key, Left, Right> {
     ) throws {
         if isSelfJoin {
             return try topology.addOperator(
-                merge, parents: [left.window], reading: [left.store], join.selfJoinHandler)
+                merge, parents: [left.window], reading: [left.store], join.makeSelfJoinHandler)
         }
         var shared: [String] = []
         if join.type != .inner {
@@ -92,9 +92,9 @@ struct StreamJoinPlan<Key, Left, Right> {
             shared = [unmatchedStore]
         }
         try topology.addOperator(
-            left.join, parents: [left.window], reading: [right.store] + shared, join.leftHandler)
+            left.join, parents: [left.window], reading: [right.store] + shared, join.makeLeftHandler)
         try topology.addOperator(
-            right.join, parents: [right.window], reading: [left.store] + shared, join.rightHandler)
+            right.join, parents: [right.window], reading: [left.store] + shared, join.makeRightHandler)
         try topology.addPassThrough(
             merge, parents: [left.join, right.join], of: StreamRecord<Key, Result>.self)
     }

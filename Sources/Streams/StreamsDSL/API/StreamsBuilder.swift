@@ -1,7 +1,7 @@
 public import Serialization
 public import StreamsCore
 
-/// The entry point of the DSL. It collects operators and turns them into a `Topology`.
+/// The entry point of the DSL. The builder collects operators and turns them into a `Topology`.
 ///
 ///     let builder = StreamsBuilder()
 ///     builder.stream("lines", key: .string, value: .string)
@@ -35,7 +35,7 @@ public final class StreamsBuilder {
         let name = graph.name("KSTREAM-SOURCE-", given: named)
         let serdes = SerdePair(key, value)
         let node = graph.add(name, after: [graph.root]) { topology, _ in
-            let (key, value) = try serdes.required(by: "Source \(name)")
+            let (key, value) = try serdes.requireSerde(by: "Source \(name)")
             try topology.addSource(
                 name, topics: topics, key: key, value: value, offsetReset: offsetReset,
                 timestampExtractor: timestampExtractor)
@@ -54,12 +54,12 @@ public final class StreamsBuilder {
     ) -> KTable<Key, Value> {
         let store = graph.store(
             materialized, inheriting: SerdePair(key, value), prefix: topic + "-")
-        let serdes = store.serdes.overridden(key: key, value: value)
+        let serdes = store.serdes.overridingSerdes(key: key, value: value)
         let source = graph.name("KSTREAM-SOURCE-", given: named, suffix: "-source")
         let name = graph.name("KTABLE-SOURCE-", given: named)
         let table = SourceTable(store)
         let node = graph.add(name, after: [graph.root]) { topology, _ in
-            let (key, value) = try serdes.required(by: "Source \(source)")
+            let (key, value) = try serdes.requireSerde(by: "Source \(source)")
             try topology.addSource(
                 source, topics: [topic], key: key, value: value, offsetReset: offsetReset,
                 timestampExtractor: timestampExtractor)
@@ -81,10 +81,10 @@ public final class StreamsBuilder {
             materialized, inheriting: SerdePair(key, value), prefix: topic + "-")
         graph.require(store.history == nil, "The global table \(topic) cannot be versioned.")
         store.settings.changelog = .disabled
-        let serdes = store.serdes.overridden(key: key, value: value)
-        let names = globalNames(named)
+        let serdes = store.serdes.overridingSerdes(key: key, value: value)
+        let names = globalNodeNames(named)
         graph.add(names.processor, after: [graph.root]) { [store] topology, _ in
-            let (key, value) = try serdes.required(by: "Source \(names.source)")
+            let (key, value) = try serdes.requireSerde(by: "Source \(names.source)")
             try topology.addGlobalStore(
                 store.tableDefinition(), names: names, topic: topic, key: key, value: value,
                 timestampExtractor: timestampExtractor
@@ -106,9 +106,9 @@ public final class StreamsBuilder {
         value: Serde<P.Value>? = nil, named: String? = nil,
         _ make: @escaping @Sendable (ProcessorContext<Never, Never>) throws -> P
     ) {
-        let names = globalNames(named)
+        let names = globalNodeNames(named)
         graph.add(names.processor, after: [graph.root]) { topology, _ in
-            let (key, value) = try SerdePair(key, value).required(by: "Source \(names.source)")
+            let (key, value) = try SerdePair(key, value).requireSerde(by: "Source \(names.source)")
             try topology.addGlobalStore(
                 store, names: names, topic: topic, key: key, value: value, make)
         }
@@ -126,7 +126,7 @@ public final class StreamsBuilder {
         }
     }
 
-    private func globalNames(_ named: String?) -> (source: String, processor: String) {
+    private func globalNodeNames(_ named: String?) -> (source: String, processor: String) {
         (
             graph.name("KSTREAM-SOURCE-", given: named, suffix: "-source"),
             graph.name("KTABLE-SOURCE-", given: named)
@@ -134,7 +134,7 @@ public final class StreamsBuilder {
     }
 }
 
-/// A table of which every instance has a complete copy. It is loaded before processing starts.
+/// A table of which every instance has a complete copy. The table is loaded before processing starts.
 public struct GlobalKTable<Key, Value>: Sendable {
     /// The name of the table's `KeyValueStore`.
     public let storeName: String

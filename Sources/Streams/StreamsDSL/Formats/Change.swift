@@ -16,28 +16,28 @@ struct Change<Value> {
                 let new = try change.new.map { try inner.serialize($0, context: context) }
                 let old = try change.old.map { try inner.serialize($0, context: context) }
                 switch (new, old) {
-                case (let new?, let old?): return varint(new.count) + new + old + [2]
+                case (let new?, let old?): return encodeVarint(new.count) + new + old + [2]
                 case (let new?, nil): return new + [1]
                 case (nil, let old?): return old + [0]
-                case (nil, nil): throw SerializationError("The table update has no value.")
+                case (nil, nil): throw SerializationError("The table update has neither an old value nor a new value.")
                 }
             },
             deserialize: { bytes, context in
-                func value(_ bytes: ArraySlice<UInt8>) throws -> Value {
+                func deserializeValue(_ bytes: ArraySlice<UInt8>) throws -> Value {
                     try inner.deserialize(Array(bytes), context: context)
                 }
                 var body = bytes.dropLast()
-                if bytes.last == 0 { return Change(old: try value(body)) }
-                if bytes.last == 1 { return Change(new: try value(body)) }
+                if bytes.last == 0 { return Change(old: try deserializeValue(body)) }
+                if bytes.last == 1 { return Change(new: try deserializeValue(body)) }
                 guard bytes.last == 2, let count = takeVarint(&body), count <= body.count else {
                     throw SerializationError("The record is not a valid table update.")
                 }
                 return Change(
-                    new: try value(body.prefix(count)), old: try value(body.dropFirst(count)))
+                    new: try deserializeValue(body.prefix(count)), old: try deserializeValue(body.dropFirst(count)))
             })
     }
 
-    private static func varint(_ count: Int) -> [UInt8] {
+    private static func encodeVarint(_ count: Int) -> [UInt8] {
         var rest = UInt(count) << 1
         var bytes: [UInt8] = []
         while rest >= 0x80 {

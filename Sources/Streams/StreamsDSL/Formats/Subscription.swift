@@ -75,16 +75,16 @@ struct SubscriptionResponse<Value> {
 /// Returns the 128-bit x64 MurmurHash3 of `bytes` with Kafka's seed, as two big-endian halves.
 func murmur3(_ bytes: [UInt8]) -> [UInt8] {
     let (c1, c2): (UInt64, UInt64) = (0x87C3_7B91_1142_53D5, 0x4CF5_AD43_2745_937F)
-    func rotated(_ value: UInt64, _ bits: UInt64) -> UInt64 { value << bits | value >> (64 - bits) }
+    func rotatedLeft(_ value: UInt64, _ bits: UInt64) -> UInt64 { value << bits | value >> (64 - bits) }
     /// Reads up to eight little-endian bytes.
-    func word(at start: Int) -> UInt64 {
+    func littleEndianWord(at start: Int) -> UInt64 {
         var word: UInt64 = 0
         for index in stride(from: min(start + 8, bytes.count) - 1, through: start, by: -1) {
             word = word << 8 | UInt64(bytes[index])
         }
         return word
     }
-    func finalized(_ hash: UInt64) -> UInt64 {
+    func finalizeHash(_ hash: UInt64) -> UInt64 {
         var hash = (hash ^ hash >> 33) &* 0xFF51_AFD7_ED55_8CCD
         hash = (hash ^ hash >> 33) &* 0xC4CE_B9FE_1A85_EC53
         return hash ^ hash >> 33
@@ -92,16 +92,16 @@ func murmur3(_ bytes: [UInt8]) -> [UInt8] {
     var (h1, h2): (UInt64, UInt64) = (104_729, 104_729)
     for start in stride(from: 0, to: bytes.count, by: 16) {
         let isFullBlock = start + 16 <= bytes.count
-        h1 ^= rotated(word(at: start) &* c1, 31) &* c2
-        if isFullBlock { h1 = (rotated(h1, 27) &+ h2) &* 5 &+ 0x52DC_E729 }
-        h2 ^= rotated(word(at: start + 8) &* c2, 33) &* c1
-        if isFullBlock { h2 = (rotated(h2, 31) &+ h1) &* 5 &+ 0x3849_5AB5 }
+        h1 ^= rotatedLeft(littleEndianWord(at: start) &* c1, 31) &* c2
+        if isFullBlock { h1 = (rotatedLeft(h1, 27) &+ h2) &* 5 &+ 0x52DC_E729 }
+        h2 ^= rotatedLeft(littleEndianWord(at: start + 8) &* c2, 33) &* c1
+        if isFullBlock { h2 = (rotatedLeft(h2, 31) &+ h1) &* 5 &+ 0x3849_5AB5 }
     }
     h1 ^= UInt64(bytes.count)
     h2 ^= UInt64(bytes.count)
     h1 &+= h2
     h2 &+= h1
-    (h1, h2) = (finalized(h1), finalized(h2))
+    (h1, h2) = (finalizeHash(h1), finalizeHash(h2))
     h1 &+= h2
     h2 &+= h1
     var result: [UInt8] = []

@@ -8,7 +8,7 @@ extension Serde {
     public static func timeWindowed<Key>(_ inner: Serde<Key>, size: Duration) -> Serde
     where Value == Windowed<Key> {
         let size = size.inMilliseconds
-        return windowed(inner, suffix: 8) { bytes, window in
+        return windowedSerde(inner, suffix: 8) { bytes, window in
             bytes.append(int64: window.start)
         } read: { bytes, index in
             let start = bytes.int64(at: index)
@@ -20,7 +20,7 @@ extension Serde {
     /// keys by the inner key alone.
     public static func sessionWindowed<Key>(_ inner: Serde<Key>) -> Serde
     where Value == Windowed<Key> {
-        windowed(inner, suffix: 16) { bytes, window in
+        windowedSerde(inner, suffix: 16) { bytes, window in
             bytes.append(int64: window.end)
             bytes.append(int64: window.start)
         } read: { bytes, index in
@@ -28,7 +28,7 @@ extension Serde {
         }
     }
 
-    private static func windowed<Key>(
+    private static func windowedSerde<Key>(
         _ inner: Serde<Key>, suffix: Int,
         write: @escaping @Sendable (inout [UInt8], Window) -> Void,
         read: @escaping @Sendable ([UInt8], Int) -> Window
@@ -42,7 +42,7 @@ extension Serde {
             deserialize: { bytes, context in
                 let end = bytes.count - suffix
                 guard end >= 0 else {
-                    throw SerializationError("The key is too short to contain a window.")
+                    throw SerializationError("The serialized windowed key is too short to contain the window's timestamps.")
                 }
                 let key = try inner.deserialize(Array(bytes[..<end]), context: context)
                 return Windowed(key, window: read(bytes, end))

@@ -22,11 +22,11 @@ final class GraphNode {
         case streamJoin(rightWindow: GraphNode)
     }
 
-    typealias Writer = (inout Topology, GraphNode) throws -> Void
+    typealias TopologyWriter = (inout Topology, GraphNode) throws -> Void
 
     /// The name of the topology node whose output is the operator's output.
     let name: String
-    var write: Writer
+    var write: TopologyWriter
     var traits: Traits = []
     var role = Role.processor
     /// The type of the operator's output records, if the optimizer needs it.
@@ -42,7 +42,7 @@ final class GraphNode {
     private(set) var parents: [GraphNode] = []
     private(set) var children: [GraphNode] = []
 
-    init(_ name: String, write: @escaping Writer) {
+    init(_ name: String, write: @escaping TopologyWriter) {
         self.name = name
         self.write = write
     }
@@ -75,7 +75,7 @@ final class GraphNode {
     func isChild(of node: GraphNode) -> Bool { parents.contains { $0 === node } }
 
     /// Returns the first match in a depth-first search that starts with this node and follows `edges`.
-    func first(along edges: (GraphNode) -> [GraphNode], where matches: (GraphNode) -> Bool)
+    func firstReachableNode(along edges: (GraphNode) -> [GraphNode], where matches: (GraphNode) -> Bool)
         -> GraphNode?
     {
         var visited: Set<ObjectIdentifier> = []

@@ -27,7 +27,7 @@ extension LogicalGraph {
             require(
                 main.reset == reset,
                 "\(main.node.name) and \(node.name) read the same topics with different offset reset policies. "
-                    + "Use one policy.")
+                    + "Give both sources the same policy.")
             for child in node.children {
                 node.removeChild(child)
                 main.node.addChild(child)
@@ -42,7 +42,7 @@ extension LogicalGraph {
         for node in nodes {
             if node.traits.contains(.changesKey) { candidates.append((node, [])) }
             guard case .implicitRepartition = node.role else { continue }
-            let origin = node.first(along: \.parents) {
+            let origin = node.firstReachableNode(along: \.parents) {
                 !$0.traits.isDisjoint(with: [.changesKey, .changesValue])
             }
             if let index = candidates.firstIndex(where: { $0.origin === origin }) {
@@ -69,7 +69,7 @@ extension LogicalGraph {
 
     private func mergeRepartitions(_ candidate: RepartitionGroup) {
         let origin = candidate.origin
-        // A node is no longer a descendant if an earlier merge has replaced it.
+        // A repartition node that an earlier merge has replaced is no longer a descendant of the origin.
         let repartitions = candidate.repartitions.filter {
             $0.outputType == origin.outputType && $0.ancestor(childOf: origin) != nil
         }
@@ -104,6 +104,6 @@ extension LogicalGraph {
 extension GraphNode {
     /// Returns this node or the first of its ancestors that is a child of `node`.
     fileprivate func ancestor(childOf node: GraphNode) -> GraphNode? {
-        first(along: \.parents) { $0.isChild(of: node) }
+        firstReachableNode(along: \.parents) { $0.isChild(of: node) }
     }
 }

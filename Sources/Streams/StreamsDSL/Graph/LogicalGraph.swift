@@ -49,7 +49,7 @@ final class LogicalGraph {
     }
 
     /// Returns an operator that has no parents yet.
-    func makeNode(_ name: String, write: @escaping GraphNode.Writer) -> GraphNode {
+    func makeNode(_ name: String, write: @escaping GraphNode.TopologyWriter) -> GraphNode {
         require(!isSealed, "Operator \(name) was added after build(). Use a new builder.")
         let node = GraphNode(name, write: write)
         nodes.append(node)
@@ -59,7 +59,7 @@ final class LogicalGraph {
     @discardableResult
     func add(
         _ name: String, after parents: [GraphNode], traits: GraphNode.Traits = [],
-        write: @escaping GraphNode.Writer
+        write: @escaping GraphNode.TopologyWriter
     ) -> GraphNode {
         let node = makeNode(name, write: write)
         node.traits = traits
@@ -111,7 +111,7 @@ final class LogicalGraph {
             let members = Set(group).intersection(sources).sorted()
             guard Set(members.compactMap { explicitPartitions[$0] }).count <= 1 else {
                 throw TopologyError(
-                    "The inputs \(members) of a join have different partition counts. Use one count for all inputs."
+                    "The inputs \(members) of a join have different partition counts. Give all inputs the same count."
                 )
             }
             if members.count > 1 { try topology.copartition(sources: members) }

@@ -20,14 +20,14 @@ struct Repartition<Key, Value> {
         let source = graph.name("KSTREAM-SOURCE-", given: given, suffix: "-source")
         let node = graph.makeNode(source) { topology, node in
             let keepsNullKeys =
-                node.first(along: \.children) { $0.traits.contains(.acceptsNullKeys) } != nil
+                node.firstReachableNode(along: \.children) { $0.traits.contains(.acceptsNullKeys) } != nil
             try topology.addOperator(filter, parents: node.parentNames) {
                 (context: ProcessorContext<Key, Value>) in
                 { (record: StreamRecord<Key, Value>) in
                     if keepsNullKeys || record.key != nil { try context.forward(record) }
                 }
             }
-            let (key, value) = try serdes.required(by: "Topic \(topic)")
+            let (key, value) = try serdes.requireSerde(by: "Topic \(topic)")
             try topology.addRepartitionTopic(topic, partitions: partitions)
             try topology.addSink(
                 sink, topic: topic, parents: [TopologyNode(named: filter)], key: key, value: value,

@@ -11,7 +11,7 @@ struct Aggregator<Key, Value, Aggregate>: Sendable {
     /// Combines the aggregates of two sessions.
     var merge: @Sendable (Key, Aggregate, Aggregate) throws -> Aggregate = { _, _, later in later }
 
-    static func folding(
+    static func foldingAggregator(
         from initial: @escaping @Sendable () throws -> Aggregate,
         onTombstone: (@Sendable (Key, Aggregate) throws -> Aggregate?)? = nil,
         _ add: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?
@@ -32,7 +32,7 @@ extension Aggregator where Aggregate == Int64 {
 }
 
 extension Aggregator where Aggregate == Value {
-    static func reducing(_ combine: @escaping @Sendable (Value, Value) throws -> Value) -> Self {
+    static func reducingAggregator(_ combine: @escaping @Sendable (Value, Value) throws -> Value) -> Self {
         Self(
             initial: { nil },
             add: { _, value, aggregate in
@@ -49,16 +49,16 @@ protocol AggregationKind<Key, ResultKey>: Sendable {
 
     /// The time in milliseconds between the end of a window and its closing, or nil without windows.
     var grace: Int64? { get }
-    func resultSerde(_ key: Serde<Key>) -> Serde<ResultKey>
-    func definition<Aggregate>(_ store: StoreSpec<Key, Aggregate>) throws -> any AnyStoreDefinition
-    func view<Aggregate>(_ store: StoreSpec<Key, Aggregate>) -> TableView<ResultKey, Aggregate>
-    func handler<Value, Aggregate>(
+    func resultKeySerde(_ key: Serde<Key>) -> Serde<ResultKey>
+    func storeDefinition<Aggregate>(_ store: StoreSpec<Key, Aggregate>) throws -> any AnyStoreDefinition
+    func makeTableView<Aggregate>(_ store: StoreSpec<Key, Aggregate>) -> TableView<ResultKey, Aggregate>
+    func makeRecordHandler<Value, Aggregate>(
         _ aggregator: Aggregator<Key, Value, Aggregate>, store: StoreSpec<Key, Aggregate>,
         context: ProcessorContext<ResultKey, Change<Aggregate>>, sendsOldValues: Bool
     ) throws -> RecordHandler<Key, Value>
 }
 
-/// The `handler` method of an ``AggregationKind``. Operators pass it on as a closure, because the compiler cannot
+/// The `makeRecordHandler` method of an ``AggregationKind``. Operators pass it on as a closure, because the compiler cannot
 /// specialize a call through the protocol for the application's types.
 typealias AggregationHandlerFactory<Key, Value, ResultKey, Aggregate> =
     @Sendable (
@@ -70,18 +70,18 @@ typealias AggregationHandlerFactory<Key, Value, ResultKey, Aggregate> =
 struct KeyedAggregation<Key>: AggregationKind {
     var grace: Int64? { nil }
 
-    func resultSerde(_ key: Serde<Key>) -> Serde<Key> { key }
+    func resultKeySerde(_ key: Serde<Key>) -> Serde<Key> { key }
 
-    func definition<Aggregate>(_ store: StoreSpec<Key, Aggregate>) throws -> any AnyStoreDefinition
+    func storeDefinition<Aggregate>(_ store: StoreSpec<Key, Aggregate>) throws -> any AnyStoreDefinition
     {
         try store.tableDefinition()
     }
 
-    func view<Aggregate>(_ store: StoreSpec<Key, Aggregate>) -> TableView<Key, Aggregate> {
+    func makeTableView<Aggregate>(_ store: StoreSpec<Key, Aggregate>) -> TableView<Key, Aggregate> {
         .store(store.name, history: store.history)
     }
 
-    func handler<Value, Aggregate>(
+    func makeRecordHandler<Value, Aggregate>(
         _ aggregator: Aggregator<Key, Value, Aggregate>, store: StoreSpec<Key, Aggregate>,
         context: ProcessorContext<Key, Change<Aggregate>>, sendsOldValues: Bool
     ) throws -> RecordHandler<Key, Value> {
@@ -108,7 +108,7 @@ struct EmitThrottle {
     }
 
     /// Returns true at most once per interval of wall-clock time.
-    mutating func permits(at now: Int64) -> Bool {
+    mutating func permitsEmission(at now: Int64) -> Bool {
         guard now >= nextTime else { return false }
         nextTime = now.saturatingAdd(interval)
         return true

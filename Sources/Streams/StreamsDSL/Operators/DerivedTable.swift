@@ -9,7 +9,7 @@ struct DerivedTable<Key, Value, NewValue>: Sendable {
     let make: Factory
 
     /// Returns the table's processor. With `skipsEmptyUpdates`, it does not forward the deletion of an absent row.
-    func handler(
+    func makeRecordHandler(
         _ context: ProcessorContext<Key, Change<NewValue>>, sendsOldValues: Bool,
         skipsEmptyUpdates: Bool
     ) throws -> RecordHandler<Key, Change<Value>> {
@@ -32,7 +32,7 @@ struct DerivedTable<Key, Value, NewValue>: Sendable {
     }
 
     /// Returns a view that applies the function for each lookup. The function uses `stores`.
-    func view(over parent: TableView<Key, Value>, stores: [String]) -> TableView<Key, NewValue> {
+    func makeTableView(over parent: TableView<Key, Value>, stores: [String]) -> TableView<Key, NewValue> {
         TableView(stores: parent.stores + stores, history: parent.history) { context in
             let (lookup, transform) = (try parent.open(context), try make(context))
             return { key, time in

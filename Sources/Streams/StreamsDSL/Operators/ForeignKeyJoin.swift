@@ -18,10 +18,10 @@ struct ForeignKeyJoin<Key, Value, ForeignKey, ForeignValue, Result>: Sendable {
     let joiner: @Sendable (Key, Value, ForeignValue?) throws -> Result?
 
     /// Returns the processor that turns updates of the left table into subscriptions.
-    func send(_ context: ProcessorContext<ForeignKey, Subscription>, isVersioned: Bool) throws
+    func makeSubscriptionSender(_ context: ProcessorContext<ForeignKey, Subscription>, isVersioned: Bool) throws
         -> RecordHandler<Key, Change<Value>>
     {
-        let (keys, foreignKeys, values) = try codecs(in: context)
+        let (keys, foreignKeys, values) = try makeTopicSerdes(in: context)
         return { record in
             guard let key = record.key, let change = record.value else {
                 return context.dropForMissingKey()
@@ -41,7 +41,7 @@ struct ForeignKeyJoin<Key, Value, ForeignKey, ForeignValue, Result>: Sendable {
                 try context.forward(record.withKey(key).withValue(subscription))
             }
             if !isLeftJoin, new == nil {
-                if change.new != nil { context.recordDropped("The foreign key is null.") }
+                if change.new != nil { context.recordDropped("The foreign-key extractor returned null for the row.") }
                 if old != nil { try send(.unsubscribeAndRespond, to: old) }
                 return
             }
@@ -56,17 +56,17 @@ struct ForeignKeyJoin<Key, Value, ForeignKey, ForeignValue, Result>: Sendable {
     }
 
     /// Returns the processor that stores subscriptions.
-    func receive(_ context: ProcessorContext<ForeignKey, Subscription>) throws
+    func makeSubscriptionReceiver(_ context: ProcessorContext<ForeignKey, Subscription>) throws
         -> RecordHandler<ForeignKey, Subscription>
     {
         let store: KeyValueStore<[UInt8], Subscription> = try context.store(named: storeName)
-        let foreignKeys = try codecs(in: context).foreignKeys
+        let foreignKeys = try makeTopicSerdes(in: context).foreignKeys
         return { record in
             guard let subscription = record.value,
                 record.key != nil || subscription.instruction == .respondAlways
             else { return context.dropForMissingKeyOrValue() }
             if let key = record.key {
-                let prefix = Self.prefix(try foreignKeys.encode(key, headers: record.headers))
+                let prefix = Self.subscriptionKeyPrefix(try foreignKeys.encode(key, headers: record.headers))
                 let isRemoved =
                     subscription.instruction == .unsubscribe
                     || subscription.instruction == .unsubscribeAndRespond
@@ -77,13 +77,13 @@ struct ForeignKeyJoin<Key, Value, ForeignKey, ForeignValue, Result>: Sendable {
     }
 
     /// Returns the processor that responds to a new subscription.
-    func respond(
+    func makeSubscriptionResponder(
         _ context: ProcessorContext<Key, Response>, from table: TableView<ForeignKey, ForeignValue>
     )
         throws -> RecordHandler<ForeignKey, Subscription>
     {
         let lookup = try table.open(context)
-        let keys = try codecs(in: context).keys
+        let keys = try makeTopicSerdes(in: context).keys
         return { record in
             guard let subscription = record.value, subscription.instruction != .unsubscribe else {
                 return
@@ -103,17 +103,17 @@ struct ForeignKeyJoin<Key, Value, ForeignKey, ForeignValue, Result>: Sendable {
     }
 
     /// Returns the processor that sends an update of the right table to all of its subscribers.
-    func publish(_ context: ProcessorContext<Key, Response>, isVersioned: Bool) throws
+    func makeForeignUpdatePublisher(_ context: ProcessorContext<Key, Response>, isVersioned: Bool) throws
         -> RecordHandler<ForeignKey, Change<ForeignValue>>
     {
         let store: KeyValueStore<[UInt8], Subscription> = try context.store(named: storeName)
-        let (keys, foreignKeys, _) = try codecs(in: context)
+        let (keys, foreignKeys, _) = try makeTopicSerdes(in: context)
         return { record in
             guard let key = record.key, let change = record.value else {
                 return context.dropForMissingKey()
             }
             if isVersioned, !change.isLatest { return context.dropOutOfOrderUpdate() }
-            let prefix = Self.prefix(try foreignKeys.encode(key, headers: record.headers))
+            let prefix = Self.subscriptionKeyPrefix(try foreignKeys.encode(key, headers: record.headers))
             try store.prefixScan(prefix).forEach { entry in
                 let response = Response(
                     hash: entry.value.hash, value: change.new,
@@ -125,11 +125,11 @@ struct ForeignKeyJoin<Key, Value, ForeignKey, ForeignValue, Result>: Sendable {
     }
 
     /// Returns the processor that joins a response with the current left row.
-    func resolve(_ context: ProcessorContext<Key, Result>, with table: TableView<Key, Value>) throws
+    func makeResponseResolver(_ context: ProcessorContext<Key, Result>, with table: TableView<Key, Value>) throws
         -> RecordHandler<Key, Response>
     {
         let lookup = try table.open(context)
-        let values = try codecs(in: context).values
+        let values = try makeTopicSerdes(in: context).values
         return { record in
             guard let key = record.key, let response = record.value else {
                 return context.dropForMissingKeyOrValue()
@@ -137,7 +137,7 @@ struct ForeignKeyJoin<Key, Value, ForeignKey, ForeignValue, Result>: Sendable {
             let row = try lookup(key, .max)?.value
             let hash = try row.map { murmur3(try values.encode($0, headers: record.headers)) }
             guard hash == response.hash else {
-                return context.recordDropped("The left row has changed since it subscribed.")
+                return context.recordDropped("The foreign-key response is outdated, because the left row has changed.")
             }
             var result: Result?
             if let row, isLeftJoin || response.value != nil {
@@ -148,19 +148,19 @@ struct ForeignKeyJoin<Key, Value, ForeignKey, ForeignValue, Result>: Sendable {
     }
 
     /// Returns the prefix of the subscription store's keys for one foreign key. The primary key follows the prefix.
-    private static func prefix(_ foreignKey: [UInt8]) -> [UInt8] {
+    private static func subscriptionKeyPrefix(_ foreignKey: [UInt8]) -> [UInt8] {
         var bytes: [UInt8] = []
         bytes.append(sized: foreignKey)
         return bytes
     }
 
     /// Returns the serdes with Kafka's pseudo-topics, which give each serde its own subject in a schema registry.
-    private func codecs(in context: ProcessingContext) throws -> (
+    private func makeTopicSerdes(in context: ProcessingContext) throws -> (
         keys: TopicSerde<Key>, foreignKeys: TopicSerde<ForeignKey>, values: TopicSerde<Value>
     ) {
         let user = "Topic \(subscriptionTopic)"
-        let (key, value) = try left.required(by: user)
-        let foreignKey = try right.key.required(by: user)
+        let (key, value) = try left.requireSerde(by: user)
+        let foreignKey = try right.key.requireSerde(by: user)
         return (
             TopicSerde(key, topic: subscriptionTopic + "-pk", isKey: true, in: context),
             TopicSerde(foreignKey, topic: subscriptionTopic + "-fk", isKey: true, in: context),

@@ -1,30 +1,30 @@
 import Serialization
 import StreamsCore
 
-/// An aggregation in sessions.
+/// An aggregation of a stream in session windows.
 struct SessionAggregation<Key>: AggregationKind {
     let windows: SessionWindows
     let emit: EmitStrategy
 
     var grace: Int64? { windows.gap.saturatingAdd(windows.grace) }
 
-    func resultSerde(_ key: Serde<Key>) -> Serde<Windowed<Key>> { .sessionWindowed(key) }
+    func resultKeySerde(_ key: Serde<Key>) -> Serde<Windowed<Key>> { .sessionWindowed(key) }
 
-    func definition<Aggregate>(_ store: StoreSpec<Key, Aggregate>) throws -> any AnyStoreDefinition
+    func storeDefinition<Aggregate>(_ store: StoreSpec<Key, Aggregate>) throws -> any AnyStoreDefinition
     {
         guard windows.gap > 0, windows.grace >= 0 else {
             throw TopologyError(
                 "The sessions of store \(store.name) are not valid. The gap must be at least 1 ms, and the grace "
                     + "period must not be negative.")
         }
-        let (key, value) = try store.serdes.required(by: "Store \(store.name)")
+        let (key, value) = try store.serdes.requireSerde(by: "Store \(store.name)")
         let retention = try store.retention(atLeast: windows.gap.saturatingAdd(windows.grace))
-        return store.configured(
+        return store.applyingOptions(
             Stores.session(store.name, key: key, value: value, retention: retention)
         ).withCaching(store.settings.isCached && emit == .onUpdate)
     }
 
-    func view<Aggregate>(_ store: StoreSpec<Key, Aggregate>) -> TableView<Windowed<Key>, Aggregate>
+    func makeTableView<Aggregate>(_ store: StoreSpec<Key, Aggregate>) -> TableView<Windowed<Key>, Aggregate>
     {
         TableView(stores: [store.name]) { context in
             let store: SessionStore<Key, Aggregate> = try context.store(named: store.name)
@@ -33,13 +33,13 @@ struct SessionAggregation<Key>: AggregationKind {
         }
     }
 
-    func handler<Value, Aggregate>(
+    func makeRecordHandler<Value, Aggregate>(
         _ aggregator: Aggregator<Key, Value, Aggregate>, store: StoreSpec<Key, Aggregate>,
         context: ProcessorContext<Windowed<Key>, Change<Aggregate>>, sendsOldValues: Bool
     ) throws -> RecordHandler<Key, Value> {
         let processor = try SessionProcessor(
             self, aggregator, spec: store, context: context, sendsOldValues: sendsOldValues)
-        context.onQuietInput(processor.advance(to:))
+        context.onQuietInput(processor.advanceStreamTime(to:))
         return processor.process
     }
 }
@@ -120,13 +120,13 @@ private final class SessionProcessor<Key, Value, Aggregate> {
             try store.put(session, aggregate, headers: [])
             try forward(session, Change(new: aggregate))
         }
-        if kind.emit == .onWindowClose, throttle.permits(at: context.wallClockTime) {
+        if kind.emit == .onWindowClose, throttle.permitsEmission(at: context.wallClockTime) {
             try emitClosedSessions(headers: record.headers)
         }
     }
 
     /// Advances stream time while the input is quiet, and emits the sessions that close.
-    func advance(to time: Int64) throws {
+    func advanceStreamTime(to time: Int64) throws {
         streamTime = max(streamTime, time)
         if kind.emit == .onWindowClose { try emitClosedSessions(headers: []) }
     }

@@ -6,7 +6,7 @@ import StreamsCore
 extension TimeWindowProcessor {
     private typealias StoredWindow = StoreEntry<Windowed<Key>, Aggregate>
 
-    func processSliding(_ record: StreamRecord<Key, Value>) throws {
+    func addToSlidingWindows(_ record: StreamRecord<Key, Value>) throws {
         guard let key = record.key, record.value != nil else {
             return context.dropForMissingKeyOrValue()
         }
@@ -43,7 +43,7 @@ extension TimeWindowProcessor {
             } else if stored.timestamp < time {
                 previousTime = stored.timestamp
             } else {
-                // An earlier record with this timestamp has created all windows.
+                // An earlier record with this timestamp has already created all windows that this record needs.
                 return
             }
         }

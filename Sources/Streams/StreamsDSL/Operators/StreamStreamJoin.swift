@@ -20,7 +20,7 @@ struct StreamStreamJoin<Key, Left, Right, Result>: Sendable {
     let joiner: @Sendable (Key?, Left?, Right?) throws -> Result?
 
     /// Returns the processor that adds each record of one side to its window store, after the join has processed it.
-    static func windowHandler<Value>(storeName: String, context: ProcessorContext<Key, Value>)
+    static func makeWindowStoreHandler<Value>(storeName: String, context: ProcessorContext<Key, Value>)
         throws -> RecordHandler<Key, Value>
     {
         let store: WindowStore<Key, Value> = try context.store(named: storeName)
@@ -33,15 +33,15 @@ struct StreamStreamJoin<Key, Left, Right, Result>: Sendable {
         }
     }
 
-    func leftHandler(_ context: Context) throws -> RecordHandler<Key, Left> {
-        try handler(context, isLeft: true, encode: serdes.left, join: joiner)
+    func makeLeftHandler(_ context: Context) throws -> RecordHandler<Key, Left> {
+        try makeRecordHandler(context, isLeft: true, encode: serdes.left, join: joiner)
     }
 
-    func rightHandler(_ context: Context) throws -> RecordHandler<Key, Right> {
-        try handler(context, isLeft: false, encode: serdes.right) { try joiner($0, $2, $1) }
+    func makeRightHandler(_ context: Context) throws -> RecordHandler<Key, Right> {
+        try makeRecordHandler(context, isLeft: false, encode: serdes.right) { try joiner($0, $2, $1) }
     }
 
-    private func handler<Value, Other>(
+    private func makeRecordHandler<Value, Other>(
         _ context: Context, isLeft: Bool, encode serde: Serde<Value>,
         join: @escaping (Key?, Value?, Other?) throws -> Result?
     ) throws -> RecordHandler<Key, Value> {
@@ -51,19 +51,19 @@ struct StreamStreamJoin<Key, Left, Right, Result>: Sendable {
         let keepsUnmatched = type == .outer || (type == .left && isLeft)
         let unmatched =
             try type == .inner
-            ? nil : context.shared(unmatchedStore) { try UnmatchedRecords(self, context: context) }
+            ? nil : context.sharedObject(unmatchedStore) { try UnmatchedRecords(self, context: context) }
         let values = TopicSerde(
             serde, topic: unmatchedStore + "-changelog", isKey: false, in: context)
         return { record in
             let time = record.timestamp
-            unmatched?.observe(time)
+            unmatched?.observeTimestamp(time)
             if keepsUnmatched, record.key == nil, record.value != nil {
                 return try context.forward(record.withValue(join(nil, record.value, nil)))
             }
             guard let key = record.key, let value = record.value else {
                 return context.dropForMissingKeyOrValue()
             }
-            try unmatched?.emitIfDue(at: time, after: after, headers: record.headers, to: context)
+            try unmatched?.emitUnmatchedIfDue(at: time, after: after, headers: record.headers, to: context)
             let last = max(time.saturatingAdd(after), 0)
             let matches = try others.fetch(
                 key, from: max(time.saturatingSubtract(before), 0), through: last)
@@ -86,7 +86,7 @@ struct StreamStreamJoin<Key, Left, Right, Result>: Sendable {
     }
 
     /// Returns the processor that joins a stream with itself through one store (KIP-862).
-    func selfJoinHandler(_ context: Context) throws -> RecordHandler<Key, Left> {
+    func makeSelfJoinHandler(_ context: Context) throws -> RecordHandler<Key, Left> {
         guard let join = joiner as? @Sendable (Key?, Left?, Left?) throws -> Result? else {
             throw ProcessorError("The two sides of a self-join have different value types.")
         }
@@ -97,12 +97,12 @@ struct StreamStreamJoin<Key, Left, Right, Result>: Sendable {
                 return context.dropForMissingKeyOrValue()
             }
             let time = record.timestamp
-            func emit(_ left: Left, _ right: Left, otherTime: Int64) throws {
+            func emitJoinResult(_ left: Left, _ right: Left, otherTime: Int64) throws {
                 var result = record.withValue(try join(key, left, right))
                 result.timestamp = max(time, otherTime)
                 try context.forward(result)
             }
-            func matches(before: Int64, after: Int64) throws -> StoreIterator<
+            func fetchMatches(before: Int64, after: Int64) throws -> StoreIterator<
                 StoreEntry<Windowed<Key>, Left>
             > {
                 try store.fetch(
@@ -111,17 +111,17 @@ struct StreamStreamJoin<Key, Left, Right, Result>: Sendable {
             }
             streamTime = max(streamTime, time)
             var needsSelfMatch = time > (streamTime - window.retention).saturatingAdd(1)
-            try matches(before: window.before, after: window.after).forEach {
-                try emit(value, $0.value, otherTime: $0.key.window.start)
+            try fetchMatches(before: window.before, after: window.after).forEach {
+                try emitJoinResult(value, $0.value, otherTime: $0.key.window.start)
             }
-            try matches(before: window.after, after: window.before).forEach { match in
+            try fetchMatches(before: window.after, after: window.before).forEach { match in
                 if needsSelfMatch, match.key.window.start > time {
                     needsSelfMatch = false
-                    try emit(value, value, otherTime: time)
+                    try emitJoinResult(value, value, otherTime: time)
                 }
-                try emit(match.value, value, otherTime: match.key.window.start)
+                try emitJoinResult(match.value, value, otherTime: match.key.window.start)
             }
-            if needsSelfMatch { try emit(value, value, otherTime: time) }
+            if needsSelfMatch { try emitJoinResult(value, value, otherTime: time) }
         }
     }
 }
@@ -151,12 +151,12 @@ private final class UnmatchedRecords<Key, Left, Right, Result> {
         rightValues = TopicSerde(join.serdes.right, topic: topic, isKey: false, in: context)
         throttle = EmitThrottle(context)
         context.onQuietInput { [self] time in
-            observe(time)
-            try emitClosed(headers: [], to: context)
+            observeTimestamp(time)
+            try emitClosedRecords(headers: [], to: context)
         }
     }
 
-    func observe(_ time: Int64) { streamTime = max(streamTime, time) }
+    func observeTimestamp(_ time: Int64) { streamTime = max(streamTime, time) }
 
     func add(_ key: Key, _ value: [UInt8], at time: Int64, isLeft: Bool) throws {
         minTime = min(minTime, time)
@@ -170,18 +170,18 @@ private final class UnmatchedRecords<Key, Left, Right, Result> {
         if try store.get(key) != nil { try store.put(key, nil) }
     }
 
-    func emitIfDue(
+    func emitUnmatchedIfDue(
         at time: Int64, after: Int64, headers: [RecordHeader],
         to context: ProcessorContext<Key, Result>
     ) throws {
         // As in Kafka, the sum overflows while `minTime` is unknown. The resulting scan finds restored records.
         guard time == streamTime, minTime &+ after &+ join.window.grace < streamTime,
-            throttle.permits(at: context.wallClockTime)
+            throttle.permitsEmission(at: context.wallClockTime)
         else { return }
-        try emitClosed(headers: headers, to: context)
+        try emitClosedRecords(headers: headers, to: context)
     }
 
-    private func emitClosed(headers: [RecordHeader], to context: ProcessorContext<Key, Result>)
+    private func emitClosedRecords(headers: [RecordHeader], to context: ProcessorContext<Key, Result>)
         throws
     {
         minTime = .max
@@ -189,7 +189,7 @@ private final class UnmatchedRecords<Key, Left, Right, Result> {
         let entries = store.all()
         while let entry = try entries.next() {
             guard entry.key.count >= 9 else {
-                throw SerializationError("A key of store \(join.unmatchedStore) is too short.")
+                throw SerializationError("A key of store \(join.unmatchedStore) is too short to contain a timestamp.")
             }
             let (time, isLeft) = (entry.key.int64(at: 0), entry.key[8] == 1)
             minTime = time

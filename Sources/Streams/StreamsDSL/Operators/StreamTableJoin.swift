@@ -8,7 +8,7 @@ struct StreamTableJoin<Key, Value, TableKey, TableValue, Result>: Sendable {
     let tableKey: @Sendable (Key?, Value) throws -> TableKey?
     let joiner: @Sendable (Key?, Value, TableValue?) throws -> Result?
 
-    func handler(_ context: ProcessorContext<Key, Result>) throws -> RecordHandler<Key, Value> {
+    func makeRecordHandler(_ context: ProcessorContext<Key, Result>) throws -> RecordHandler<Key, Value> {
         let lookup = try table.open(context)
         return { record in
             guard let value = record.value else { return context.dropForMissingKeyOrValue() }
@@ -49,13 +49,13 @@ final class GraceBuffer<Key, Value> {
         self.join = join
         try store.all().forEach { entry in
             guard entry.key.count >= 13 else {
-                throw SerializationError("A key of store \(storeName) is too short.")
+                throw SerializationError("A key of store \(storeName) is too short to contain a timestamp.")
             }
             streamTime = max(streamTime, entry.key.int64(at: 1))
             earliestTime = min(earliestTime, entry.key.int64(at: 1))
             sequence = max(sequence, entry.key.int32(at: entry.key.count - 4))
         }
-        context.onQuietInput(advance(to:))
+        context.onQuietInput(advanceStreamTime(to:))
     }
 
     func process(_ record: StreamRecord<Key, Value>) throws {
@@ -63,19 +63,19 @@ final class GraceBuffer<Key, Value> {
             record.timestamp >= streamTime.saturatingSubtract(grace)
         else { return try join(record) }
         sequence = (sequence &+ 1) & .max
-        var bytes = try Self.prefix(record.timestamp) + keys.encode(key, headers: record.headers)
+        var bytes = try Self.timeKeyPrefix(record.timestamp) + keys.encode(key, headers: record.headers)
         bytes.append(int32: sequence)
         let new = try values.encode(value, headers: record.headers)
         try store.put(bytes, BufferedRecord(context: context.recordContext, new: new))
         earliestTime = min(earliestTime, record.timestamp)
-        try advance(to: record.timestamp)
+        try advanceStreamTime(to: record.timestamp)
     }
 
-    private func advance(to time: Int64) throws {
+    private func advanceStreamTime(to time: Int64) throws {
         streamTime = max(streamTime, time)
         let due = streamTime.saturatingSubtract(grace)
         guard earliestTime <= due else { return }
-        let entries = try store.range(from: Self.prefix(earliestTime))
+        let entries = try store.range(from: Self.timeKeyPrefix(earliestTime))
         earliestTime = .max
         while let entry = try entries.next() {
             let buffered = entry.value.context
@@ -92,7 +92,7 @@ final class GraceBuffer<Key, Value> {
         }
     }
 
-    private static func prefix(_ time: Int64) -> [UInt8] {
+    private static func timeKeyPrefix(_ time: Int64) -> [UInt8] {
         var bytes: [UInt8] = [0]
         bytes.append(int64: time)
         return bytes

@@ -15,19 +15,19 @@ final class SuppressionState {
     /// The earliest buffer time, or `Int64.max` if there is no entry.
     private(set) var earliestTime = Int64.max
 
-    static func definition(_ name: String, changelog: Changelog) -> any AnyStoreDefinition {
+    static func storeDefinition(_ name: String, changelog: Changelog) -> any AnyStoreDefinition {
         Stores.keyValue(name, key: .bytes, value: BufferedRecord.serde).inMemory().withHeaders()
             .with(changelog)
     }
 
-    /// Returns the task's instance, which the suppression shares with the joins that read its table.
+    /// Returns the task's `SuppressionState`, which the suppression shares with the joins that read its table.
     static func open(_ name: String, in context: ProcessingContext) throws -> SuppressionState {
-        try context.shared(name) { try SuppressionState(name, context: context) }
+        try context.sharedObject(name) { try SuppressionState(name, context: context) }
     }
 
     private init(_ name: String, context: ProcessingContext) throws {
         store = try context.store(named: name)
-        try store.all().forEach { index($0.value, for: $0.key) }
+        try store.all().forEach { addToTimeIndex($0.value, for: $0.key) }
         context.beforeCommit(writeChanges)
     }
 
@@ -42,21 +42,21 @@ final class SuppressionState {
             (entry.bufferTime, entry.prior) = (existing.bufferTime, existing.prior)
             bytes += entry.estimatedSize - existing.estimatedSize
         } else {
-            index(entry, for: key)
+            addToTimeIndex(entry, for: key)
         }
         changes[key] = entry
     }
 
     func remove(_ entry: BufferedRecord, for key: [UInt8]) {
-        order.remove(Self.orderKey(entry.bufferTime, key))
+        order.remove(Self.timeIndexKey(entry.bufferTime, key))
         changes[key] = .some(nil)
         count -= 1
         bytes -= key.count + entry.estimatedSize
         earliestTime = order.first?.value.time ?? .max
     }
 
-    private func index(_ entry: BufferedRecord, for key: [UInt8]) {
-        order.set((entry.bufferTime, key), for: Self.orderKey(entry.bufferTime, key))
+    private func addToTimeIndex(_ entry: BufferedRecord, for key: [UInt8]) {
+        order.set((entry.bufferTime, key), for: Self.timeIndexKey(entry.bufferTime, key))
         count += 1
         bytes += key.count + entry.estimatedSize
         earliestTime = min(earliestTime, entry.bufferTime)
@@ -70,7 +70,7 @@ final class SuppressionState {
         changes.removeAll()
     }
 
-    private static func orderKey(_ time: Int64, _ key: [UInt8]) -> [UInt8] {
+    private static func timeIndexKey(_ time: Int64, _ key: [UInt8]) -> [UInt8] {
         var bytes: [UInt8] = []
         bytes.append(int64: time ^ .min)
         return bytes + key
@@ -88,10 +88,10 @@ struct Suppression<Key, Value>: Sendable {
     let serdes: SerdePair<Key, Value>
 
     /// Returns a view that hides the updates that are still buffered.
-    func view(over parent: TableView<Key, Value>) -> TableView<Key, Value> {
+    func makeTableView(over parent: TableView<Key, Value>) -> TableView<Key, Value> {
         TableView(stores: [storeName] + parent.stores) { context in
             let state = try SuppressionState.open(storeName, in: context)
-            let (keys, values) = try codecs(in: context)
+            let (keys, values) = try makeTopicSerdes(in: context)
             let lookup = try parent.open(context)
             return { key, _ in
                 guard let entry = try state.entry(for: keys.encode(key)) else {
@@ -102,13 +102,13 @@ struct Suppression<Key, Value>: Sendable {
         }
     }
 
-    func handler(_ context: ProcessorContext<Key, Change<Value>>) throws
+    func makeRecordHandler(_ context: ProcessorContext<Key, Change<Value>>) throws
         -> RecordHandler<Key, Change<Value>>
     {
         let state = try SuppressionState.open(storeName, in: context)
-        let (keys, values) = try codecs(in: context)
+        let (keys, values) = try makeTopicSerdes(in: context)
         var streamTime: Int64 = -1
-        func emit(while isDue: () -> Bool) throws {
+        func emitOldestRecords(while isDue: () -> Bool) throws {
             while isDue(), let key = state.firstKey, let entry = try state.entry(for: key) {
                 defer { state.remove(entry, for: key) }
                 if entry.new == nil, windowEnd != nil { continue }
@@ -122,12 +122,12 @@ struct Suppression<Key, Value>: Sendable {
                 try context.withRecordContext(entry.context) { try context.forward(record) }
             }
         }
-        func advance(to time: Int64) throws {
+        func advanceStreamTime(to time: Int64) throws {
             streamTime = max(streamTime, time)
-            try emit { state.earliestTime <= streamTime.saturatingSubtract(delay) }
+            try emitOldestRecords { state.earliestTime <= streamTime.saturatingSubtract(delay) }
         }
-        func isFull() -> Bool { state.count > buffer.maxRecords || state.bytes > buffer.maxBytes }
-        context.onQuietInput(advance)
+        func isBufferFull() -> Bool { state.count > buffer.maxRecords || state.bytes > buffer.maxBytes }
+        context.onQuietInput(advanceStreamTime)
         return { record in
             guard let key = record.key else { return context.dropForMissingKey() }
             let old = try record.value?.old.map { try values.encode($0, headers: record.headers) }
@@ -136,21 +136,21 @@ struct Suppression<Key, Value>: Sendable {
                 new: try record.value?.new.map { try values.encode($0, headers: record.headers) },
                 bufferTime: windowEnd?(key) ?? record.timestamp)
             try state.put(entry, for: keys.encode(key, headers: record.headers))
-            try advance(to: record.timestamp)
-            guard isFull() else { return }
+            try advanceStreamTime(to: record.timestamp)
+            guard isBufferFull() else { return }
             guard buffer.whenFull == .emitEarly else {
                 throw ProcessorError(
                     "The suppression buffer is full, with \(state.count) records and \(state.bytes) bytes. "
-                        + "Increase its limits.")
+                        + "Increase the buffer's maxRecords or maxBytes.")
             }
-            try emit(while: isFull)
+            try emitOldestRecords(while: isBufferFull)
         }
     }
 
-    private func codecs(in context: ProcessingContext) throws -> (
+    private func makeTopicSerdes(in context: ProcessingContext) throws -> (
         TopicSerde<Key>, TopicSerde<Value>
     ) {
-        let (key, value) = try serdes.required(by: "Store \(storeName)")
+        let (key, value) = try serdes.requireSerde(by: "Store \(storeName)")
         let topic = storeName + "-changelog"
         return (
             TopicSerde(key, topic: topic, isKey: true, in: context),

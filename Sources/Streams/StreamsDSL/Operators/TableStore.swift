@@ -139,9 +139,9 @@ final class TableStore<Key, Value> {
 }
 
 extension ProcessingContext {
-    func dropForMissingKey() { recordDropped("The key is null.") }
+    func dropForMissingKey() { recordDropped("The record's key is null.") }
 
-    func dropForMissingKeyOrValue() { recordDropped("The key or the value is null.") }
+    func dropForMissingKeyOrValue() { recordDropped("The record's key or value is null.") }
 
     /// Calls `body` with `context` as the current record.
     func withRecordContext<Result>(_ context: RecordContext, _ body: () throws -> Result) rethrows

@@ -16,7 +16,7 @@ struct TableJoinSide<Key, Value, Other, Result>: Sendable {
         return try joiner(key, value, other)
     }
 
-    func handler(
+    func makeRecordHandler(
         _ context: ProcessorContext<Key, Change<Result>>, isVersioned: Bool, sendsOldValues: Bool
     ) throws -> RecordHandler<Key, Change<Value>> {
         let lookup = try other.open(context)
@@ -38,7 +38,7 @@ struct TableJoinSide<Key, Value, Other, Result>: Sendable {
     }
 
     /// Returns a view that computes the join for each lookup.
-    func view(this: TableView<Key, Value>) -> TableView<Key, Result> {
+    func makeTableView(this: TableView<Key, Value>) -> TableView<Key, Result> {
         TableView(stores: this.stores + other.stores) { context in
             let (lookup, lookupOther) = (try this.open(context), try other.open(context))
             return { key, _ in

@@ -8,11 +8,11 @@ struct TimeWindowAggregation<Key>: AggregationKind {
 
     var grace: Int64? { windows.grace }
 
-    func resultSerde(_ key: Serde<Key>) -> Serde<Windowed<Key>> {
+    func resultKeySerde(_ key: Serde<Key>) -> Serde<Windowed<Key>> {
         .timeWindowed(key, size: .milliseconds(windows.size))
     }
 
-    func definition<Aggregate>(_ store: StoreSpec<Key, Aggregate>) throws -> any AnyStoreDefinition
+    func storeDefinition<Aggregate>(_ store: StoreSpec<Key, Aggregate>) throws -> any AnyStoreDefinition
     {
         guard windows.isValid else {
             throw TopologyError(
@@ -21,18 +21,18 @@ struct TimeWindowAggregation<Key>: AggregationKind {
         }
         if case .unlimited = windows.kind, emit == .onWindowClose {
             throw TopologyError(
-                "The unlimited window of store \(store.name) never closes. Emit on update instead.")
+                "The unlimited window of store \(store.name) never closes. Use EmitStrategy.onUpdate instead.")
         }
-        let (key, value) = try store.serdes.required(by: "Store \(store.name)")
+        let (key, value) = try store.serdes.requireSerde(by: "Store \(store.name)")
         let definition = Stores.window(
             store.name, key: key, value: value, windowSize: .milliseconds(windows.size),
             retention: try store.retention(atLeast: windows.minimumRetention))
         // As in Kafka, sliding windows that emit on close have no cache.
         let allowsCache = emit == .onUpdate || windows.kind != .sliding
-        return store.configured(definition).withCaching(store.settings.isCached && allowsCache)
+        return store.applyingOptions(definition).withCaching(store.settings.isCached && allowsCache)
     }
 
-    func view<Aggregate>(_ store: StoreSpec<Key, Aggregate>) -> TableView<Windowed<Key>, Aggregate>
+    func makeTableView<Aggregate>(_ store: StoreSpec<Key, Aggregate>) -> TableView<Windowed<Key>, Aggregate>
     {
         TableView(stores: [store.name]) { context in
             let store: WindowStore<Key, Aggregate> = try context.store(named: store.name)
@@ -40,15 +40,15 @@ struct TimeWindowAggregation<Key>: AggregationKind {
         }
     }
 
-    func handler<Value, Aggregate>(
+    func makeRecordHandler<Value, Aggregate>(
         _ aggregator: Aggregator<Key, Value, Aggregate>, store: StoreSpec<Key, Aggregate>,
         context: ProcessorContext<Windowed<Key>, Change<Aggregate>>, sendsOldValues: Bool
     ) throws -> RecordHandler<Key, Value> {
         let processor = try TimeWindowProcessor(
             self, aggregator, storeName: store.name, context: context,
             sendsOldValues: sendsOldValues)
-        context.onQuietInput(processor.advance(to:))
-        return windows.kind == .sliding ? processor.processSliding : processor.processFixed
+        context.onQuietInput(processor.advanceStreamTime(to:))
+        return windows.kind == .sliding ? processor.addToSlidingWindows : processor.addToFixedWindows
     }
 }
 
@@ -85,14 +85,14 @@ final class TimeWindowProcessor<Key, Value, Aggregate> {
         }
         forwarder = nil
         if let closeTime = context[metadata: storeName] {
-            firstPendingStart = max(lastClosedStart(at: closeTime).saturatingAdd(1), 0)
+            firstPendingStart = max(lastClosedWindowStart(at: closeTime).saturatingAdd(1), 0)
         }
         store.retain(from: firstPendingStart)
     }
 
     var closeTime: Int64 { streamTime.saturatingSubtract(windows.grace) }
 
-    func processFixed(_ record: StreamRecord<Key, Value>) throws {
+    func addToFixedWindows(_ record: StreamRecord<Key, Value>) throws {
         guard let key = record.key else { return context.dropForMissingKey() }
         streamTime = max(streamTime, record.timestamp)
         switch windows.kind {
@@ -105,13 +105,13 @@ final class TimeWindowProcessor<Key, Value, Aggregate> {
             }
         case .unlimited(let start):
             if record.timestamp >= start { try add(record, key: key, toWindowAt: start) }
-        case .sliding: preconditionFailure("Sliding windows use processSliding")
+        case .sliding: preconditionFailure("Sliding windows use addToSlidingWindows")
         }
         try emitClosedWindowsIfDue(headers: record.headers)
     }
 
     /// Advances stream time while the input is quiet, and emits the windows that close.
-    func advance(to time: Int64) throws {
+    func advanceStreamTime(to time: Int64) throws {
         streamTime = max(streamTime, time)
         if forwarder == nil { try emitClosedWindows(headers: []) }
     }
@@ -127,7 +127,7 @@ final class TimeWindowProcessor<Key, Value, Aggregate> {
     }
 
     func emitClosedWindowsIfDue(headers: [RecordHeader]) throws {
-        guard forwarder == nil, throttle.permits(at: context.wallClockTime) else { return }
+        guard forwarder == nil, throttle.permitsEmission(at: context.wallClockTime) else { return }
         try emitClosedWindows(headers: headers)
     }
 
@@ -146,14 +146,14 @@ final class TimeWindowProcessor<Key, Value, Aggregate> {
             Windowed(key, window: window), change, at: time, headers: record.headers)
     }
 
-    private func lastClosedStart(at closeTime: Int64) -> Int64 {
+    private func lastClosedWindowStart(at closeTime: Int64) -> Int64 {
         // A sliding window includes its end.
         closeTime.saturatingSubtract(windows.size).saturatingSubtract(
             windows.kind == .sliding ? 1 : 0)
     }
 
     private func emitClosedWindows(headers: [RecordHeader]) throws {
-        let last = lastClosedStart(at: closeTime)
+        let last = lastClosedWindowStart(at: closeTime)
         guard last >= firstPendingStart else { return }
         // The search reads whole segments, so it is skipped if no window starts in the range.
         if case .hopping(let advance) = windows.kind, last / advance * advance < firstPendingStart {

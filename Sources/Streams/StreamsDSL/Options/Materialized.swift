@@ -97,9 +97,9 @@ public struct StreamJoined<Key, Left, Right>: Sendable {
 public struct TableJoined<Key, ForeignKey>: Sendable {
     /// The prefix of the names of the processors, the internal topics and the subscription store.
     public var name: String?
-    /// The partitioner of the left table. Set it only if that table does not use the default partitioner.
+    /// The partitioner of the left table. Set this property only if the table does not use the default partitioner.
     public var partitioner: (@Sendable (Key, _ partitionCount: Int32) throws -> Int32)?
-    /// The partitioner of the right table. Set it only if that table does not use the default partitioner.
+    /// The partitioner of the right table. Set this property only if the table does not use the default partitioner.
     public var foreignPartitioner:
         (@Sendable (ForeignKey, _ partitionCount: Int32) throws -> Int32)?
 

@@ -13,25 +13,25 @@ struct SerdePair<Key, Value>: Sendable {
         self.value = value ?? Self.defaultSerde()
     }
 
-    func overridden(key: Serde<Key>?, value: Serde<Value>?) -> Self {
+    func overridingSerdes(key: Serde<Key>?, value: Serde<Value>?) -> Self {
         Self(key ?? self.key, value ?? self.value)
     }
 
-    func required(by user: String) throws(TopologyError) -> (key: Serde<Key>, value: Serde<Value>) {
-        (try key.required(by: user), try value.required(by: user))
+    func requireSerde(by user: String) throws(TopologyError) -> (key: Serde<Key>, value: Serde<Value>) {
+        (try key.requireSerde(by: user), try value.requireSerde(by: user))
     }
 
     private static func defaultSerde<T>() -> Serde<T>? {
-        func serde<Provider: DefaultSerdeProviding>(of type: Provider.Type) -> Serde<T>? {
+        func providedSerde<Provider: DefaultSerdeProviding>(of type: Provider.Type) -> Serde<T>? {
             type.serde as? Serde<T>
         }
         guard let type = T.self as? any DefaultSerdeProviding.Type else { return nil }
-        return serde(of: type)
+        return providedSerde(of: type)
     }
 }
 
 extension Optional {
-    func required<T>(by user: String) throws(TopologyError) -> Serde<T> where Wrapped == Serde<T> {
+    func requireSerde<T>(by user: String) throws(TopologyError) -> Serde<T> where Wrapped == Serde<T> {
         guard let self else {
             throw TopologyError(
                 "\(user) has no serde for \(T.self). Pass a serde to the operator, or conform the type to "
@@ -54,7 +54,7 @@ struct StoreSpec<Key, Value>: Sendable {
         options: StreamsBuilderOptions, generatedName: @autoclosure () -> String
     ) {
         self.settings = settings ?? Materialized()
-        self.serdes = serdes.overridden(key: settings?.keySerde, value: settings?.valueSerde)
+        self.serdes = serdes.overridingSerdes(key: settings?.keySerde, value: settings?.valueSerde)
         self.options = options
         name = settings?.name ?? generatedName()
     }
@@ -69,15 +69,15 @@ struct StoreSpec<Key, Value>: Sendable {
 
     /// Returns the definition of a key-value or versioned store.
     func tableDefinition() throws -> any AnyStoreDefinition {
-        let (key, value) = try serdes.required(by: "Store \(name)")
+        let (key, value) = try serdes.requireSerde(by: "Store \(name)")
         guard let history = settings.history else {
-            return configured(Stores.keyValue(name, key: key, value: value))
+            return applyingOptions(Stores.keyValue(name, key: key, value: value))
         }
         guard settings.name != nil else {
             throw TopologyError(
                 "The versioned store \(name) has no name. Set a name in Materialized.")
         }
-        return configured(Stores.versioned(name, key: key, value: value, historyRetention: history))
+        return applyingOptions(Stores.versioned(name, key: key, value: value, historyRetention: history))
             .withHeaders(false)
     }
 
@@ -95,7 +95,7 @@ struct StoreSpec<Key, Value>: Sendable {
         return retention
     }
 
-    func configured<Store>(_ definition: StoreDefinition<Store>) -> StoreDefinition<Store> {
+    func applyingOptions<Store>(_ definition: StoreDefinition<Store>) -> StoreDefinition<Store> {
         definition.inMemory(isInMemory).withCaching(settings.isCached).withHeaders(storesHeaders)
             .with(settings.changelog)
     }

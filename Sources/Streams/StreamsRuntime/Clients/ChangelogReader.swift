@@ -112,29 +112,29 @@ final class ChangelogReader {
         var advanced: [ChangelogCursor] = []
         for chunk in chunks {
             guard let cursor = cursorsByPartition[chunk.partition] else { continue }
-            try apply(chunk, to: cursor)
+            try restoreChunk(chunk, to: cursor)
             advanced.append(cursor)
         }
         for cursor in cursors where cursor.position == nil {
             // Retention may have deleted every record, in which case no chunk ever arrives.
             guard let start = consumer.position(of: cursor.partition) else { continue }
-            try advance(cursor, by: [], to: start.rawValue)
+            try advanceCursor(cursor, by: [], to: start.rawValue)
         }
         return advanced
     }
 
-    private func apply(_ chunk: FetchedChunk, to cursor: ChangelogCursor) throws {
+    private func restoreChunk(_ chunk: FetchedChunk, to cursor: ChangelogCursor) throws {
         for batch in chunk.batches where cursor.needsFetching {
             var records: [InputRecord] = []
             _ = try chunk.decode(batch, into: &records)
-            try advance(cursor, by: records, to: batch.nextOffset.rawValue)
+            try advanceCursor(cursor, by: records, to: batch.nextOffset.rawValue)
         }
-        try advance(cursor, by: [], to: chunk.nextOffset.rawValue)
+        try advanceCursor(cursor, by: [], to: chunk.nextOffset.rawValue)
         // The consumer may have passed the cursor's end offset. Unassign the partition so that it seeks back later.
         if !cursor.needsFetching { assign(cursors) }
     }
 
-    private func advance(_ cursor: ChangelogCursor, by records: [InputRecord], to offset: Int64)
+    private func advanceCursor(_ cursor: ChangelogCursor, by records: [InputRecord], to offset: Int64)
         throws
     {
         let position = cursor.isBounded ? min(offset, cursor.endOffset ?? 0) : offset

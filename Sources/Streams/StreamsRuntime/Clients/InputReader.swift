@@ -115,21 +115,21 @@ final class InputReader {
         } catch .offsetOutOfRange(let partition, let offset) {
             let missing =
                 offset == .none ? "committed offset." : "offset \(offset.rawValue) any more."
-            try reset(
+            try resetPosition(
                 partition,
                 after:
                     "Topic \(partition.topic), partition \(partition.partition) has no \(missing)")
         } catch .topicRecreated(let partition) {
             let problem =
                 "Topic \(partition.topic), partition \(partition.partition) was deleted and created again."
-            try reset(partition, after: problem, to: .earliest)
+            try resetPosition(partition, after: problem, to: .earliest)
         } catch {
             throw error.threadError(failingTo: "read the input")
         }
     }
 
     /// Continues reading at `start`, or else according to the source's reset policy. Throws if that policy is `fail`.
-    private func reset(
+    private func resetPosition(
         _ partition: TopicPartition, after problem: String, to start: SourceOffsetReset? = nil
     )
         throws(ApplicationError)

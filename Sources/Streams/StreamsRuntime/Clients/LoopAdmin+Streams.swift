@@ -11,7 +11,7 @@ extension LoopAdmin {
         LoopAdmin(client, runtime: runtime, attemptTimeout: .seconds(3))
     }
 
-    /// Describes these topics, or all topics except Kafka's internal topics. Missing topics are omitted.
+    /// Describes the topics in `names`, or else all topics except Kafka's internal topics. Missing topics are omitted.
     package func fetchTopics(
         _ names: [String]?, createsMissingTopics: Bool = false,
         then: @escaping Completion<[String: TopicDescription]>
@@ -77,20 +77,20 @@ extension LoopAdmin {
 
     /// Fetches the IDs of all groups that the principal may describe, from every broker.
     func fetchGroupIDs(then: @escaping Completion<Set<String>>) {
-        func fetch(from brokers: ArraySlice<BrokerID>, adding found: Set<String>) {
+        func fetchRemainingGroupIDs(from brokers: ArraySlice<BrokerID>, adding found: Set<String>) {
             guard let broker = brokers.first else { return then(.success(found)) }
             send(ListGroupsRequest(), to: .node(broker)) { result in
                 switch result.flatMap({ $0.message.errorCode.result($0.message.groups) }) {
                 case .failure(let error): then(.failure(error))
                 case .success(let groups):
-                    fetch(
+                    fetchRemainingGroupIDs(
                         from: brokers.dropFirst(), adding: found.union(groups.map(\.groupID.text)))
                 }
             }
         }
         metadata(of: []) { result in
             guard let brokers = result.value?.brokers else { return then(result.map { _ in [] }) }
-            fetch(from: brokers[...], adding: [])
+            fetchRemainingGroupIDs(from: brokers[...], adding: [])
         }
     }
 }

@@ -44,12 +44,12 @@ final class PartitionCountCache {
         entry.nextRefresh = .distantFuture
         entries[topic] = entry
         cluster.fetchTopics([topic], createsMissingTopics: true) { [weak self] in
-            self?.received($0, for: topic)
+            self?.handleMetadataResult($0, for: topic)
         }
         return entry.count
     }
 
-    private func received(
+    private func handleMetadataResult(
         _ result: Result<[String: TopicDescription], ClientError>, for topic: String
     ) {
         if let count = result.value?[topic]?.partitions.count {

@@ -59,7 +59,7 @@ final class ThreadProducer {
         isReady = !settings.isExactlyOnce
         client = LoopProducer(
             settings.client("\(index)-producer"), producer: configuration, runtime: runtime)
-        client.onDelivery = { [weak self] in self?.delivered($0) }
+        client.onDelivery = { [weak self] in self?.handleDeliveryReport($0) }
         client.onBufferAvailable = wake
         guard !isReady else { return }
         client.perform(.initialize) { [weak self] error in
@@ -106,7 +106,7 @@ final class ThreadProducer {
                 return try appendCopies(of: output)
             }
         } catch {
-            reject(output, because: error)
+            rejectOutput(output, because: error)
             return true
         }
     }
@@ -156,7 +156,7 @@ final class ThreadProducer {
             try beginTransactionIfNeeded()
             guard try client.tryAppend(record, token: UInt64(token)) else { return false }
         } catch {
-            reject(output, because: error)
+            rejectOutput(output, because: error)
             return true
         }
         if output.record.origin.purpose == .changelog {
@@ -169,14 +169,14 @@ final class ThreadProducer {
 
     // MARK: Results
 
-    private func delivered(_ report: DeliveryReport) {
+    private func handleDeliveryReport(_ report: DeliveryReport) {
         if case .written(let base, _) = report.outcome, base != .none {
             let end = base.rawValue &+ Int64(report.tokens.count)
             endOffsets[report.partition] = max(endOffsets[report.partition] ?? 0, end)
         }
         for token in report.tokens.lazy.map(Int.init) {
             if case .failed(let error) = report.outcome, let output = inFlight[token] {
-                reject(output, because: error)
+                rejectOutput(output, because: error)
             }
             inFlight[token] = nil
             freeTokens.append(token)
@@ -184,7 +184,7 @@ final class ThreadProducer {
         wake()
     }
 
-    private func reject(_ output: Output, because cause: any Error) {
+    private func rejectOutput(_ output: Output, because cause: any Error) {
         guard failure == nil else { return }
         guard let error = cause as? ClientError else { return rejections.append((output, cause)) }
         let origin = output.record.origin
@@ -262,7 +262,7 @@ final class TaskCollector: RecordCollector {
 
 extension ProducerRecord {
     fileprivate init(_ record: OutputRecord, partition: Int32?) {
-        // The key and the value share one allocation.
+        // The record's key and value are copied into one buffer, which saves an allocation.
         let (keySize, valueSize) = (record.key?.count, record.value?.count)
         var writer = ByteWriter(capacity: (keySize ?? 0) + (valueSize ?? 0))
         if let key = record.key { writer.bytes(key) }

@@ -32,19 +32,19 @@ final class GroupMember {
     /// Joins the group. The member sends no request before this call.
     func start() {
         hasStarted = true
-        advance()
+        sendNextRequestIfDue()
     }
 
     /// Passes an event that returns no effects to the state machine.
     func notify(_ event: (inout MembershipStateMachine) -> Void) {
         event(&machine)
-        advance()
+        sendNextRequestIfDue()
     }
 
     /// Passes an event to the state machine and performs its effects.
     func handle(_ event: (inout MembershipStateMachine, _ now: Instant) -> [Effect]) {
         for effect in event(&machine, loop.now) { onEffect(effect) }
-        advance()
+        sendNextRequestIfDue()
     }
 
     func close(leavesGroup: Bool, stopsApplication: Bool) {
@@ -57,43 +57,43 @@ final class GroupMember {
     }
 
     /// Sends the request that is due, or sets a timer for it.
-    private func advance() {
+    private func sendNextRequestIfDue() {
         guard hasStarted else { return }
         if let pending = timer.take() { loop.cancelTimer(pending) }
         switch machine.nextRequest(now: loop.now) {
-        case .heartbeat(let request): heartbeat(request)
-        case .describe: describe()
+        case .heartbeat(let request): sendHeartbeat(request)
+        case .describe: fetchAssignment()
         case nil:
             guard machine.nextDeadline != .distantFuture else { return }
-            timer = loop.scheduleTimer(at: machine.nextDeadline) { [weak self] in self?.advance() }
+            timer = loop.scheduleTimer(at: machine.nextDeadline) { [weak self] in self?.sendNextRequestIfDue() }
         }
     }
 
-    private func heartbeat(_ request: StreamsGroupHeartbeatRequest) {
+    private func sendHeartbeat(_ request: StreamsGroupHeartbeatRequest) {
         let errorCode = { (response: StreamsGroupHeartbeatResponse) in response.errorCode }
         cluster.sendToCoordinator(of: groupID, request, errorCode: errorCode) {
             [weak self] result in
             self?.handle { machine, now in
                 switch result {
                 case .success(let reply):
-                    machine.received(
+                    machine.handleHeartbeatResponse(
                         reply.message, version: reply.version, isRetry: reply.isRetry, now: now)
-                case .failure(let error): machine.failed(error, now: now)
+                case .failure(let error): machine.handleRequestFailure(error, now: now)
                 }
             }
         }
     }
 
-    private func describe() {
+    private func fetchAssignment() {
         cluster.describeStreamsGroup(groupID) { [weak self, memberID] result in
             self?.handle { machine, now in
                 switch result {
-                case .success(let response): machine.described(response.member(memberID), now: now)
+                case .success(let response): machine.handleDescribedMember(response.member(memberID), now: now)
                 case .failure(let error):
-                    machine.described(nil, now: now)
+                    machine.handleDescribedMember(nil, now: now)
                         + [
                             .warn(
-                                "Fetching the member's assignment failed and is retried: \(error)")
+                                "The request for the member's assignment failed and will be retried: \(error)")
                         ]
                 }
             }

@@ -4,7 +4,7 @@ internal import WireMessages
 
 /// The policy for the statuses in heartbeat responses: which statuses cause a warning, and when they stop the instance.
 struct GroupStatusMonitor {
-    private enum Code: Int8 {
+    private enum GroupStatusCode: Int8 {
         case staleTopology, missingSourceTopics, incorrectlyPartitionedTopics, missingInternalTopics
         case shutdownApplication, assignmentDelayed
     }
@@ -19,7 +19,7 @@ struct GroupStatusMonitor {
     init(options: RuntimeOptions) { self.options = options }
 
     var isGroupReady: Bool {
-        [Code.missingSourceTopics, .missingInternalTopics, .assignmentDelayed].allSatisfy {
+        [GroupStatusCode.missingSourceTopics, .missingInternalTopics, .assignmentDelayed].allSatisfy {
             since[$0.rawValue] == nil
         }
     }
@@ -35,7 +35,7 @@ struct GroupStatusMonitor {
         for status in statuses {
             let age = now - (since[status.statusCode] ?? now)
             let detail = status.statusDetail
-            switch Code(rawValue: status.statusCode) {
+            switch GroupStatusCode(rawValue: status.statusCode) {
             case .missingSourceTopics:
                 if age >= options.missingTopicTimeout {
                     throw ApplicationError(

@@ -16,26 +16,26 @@ extension StreamsGroupHeartbeatRequest {
         rackID = context.settings.consumer.rack.isEmpty ? nil : context.settings.consumer.rack
         rebalanceTimeoutMs = Int32(clamping: options.maxPollInterval.inMilliseconds)
         userEndpoint = options.applicationServer.map { .init(host: $0.host, port: $0.port) }
-        clientTags = Self.pairs(options.clientTags)
+        clientTags = Self.keyValuePairs(options.clientTags)
         topology = .init(
             epoch: 0,
-            subtopologies: try context.plan.subtopologies.map { try Self.describe($0, context) })
+            subtopologies: try context.plan.subtopologies.map { try Self.wireSubtopology($0, context) })
         setOwnedTasks([:])
     }
 
-    private static func describe(_ part: StreamsCore.Subtopology, _ context: InstanceContext) throws
+    private static func wireSubtopology(_ part: StreamsCore.Subtopology, _ context: InstanceContext) throws
         -> Subtopology
     {
         let repartitions = part.repartitionSourceTopics.map(\.name)
         // The brokers do not support patterns, so the request lists the topics that matched at the start.
         let sources = (context.inputTopics[part.id] ?? []).filter { !repartitions.contains($0) }
-        func info(_ topic: StreamsCore.InternalTopic) -> TopicInfo {
+        func topicInfo(_ topic: StreamsCore.InternalTopic) -> TopicInfo {
             TopicInfo(
                 name: Identifier(topic.name), partitions: topic.partitions ?? 0,
                 replicationFactor: context.settings.runtime.replicationFactor ?? -1,
-                topicConfigs: pairs(topic.configs))
+                topicConfigs: keyValuePairs(topic.configs))
         }
-        func indexes(of names: [String], in group: [SourceTopics]) throws -> [Int16] {
+        func topicIndexes(of names: [String], in group: [SourceTopics]) throws -> [Int16] {
             try names.indices.filter { index in
                 try group.contains { try $0.contains(names[index]) }
             }.map(Int16.init(clamping:))
@@ -43,24 +43,24 @@ extension StreamsGroupHeartbeatRequest {
         return try Subtopology(
             subtopologyID: Identifier(String(part.id)),
             sourceTopics: sources.map { Identifier($0) },
-            sourceTopicRegex: [], stateChangelogTopics: part.changelogTopics.map(info),
+            sourceTopicRegex: [], stateChangelogTopics: part.changelogTopics.map(topicInfo),
             repartitionSinkTopics: part.repartitionSinkTopics.map { Identifier($0) },
-            repartitionSourceTopics: part.repartitionSourceTopics.map(info),
+            repartitionSourceTopics: part.repartitionSourceTopics.map(topicInfo),
             copartitionGroups: part.copartitionGroups.map {
                 try CopartitionGroup(
-                    sourceTopics: indexes(of: sources, in: $0), sourceTopicRegex: [],
-                    repartitionSourceTopics: indexes(of: repartitions, in: $0))
+                    sourceTopics: topicIndexes(of: sources, in: $0), sourceTopicRegex: [],
+                    repartitionSourceTopics: topicIndexes(of: repartitions, in: $0))
             })
     }
 
-    private static func pairs(_ values: [String: String]) -> [KeyValue] {
+    private static func keyValuePairs(_ values: [String: String]) -> [KeyValue] {
         values.sorted { $0.key < $1.key }.map {
             KeyValue(key: Identifier($0.key), value: Identifier($0.value))
         }
     }
 
     mutating func setOwnedTasks(_ tasks: TaskAssignment) {
-        func list(_ role: TaskRole) -> [TaskIds] {
+        func taskIDs(_ role: TaskRole) -> [TaskIds] {
             Dictionary(grouping: tasks.filter { $0.value == role }.keys, by: \.subtopology)
                 .sorted { $0.key < $1.key }
                 .map {
@@ -69,17 +69,17 @@ extension StreamsGroupHeartbeatRequest {
                         partitions: $0.value.map(\.partition).sorted())
                 }
         }
-        (activeTasks, standbyTasks, warmupTasks) = (list(.active), list(.standby), list(.warmup))
+        (activeTasks, standbyTasks, warmupTasks) = (taskIDs(.active), taskIDs(.standby), taskIDs(.warmup))
     }
 
     mutating func setTaskOffsets(_ tasks: [TaskOffsets]) {
-        func entry(_ task: StreamTaskID, _ offset: Int64) -> TaskOffset {
+        func taskOffset(_ task: StreamTaskID, _ offset: Int64) -> TaskOffset {
             TaskOffset(
                 subtopologyID: Identifier(String(task.subtopology)), partition: task.partition,
                 offset: offset)
         }
-        taskOffsets = tasks.map { entry($0.task, $0.offset) }
-        taskEndOffsets = tasks.compactMap { sums in sums.endOffset.map { entry(sums.task, $0) } }
+        taskOffsets = tasks.map { taskOffset($0.task, $0.offset) }
+        taskEndOffsets = tasks.compactMap { sums in sums.endOffset.map { taskOffset(sums.task, $0) } }
     }
 }
 

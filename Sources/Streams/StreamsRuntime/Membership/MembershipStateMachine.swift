@@ -30,7 +30,7 @@ package struct MembershipStateMachine {
 
     package enum Effect: Hashable {
         case update(MembershipUpdate)
-        /// The thread must close its tasks without a commit, and then call `tasksAbandoned`.
+        /// The thread must close its tasks without a commit, and then call `handleTasksAbandoned`.
         case abandonTasks
         case hostsChanged([HostAssignment])
         case warn(String)
@@ -101,12 +101,12 @@ package struct MembershipStateMachine {
     // MARK: Responses
 
     /// Handles a heartbeat response. `isRetry` is true if the coordinator may have responded to an earlier copy.
-    package mutating func received(
+    package mutating func handleHeartbeatResponse(
         _ response: StreamsGroupHeartbeatResponse, version: Int16, isRetry: Bool, now: Instant
     ) -> [Effect] {
         let code = response.errorCode
         guard code == .none else {
-            return failed(.rejected(code, message: response.errorMessage), now: now)
+            return handleRequestFailure(.rejected(code, message: response.errorMessage), now: now)
         }
         guard inFlight.take() == state else { return [] }
         if case .leaving = state { return finishLeaving() }
@@ -139,7 +139,7 @@ package struct MembershipStateMachine {
     }
 
     /// Handles the result of a `describe` request. `member` is nil if the request failed or the member is unknown.
-    package mutating func described(
+    package mutating func handleDescribedMember(
         _ member: (epoch: Int32, assignment: TaskAssignment)?, now: Instant
     ) -> [Effect] {
         guard inFlight.take() == state else { return [] }
@@ -161,7 +161,7 @@ package struct MembershipStateMachine {
     }
 
     /// Handles a heartbeat that failed or that the coordinator rejected.
-    package mutating func failed(_ error: ClientError, now: Instant) -> [Effect] {
+    package mutating func handleRequestFailure(_ error: ClientError, now: Instant) -> [Effect] {
         guard inFlight.take() == state else { return [] }
         failures += 1
         notBefore = now + backoff.delay(after: failures, using: &random)
@@ -170,10 +170,10 @@ package struct MembershipStateMachine {
             return error.isTransient && failures < Self.leaveAttemptsMax ? [] : finishLeaving()
         }
         if error.isTransient {
-            // A few failures are normal while a coordinator loads.
+            // A few failed requests are normal while the group coordinator loads its state.
             let isPersistent = failures > 8 || !error.isRetriable
             return isPersistent || error.isUnreachable
-                ? [.warn("A heartbeat failed and is retried: \(error)")] : []
+                ? [.warn("A group heartbeat failed and will be retried: \(error)")] : []
         }
         if state == .stable, case .rejected(let code, _) = error,
             [.fencedMemberEpoch, .unknownMemberId, .groupIdNotFound].contains(code)
@@ -191,24 +191,24 @@ package struct MembershipStateMachine {
     // MARK: Events from the thread
 
     /// Records that the thread runs only the tasks of the assignment with this version.
-    package mutating func reconciled(version: Int) {
+    package mutating func markReconciled(version: Int) {
         guard version == current.version else { return }
         owned = current.assignment
-        if reported != owned { heartbeatNow() }
+        if reported != owned { requestImmediateHeartbeat() }
     }
 
     /// Sends the next heartbeat without waiting for the interval.
-    package mutating func heartbeatNow() {
+    package mutating func requestImmediateHeartbeat() {
         if state == .stable, failures == 0 { notBefore = .zero }
     }
 
-    package mutating func tasksAbandoned() {
+    package mutating func handleTasksAbandoned() {
         isAwaitingThread = false
         if state == .fenced { state = .joining }
     }
 
     /// Leaves the group, so that the tasks of a blocked thread move to other threads.
-    package mutating func threadBlocked() -> [Effect] {
+    package mutating func handleThreadBlocked() -> [Effect] {
         guard state == .stable || state == .joining else { return [] }
         (state, notBefore, failures) = (.leaving(rejoins: true), .zero, 0)
         return [loseTasks()]

@@ -34,11 +34,11 @@ package struct StateDirectory {
 
     /// Returns the process ID in the format of Java's `UUID`, and creates it at the first start.
     func loadProcessID(entropy: any RandomSource) throws(ApplicationError) -> String {
-        if let text = try read(Self.processIDFile) {
+        if let text = try readFile(Self.processIDFile) {
             let groups = text.split(whereSeparator: { $0 == "-" || $0 == "\n" })
             guard groups.map(\.count) == [8, 4, 4, 4, 12], groups.joined().allSatisfy(\.isHexDigit)
             else {
-                throw corruption(of: Self.processIDFile)
+                throw corruptFileError(of: Self.processIDFile)
             }
             return groups.joined(separator: "-")
         }
@@ -49,7 +49,7 @@ package struct StateDirectory {
         ]
         let id = groups.map { String(String($0 | 1 << 63, radix: 16).suffix($1)) }.joined(
             separator: "-")
-        try write(id + "\n", to: Self.processIDFile)
+        try writeFile(id + "\n", to: Self.processIDFile)
         return id
     }
 
@@ -58,12 +58,12 @@ package struct StateDirectory {
     func checkTopology(_ summary: StateSummary, allowsOrphans: Bool) throws(ApplicationError)
         -> String?
     {
-        let text = try read(Self.summaryFile)
+        let text = try readFile(Self.summaryFile)
         guard text != summary.text else { return nil }
         var difference: String?
         if let text {
             guard let previous = StateSummary(text: text) else {
-                throw corruption(of: Self.summaryFile)
+                throw corruptFileError(of: Self.summaryFile)
             }
             difference = summary.orphanedState(since: previous)
         }
@@ -79,8 +79,8 @@ package struct StateDirectory {
 
     /// Saves the summary that `checkTopology` reads at the next start.
     func save(_ summary: StateSummary) throws(ApplicationError) {
-        if try read(Self.summaryFile) != summary.text {
-            try write(summary.text, to: Self.summaryFile)
+        if try readFile(Self.summaryFile) != summary.text {
+            try writeFile(summary.text, to: Self.summaryFile)
         }
     }
 
@@ -96,13 +96,13 @@ package struct StateDirectory {
         }
     }
 
-    private func corruption(of name: String) -> ApplicationError {
+    private func corruptFileError(of name: String) -> ApplicationError {
         ApplicationError(
             .stateDirectory,
-            "The file \(path)/\(name) is corrupt. Delete it, and start the application again.")
+            "The file \(path)/\(name) is corrupt. Delete the file, and start the application again.")
     }
 
-    private func read(_ name: String) throws(ApplicationError) -> String? {
+    private func readFile(_ name: String) throws(ApplicationError) -> String? {
         guard fileSystem.exists("\(path)/\(name)") else { return nil }
         do {
             let file = try fileSystem.open("\(path)/\(name)", .read)
@@ -114,7 +114,7 @@ package struct StateDirectory {
         }
     }
 
-    private func write(_ text: String, to name: String) throws(ApplicationError) {
+    private func writeFile(_ text: String, to name: String) throws(ApplicationError) {
         do {
             let file = try fileSystem.open("\(path)/\(name).tmp", .replace)
             defer { file.close() }
@@ -132,6 +132,6 @@ extension ApplicationError {
     init(_ error: FileError) {
         self.init(
             .stateDirectory,
-            "The state directory is not usable: \(error). Check its permissions and free space.")
+            "The state directory is not usable: \(error). Check the directory's permissions and free space.")
     }
 }

@@ -26,7 +26,7 @@ final class TaskStateTable {
     /// The ID of this thread's global task. Stores have no locks, so each thread has its own copy of the global stores.
     var globalID: StreamTaskID { StreamTaskID(subtopology: -1, partition: Int32(thread)) }
 
-    private func directory(of id: StreamTaskID) -> String {
+    private func taskDirectory(of id: StreamTaskID) -> String {
         "\(context.directory)/" + (id == globalID ? "global-\(thread)" : id.description)
     }
 
@@ -36,35 +36,35 @@ final class TaskStateTable {
             entries[id] = (state, nil)
             return state
         }
-        guard lock(id, requestsRelease: true) else { return nil }
+        guard lockTaskDirectory(id, requestsRelease: true) else { return nil }
         do {
             let state: TaskState
             do {
-                state = try load(id, stores: stores)
+                state = try loadTaskState(id, stores: stores)
             } catch let error as StateStoreError where error.kind == .corrupt {
                 log.write(
                     .warning,
                     "The local state of task \(id) is deleted and restored, because it is corrupt: \(error)"
                 )
                 try removeDirectory(of: id)
-                state = try load(id, stores: stores)
+                state = try loadTaskState(id, stores: stores)
             }
             entries[id] = (state, nil)
             return state
         } catch {
-            unlock(id)
+            unlockTaskDirectory(id)
             throw StreamsError(kind: .state, taskID: id, cause: error)
         }
     }
 
-    private func load(_ id: StreamTaskID, stores: [StoreDescriptor]) throws -> TaskState {
+    private func loadTaskState(_ id: StreamTaskID, stores: [StoreDescriptor]) throws -> TaskState {
         guard let backends = context.environment.backends,
             stores.contains(where: \.configuration.isPersistent)
         else {
             return try TaskState(stores: stores, persistentBackend: nil)
         }
-        try context.environment.fileSystem.createDirectory(directory(of: id), withParents: false)
-        let backend = try backends.openBackend(in: directory(of: id))
+        try context.environment.fileSystem.createDirectory(taskDirectory(of: id), withParents: false)
+        let backend = try backends.openBackend(in: taskDirectory(of: id))
         do {
             return try TaskState(stores: stores, persistentBackend: backend)
         } catch {
@@ -90,23 +90,23 @@ final class TaskStateTable {
         let requested = context.status.update { $0.requestedStates }
         for (id, since) in idle.sorted(by: { $0.id < $1.id })
         where requested.contains(id) || now >= since + Self.idleTimeMax {
-            close(id)
-            unlock(id)
+            closeTaskState(id)
+            unlockTaskDirectory(id)
         }
     }
 
     func closeAll() {
         for id in entries.keys.sorted() {
-            close(id)
-            unlock(id)
+            closeTaskState(id)
+            unlockTaskDirectory(id)
         }
     }
 
     /// Closes and deletes an unused state, so that its task restores it from the changelogs.
     func delete(_ id: StreamTaskID) throws {
         guard entries[id] != nil else { return }
-        close(id)
-        defer { unlock(id) }
+        closeTaskState(id)
+        defer { unlockTaskDirectory(id) }
         do {
             try removeDirectory(of: id)
         } catch {
@@ -127,12 +127,12 @@ final class TaskStateTable {
             }
             for id in unused
             where now - (unusedSince[id] ?? now) >= context.settings.runtime.stateCleanupDelay {
-                guard lock(id, requestsRelease: false) else { continue }
-                defer { unlock(id) }
+                guard lockTaskDirectory(id, requestsRelease: false) else { continue }
+                defer { unlockTaskDirectory(id) }
                 try removeDirectory(of: id)
                 log.write(
                     .info,
-                    "Deleted the local state of task \(id), which is no longer assigned here.")
+                    "Deleted the local state of task \(id), which is no longer assigned to this instance.")
             }
         } catch {
             log.warn(about: "cleanup", "Obsolete task state could not be deleted: \(error)")
@@ -148,7 +148,7 @@ final class TaskStateTable {
         }
     }
 
-    private func close(_ id: StreamTaskID) {
+    private func closeTaskState(_ id: StreamTaskID) {
         do {
             try entries.removeValue(forKey: id)?.state.close()
         } catch {
@@ -160,12 +160,12 @@ final class TaskStateTable {
     }
 
     private func removeDirectory(of id: StreamTaskID) throws {
-        guard context.environment.fileSystem.exists(directory(of: id)) else { return }
-        try context.environment.backends?.deleteBackend(in: directory(of: id))
-        try context.environment.fileSystem.removeTree(directory(of: id))
+        guard context.environment.fileSystem.exists(taskDirectory(of: id)) else { return }
+        try context.environment.backends?.deleteBackend(in: taskDirectory(of: id))
+        try context.environment.fileSystem.removeTree(taskDirectory(of: id))
     }
 
-    private func lock(_ id: StreamTaskID, requestsRelease: Bool) -> Bool {
+    private func lockTaskDirectory(_ id: StreamTaskID, requestsRelease: Bool) -> Bool {
         context.status.update { status in
             guard status.stateOwners[id] == nil else {
                 if requestsRelease { status.requestedStates.insert(id) }
@@ -177,7 +177,7 @@ final class TaskStateTable {
         }
     }
 
-    private func unlock(_ id: StreamTaskID) { context.status.update { $0.stateOwners[id] = nil } }
+    private func unlockTaskDirectory(_ id: StreamTaskID) { context.status.update { $0.stateOwners[id] = nil } }
 }
 
 extension StreamTaskID {

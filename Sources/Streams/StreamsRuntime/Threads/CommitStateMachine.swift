@@ -31,7 +31,7 @@ package struct CommitStateMachine {
     }
 
     package mutating func begin(now: Instant) {
-        precondition(step == nil, "a commit is in progress")
+        precondition(step == nil, "a commit cannot begin while another commit is in progress")
         (step, startTime, notBefore) = (.flush, now, now)
     }
 

@@ -47,7 +47,7 @@ extension StreamThread {
     }
 
     /// Returns the callback of a request. `apply` returns the time until the next request of this kind.
-    private func completion<Value>(
+    private func makeLookupCompletion<Value>(
         of kind: RequestSchedule.Kind, action: String,
         apply: @escaping (StreamThread, Value) -> Duration
     ) -> (Result<Value, ClientError>) -> Void {
@@ -78,9 +78,9 @@ extension StreamThread {
         else { return }
         let topics = Set(context.inputTopics.values.joined()).union(global?.task.topics ?? [])
             .union(context.plan.merged.changelogTopics.map(\.name))
-        let done = completion(of: .metadata, action: "fetch topic metadata") {
+        let done = makeLookupCompletion(of: .metadata, action: "fetch topic metadata") {
             (thread, topics: [String: TopicDescription]) in
-            thread.apply(topics)
+            thread.applyTopicMetadata(topics)
         }
         cluster.fetchTopics(topics.sorted(), then: done)
     }
@@ -113,7 +113,7 @@ extension StreamThread {
         return isComplete
     }
 
-    private func apply(_ topics: [String: TopicDescription]) -> Duration {
+    private func applyTopicMetadata(_ topics: [String: TopicDescription]) -> Duration {
         let counts = topics.mapValues(\.partitions.count)
         for task in tasks where checkTopicIDs(of: task.state, cursors: task.cursors, in: topics) {
             task.hasCheckedTopicIDs = true
@@ -145,7 +145,7 @@ extension StreamThread {
     private func fetchCommittedOffsets() {
         let waiting = tasks.filter { $0.phase == .awaitingCommittedOffsets }
         guard !waiting.isEmpty else { return }
-        let done = completion(of: .committedOffsets, action: "fetch the committed offsets") {
+        let done = makeLookupCompletion(of: .committedOffsets, action: "fetch the committed offsets") {
             (thread, offsets: [TopicPartition: CommittedOffset]) in
             for task in waiting {
                 task.setCommitted(offsets)
@@ -163,7 +163,7 @@ extension StreamThread {
         let standbys = tasks.filter { $0.role != .active }
         let partitions = standbys.flatMap(\.cursors).filter(\.isBounded).map(\.partition)
         guard !partitions.isEmpty else { return }
-        let done = completion(of: .standbyLimits, action: "fetch the committed offsets") {
+        let done = makeLookupCompletion(of: .standbyLimits, action: "fetch the committed offsets") {
             (thread, offsets: [TopicPartition: CommittedOffset]) in
             for task in standbys { task.setCommitted(offsets) }
             thread.assignChangelogs()
@@ -183,7 +183,7 @@ extension StreamThread {
             groups.append((nil, global.cursors))
         }
         guard !groups.isEmpty else { return }
-        let done = completion(of: .endOffsets, action: "fetch the end offsets of changelogs") {
+        let done = makeLookupCompletion(of: .endOffsets, action: "fetch the end offsets of changelogs") {
             (thread, offsets: [TopicPartition: Int64]) in
             var delay = Duration.zero
             for (task, cursors) in groups {
@@ -198,7 +198,7 @@ extension StreamThread {
                     }
                 }
                 task?.phase = .restoring
-                thread.emit(StreamsEvent.restoreStarted, for: cursors)
+                thread.emitChangelogEvents(StreamsEvent.restoreStarted, for: cursors)
             }
             return delay
         }
@@ -212,7 +212,7 @@ extension StreamThread {
         let idle = tasks.filter { $0.phase == .running && $0.buffers.allSatisfy { $0.lag == 0 } }
         guard !idle.isEmpty else { return }
         let requestTime = wallTime
-        let done = completion(of: .inputEnds, action: "fetch the end offsets of inputs") {
+        let done = makeLookupCompletion(of: .inputEnds, action: "fetch the end offsets of inputs") {
             (thread, ends: [TopicPartition: Int64]) in
             for task in idle
             where task.buffers.allSatisfy({ $0.position ?? -1 >= ends[$0.partition] ?? .max }) {
@@ -225,7 +225,7 @@ extension StreamThread {
 
     private func purgeRepartitionTopics() {
         let offsets = lookups.purgeableOffsets
-        let done = completion(
+        let done = makeLookupCompletion(
             of: .purge, action: "delete processed records from repartition topics"
         ) {
             (thread, starts: [TopicPartition: Int64]) in
@@ -245,7 +245,7 @@ extension StreamThread {
                 "Global topics \(global.task.topics.filter { !known.contains($0) }) are missing or unreachable."
             guard now - global.openTime < options.missingTopicTimeout else {
                 throw ApplicationError(
-                    .missingTopics, "\(problem) Create them, and start the application again.")
+                    .missingTopics, "\(problem) Create the topics, and start the application again.")
             }
             log.warn(about: "global", problem)
         }

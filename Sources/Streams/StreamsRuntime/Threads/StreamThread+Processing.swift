@@ -5,7 +5,7 @@ internal import StreamsCore
 
 /// The methods with which a thread processes records and commits its tasks.
 extension StreamThread {
-    /// The limits on one turn of the thread, after which the event loop handles network events. A slice is a run of
+    /// The limits on one iteration of the thread's loop, after which the event loop handles network events. A slice is a run of
     /// records from one task.
     private static let turnTimeMax = Duration.milliseconds(10)
     private static let turnSlicesMax = 256
@@ -23,8 +23,8 @@ extension StreamThread {
         }
     }
 
-    /// Processes slices of the running tasks in rotation, until none can proceed or the turn is over.
-    func process(_ producer: ThreadProducer) throws {
+    /// Processes slices of the running tasks in rotation, until no task can proceed or the iteration's limit is reached.
+    func processActiveTasks(_ producer: ThreadProducer) throws {
         guard !isPaused, !tasks.isEmpty,
             !tasks.contains(where: { $0.phase == .running && isRevoked($0) })
         else {

@@ -7,11 +7,11 @@ extension StreamThread {
         _ name: String, task id: StreamTaskID?, options query: QueryOptions,
         read: (Store) throws -> Value
     ) throws -> QueryResult<Value> {
-        func run(_ subtopology: Subtopology, _ state: TaskState, mode: StoreAccess.Mode) throws
+        func queryStore(_ subtopology: Subtopology, _ state: TaskState, mode: StoreAccess.Mode) throws
             -> Value
         {
             guard let store: Store = subtopology.store(named: name, in: state, mode: mode) else {
-                throw QueryError(.unknownStore, "Store \(name) is not a \(Store.self).")
+                throw QueryError(.unknownStore, "Store \(name) is not a \(Store.self). Use the types with which the store was defined.")
             }
             return try read(store)
         }
@@ -19,24 +19,24 @@ extension StreamThread {
             guard let global, global.isLoaded || query.allowsStaleReads else {
                 throw QueryError(.restoring, "Global store \(name) is still loading. Retry later.")
             }
-            let value = try run(global.task.subtopology, global.task.state, mode: .readOnly)
+            let value = try queryStore(global.task.subtopology, global.task.state, mode: .readOnly)
             return QueryResult(value: value, partition: -1, isStale: !global.isLoaded, position: [])
         }
         guard let task = tasks.first(where: { $0.id == id }) else {
-            throw QueryError.notPresent(name, id)
+            throw QueryError.notPresentError(name, id)
         }
-        let position = position(of: task)
-        try check(query, of: task, store: name, at: position)
+        let position = inputPositions(of: task)
+        try checkQueryOptions(query, of: task, store: name, at: position)
         // Under exactly-once, the uncommitted writes of a running task can still be aborted.
         let isCommittedOnly = context.settings.isExactlyOnce && task.phase == .running
-        let value = try run(
+        let value = try queryStore(
             task.subtopology, task.state, mode: isCommittedOnly ? .committed : .readOnly)
         return QueryResult(
             value: value, partition: id.partition, isStale: task.phase != .running,
             position: position)
     }
 
-    private func position(of task: ManagedTask) -> [InputPosition] {
+    private func inputPositions(of task: ManagedTask) -> [InputPosition] {
         guard let active = task.active else { return [] }
         return active.inputTopics.enumerated().compactMap { input, topic in
             let next =
@@ -48,7 +48,7 @@ extension StreamThread {
         }
     }
 
-    private func check(
+    private func checkQueryOptions(
         _ query: QueryOptions, of task: ManagedTask, store: String, at position: [InputPosition]
     )
         throws(QueryError)
@@ -58,7 +58,7 @@ extension StreamThread {
             guard query.allowsStaleReads else {
                 throw task.role == .active
                     ? QueryError(
-                        .restoring, "\(subject) is restoring. Retry, or allow stale reads.")
+                        .restoring, "\(subject) is restoring. Retry the query later, or allow stale reads.")
                     : QueryError(
                         .standby,
                         "\(subject) is a standby. Query the active host, or allow stale reads.")
@@ -68,7 +68,7 @@ extension StreamThread {
                     || task.state.store(named: store)?.descriptor.changelogTopic != nil
             else {
                 throw QueryError(
-                    .notPresent, "\(subject) has no changelog, so only the active host has it.")
+                    .notPresent, "\(subject) has no changelog, so only the active host has its contents.")
             }
             if let limit = query.maxLag,
                 task.cursors.contains(where: { $0.progress.lag ?? .max > limit })
@@ -81,14 +81,14 @@ extension StreamThread {
         where bound.partition == task.id.partition && topics.contains(bound.topic) {
             guard position.contains(where: { $0.topic == bound.topic && $0.offset >= bound.offset })
             else {
-                throw QueryError(.notUpToBound, "\(subject) has not reached \(bound).")
+                throw QueryError(.notUpToBound, "\(subject) has not reached the required position \(bound).")
             }
         }
     }
 }
 
 extension QueryError {
-    static func notPresent(_ store: String, _ task: StreamTaskID) -> QueryError {
+    static func notPresentError(_ store: String, _ task: StreamTaskID) -> QueryError {
         QueryError(
             .notPresent,
             "Partition \(task.partition) of store \(store) is not local. Locate the key, and query its host."

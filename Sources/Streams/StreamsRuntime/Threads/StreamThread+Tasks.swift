@@ -23,7 +23,7 @@ extension StreamThread {
     }
 
     /// Closes the revoked tasks once they have committed, and opens the newly assigned tasks.
-    func reconcile(_ producer: ThreadProducer) throws {
+    func reconcileAssignment(_ producer: ThreadProducer) throws {
         if global == nil, phase == .running { try openGlobalTask() }
         let revoked = tasks.filter(isRevoked)
         if revoked.contains(where: { $0.phase == .running }), hasUncommittedWork(producer) {
@@ -31,7 +31,7 @@ extension StreamThread {
         }
         for task in revoked {
             if task.phase != .running { try task.restorer.commit() }
-            try remove(task)
+            try removeTask(task)
         }
         guard phase == .running, let membership else { return }
         if reconciledVersion != membership.version {
@@ -44,13 +44,13 @@ extension StreamThread {
         }
         guard tasks.count < membership.assignment.count else { return }
         for id in Set(membership.assignment.keys).subtracting(tasks.map(\.id)).sorted() {
-            try open(id, as: membership.assignment[id] ?? .standby)
+            try openTask(id, as: membership.assignment[id] ?? .standby)
         }
         tasks.sort { $0.id < $1.id }
         assignChangelogs()
     }
 
-    private func open(_ id: StreamTaskID, as role: TaskRole) throws {
+    private func openTask(_ id: StreamTaskID, as role: TaskRole) throws {
         guard let subtopology = context.plan.subtopology(id.subtopology) else {
             throw ApplicationError(
                 .broker,
@@ -70,24 +70,24 @@ extension StreamThread {
             id: id, role: role, subtopology: subtopology, state: state,
             uncommittedBytesMax: restoreBatchBytes, now: now)
         tasks.append(task)
-        if role != .active { emit(StreamsEvent.standbyStarted, for: task.cursors) }
+        if role != .active { emitChangelogEvents(StreamsEvent.standbyStarted, for: task.cursors) }
     }
 
-    private func remove(_ task: ManagedTask) throws {
+    private func removeTask(_ task: ManagedTask) throws {
         tasks.removeAll { $0 === task }
         if task.phase == .running {
             inputs.assign(tasks.flatMap(\.buffers))
         } else {
             assignChangelogs()
         }
-        try close(task)
+        try closeTask(task)
     }
 
     /// Closes a task and discards its uncommitted writes. The caller removes it from `tasks`.
-    func close(_ task: ManagedTask) throws {
+    func closeTask(_ task: ManagedTask) throws {
         closedTaskTotals.add(task.totals)
         if task.phase == .restoring {
-            emit(
+            emitChangelogEvents(
                 task.role == .active
                     ? StreamsEvent.restoreSuspended : StreamsEvent.standbySuspended,
                 for: task.cursors)
@@ -96,7 +96,7 @@ extension StreamThread {
         try task.active?.close()
     }
 
-    func emit(_ event: (ChangelogProgress) -> StreamsEvent, for cursors: [ChangelogCursor]) {
+    func emitChangelogEvents(_ event: (ChangelogProgress) -> StreamsEvent, for cursors: [ChangelogCursor]) {
         for cursor in cursors { options.onEvent(event(cursor.progress)) }
     }
 
@@ -107,19 +107,19 @@ extension StreamThread {
     }
 
     /// Applies a limited amount of changelog records to the global, restoring and standby tasks.
-    func restore(isTick: Bool) throws {
+    func restoreChangelogs(isTick: Bool) throws {
         let advanced = try changelogs.poll()
         if !advanced.isEmpty { wake() }
         for task in tasks where task.phase != .running {
             if let cursor = task.cursors.first(where: \.isInvalid) {
                 log.write(.warning, Self.describeMismatch(of: cursor))
-                try remove(task)
+                try removeTask(task)
                 try states.delete(task.id)
                 continue
             }
             let cursors = task.cursors.filter { cursor in advanced.contains { $0 === cursor } }
             if task.role == .active {
-                if task.phase == .restoring { emit(StreamsEvent.batchRestored, for: cursors) }
+                if task.phase == .restoring { emitChangelogEvents(StreamsEvent.batchRestored, for: cursors) }
                 continue
             }
             for cursor in isTick ? task.cursors : cursors where !cursor.isBounded {
@@ -129,7 +129,7 @@ extension StreamThread {
                     max($0, cursor.position ?? 0)
                 }
             }
-            emit(StreamsEvent.standbyUpdated, for: cursors)
+            emitChangelogEvents(StreamsEvent.standbyUpdated, for: cursors)
         }
         try updateGlobalTask(advanced: advanced)
     }
@@ -152,7 +152,7 @@ extension StreamThread {
         guard global?.isLoaded != false, tasks.contains(where: \.isRestored) else { return }
         for task in tasks where task.isRestored && !isRevoked(task) {
             try task.restorer.commit()
-            emit(StreamsEvent.restoreCompleted, for: task.cursors)
+            emitChangelogEvents(StreamsEvent.restoreCompleted, for: task.cursors)
             task.buffers = try task.partitions.map { partition in
                 InputBuffer(
                     partition,
@@ -164,7 +164,7 @@ extension StreamThread {
                 id: task.id, subtopology: task.subtopology, state: task.state,
                 options: context.settings.processing,
                 collector: TaskCollector(task: task.id, producer: producer))
-            active.onDrop = logDrop(in: task.id.description)
+            active.onDrop = makeDroppedRecordLogger(in: task.id.description)
             active.inputCompleteTime = 0
             (task.active, task.phase, task.cursors) = (active, .running, [])
             try active.start(
@@ -176,7 +176,7 @@ extension StreamThread {
         inputs.assign(tasks.flatMap(\.buffers))
     }
 
-    private func logDrop(in task: String) -> (DroppedRecord) -> Void {
+    private func makeDroppedRecordLogger(in task: String) -> (DroppedRecord) -> Void {
         { [log] record in
             log.warn(
                 about: "drop \(record.processor ?? "")",
@@ -195,7 +195,7 @@ extension StreamThread {
         let task = try GlobalTask(
             subtopology: subtopology, state: state, options: context.settings.processing,
             now: wallTime)
-        task.onDrop = logDrop(in: "global")
+        task.onDrop = makeDroppedRecordLogger(in: "global")
         global = ManagedGlobalTask(task, now: now)
     }
 
@@ -207,13 +207,13 @@ extension StreamThread {
                 cause: StateStoreError(.corrupt, Self.describeMismatch(of: cursor)))
         }
         guard !global.isLoaded else { return }
-        emit(
+        emitChangelogEvents(
             StreamsEvent.batchRestored,
             for: advanced.filter { $0.task == states.globalID && $0.endOffset != nil })
         guard global.hasMetadata, global.cursors.allSatisfy(\.isCaughtUp) else { return }
         try global.task.commit()
         global.isLoaded = true
-        emit(StreamsEvent.restoreCompleted, for: global.cursors)
+        emitChangelogEvents(StreamsEvent.restoreCompleted, for: global.cursors)
     }
 
     /// Closes the global task. No active task may be running.

@@ -19,13 +19,13 @@ enum ThreadReport: Sendable {
 
 /// A processing thread, which runs the tasks of one group member on its own event loop (Kafka's `StreamThread`).
 ///
-/// All work happens in `runTurn`. Network callbacks only store their results and call `wake`, so a callback never sees
+/// All work happens in `runLoopIteration`. Network callbacks only store their results and call `wake`, so a callback never sees
 /// a task in the middle of a record or a commit.
 final class StreamThread {
     /// The legal transitions are `running ⇄ failed`, and from both to `stopping → stopped`.
     enum Phase { case running, failed, stopping, stopped }
 
-    /// The longest time between two calls of `runTurn`.
+    /// The longest time between two calls of `runLoopIteration`.
     private static let tickInterval = Duration.milliseconds(100)
     private static let reportInterval = Duration.milliseconds(500)
     private static let cleanupInterval = Duration.seconds(10)
@@ -61,9 +61,9 @@ final class StreamThread {
     var metrics: ThreadMetrics
     /// The totals of the tasks that have been closed.
     var closedTaskTotals = ProcessingTotals()
-    /// The index in `tasks` at which the next turn starts processing.
+    /// The index in `tasks` at which the next loop iteration starts processing.
     var nextTask = 0
-    /// An error from a network callback, which the next call of `runTurn` handles.
+    /// An error from a network callback, which the next call of `runLoopIteration` handles.
     var pendingError: (any Error)?
     var isPaused = false { didSet { wake() } }
     /// The number of threads that share the instance's memory limits.
@@ -109,7 +109,7 @@ final class StreamThread {
     }
 
     /// Closes all tasks without a commit, because the member has lost them.
-    func membershipLost() {
+    func handleMembershipLost() {
         if phase != .stopped { abandonTasks()?.client.close() }
         report(.tasksAbandoned)
         wake()
@@ -129,32 +129,32 @@ final class StreamThread {
         wake()
     }
 
-    // MARK: Turns
+    // MARK: Processing loop
 
     var waker: () -> Void { { [weak self] in self?.wake() } }
 
-    /// Runs a turn in the next iteration of the event loop, after it has handled network events.
+    /// Schedules `runLoopIteration` to run after the event loop has handled the pending network events.
     func wake() { schedule(at: now) }
 
     func schedule(at deadline: Instant) {
         guard phase != .stopped, deadline < timer?.deadline ?? .distantFuture else { return }
         if let timer { runtime.loop.cancelTimer(timer.id) }
         timer = (
-            runtime.loop.scheduleTimer(at: deadline) { [weak self] in self?.runTurn() }, deadline
+            runtime.loop.scheduleTimer(at: deadline) { [weak self] in self?.runLoopIteration() }, deadline
         )
     }
 
-    private func runTurn() {
+    private func runLoopIteration() {
         timer = nil
         let isTick = now >= nextTick
         if isTick { nextTick = now + Self.tickInterval }
         do {
             if let error = pendingError.take() { throw error }
             if phase == .stopping || (phase == .running && now >= resumeTime) {
-                try advance(isTick: isTick)
+                try advanceTasks(isTick: isTick)
             }
         } catch {
-            handle(error)
+            handleThreadError(error)
         }
         if isTick { cleanUpTaskStates() }
         if now >= nextReport || metrics.isRunning != isRunning {
@@ -165,18 +165,18 @@ final class StreamThread {
         schedule(at: nextTick)
     }
 
-    private func advance(isTick: Bool) throws {
+    private func advanceTasks(isTick: Bool) throws {
         if phase == .stopping, tasks.isEmpty { return }
         let producer = producer ?? makeProducer()
         try handleProducerResults(producer)
-        try restore(isTick: isTick)
+        try restoreChangelogs(isTick: isTick)
         try inputs.poll()
         try advanceCommit(producer)
         if commit.step == nil {
-            try reconcile(producer)
+            try reconcileAssignment(producer)
             try startRestoredTasks(producer)
             if isTick { try refreshInputs() }
-            try process(producer)
+            try processActiveTasks(producer)
             try handleProducerResults(producer)
             try beginCommitIfDue(producer)
         }
@@ -202,7 +202,7 @@ final class StreamThread {
 
     // MARK: Failures
 
-    private func handle(_ error: any Error) {
+    private func handleThreadError(_ error: any Error) {
         let producer = abandonTasks()
         metrics.recoveries += 1
         var fatal: (any Error)? = error
@@ -250,7 +250,7 @@ final class StreamThread {
     private func abandonTasks() -> ThreadProducer? {
         for task in tasks {
             do {
-                try close(task)
+                try closeTask(task)
             } catch {
                 log.write(.warning, "An abandoned task did not close cleanly. \(error)")
             }

@@ -19,10 +19,10 @@ extension StreamsMetrics {
         return String(decoding: page.finish().array, as: UTF8.self)
     }
 
-    private typealias Sample = (labels: PrometheusWriter.Labels, value: any Numeric)
-    private typealias Family = (name: String, help: String, samples: [Sample])
+    private typealias MetricSample = (labels: PrometheusWriter.Labels, value: any Numeric)
+    private typealias MetricFamily = (name: String, help: String, samples: [MetricSample])
 
-    private var instanceFamilies: [Family] {
+    private var instanceFamilies: [MetricFamily] {
         [
             ("state", "The life cycle state.", [([("state", state.rawValue)], 1)]),
             ("threads", "Processing threads.", [([], threads.count)]),
@@ -33,57 +33,57 @@ extension StreamsMetrics {
             }
     }
 
-    private var threadFamilies: [Family] {
-        func family(
+    private var threadFamilies: [MetricFamily] {
+        func metricFamily(
             _ name: String, _ help: String, _ value: (ThreadMetrics) -> any Numeric
-        ) -> Family {
+        ) -> MetricFamily {
             (name, help, threads.map { ([("thread", String($0.index))], value($0)) })
         }
         return [
-            family("processed_records_total", "Processed input records.") {
+            metricFamily("processed_records_total", "Processed input records.") {
                 $0.totals.processedRecords
             },
-            family("consumed_bytes_total", "Bytes in input keys and values.") {
+            metricFamily("consumed_bytes_total", "Bytes in input keys and values.") {
                 $0.totals.consumedBytes
             },
-            family("produced_records_total", "Output and changelog records.") {
+            metricFamily("produced_records_total", "Output and changelog records.") {
                 $0.totals.producedRecords
             },
-            family("produced_bytes_total", "Bytes in output keys and values.") {
+            metricFamily("produced_bytes_total", "Bytes in output keys and values.") {
                 $0.totals.producedBytes
             },
-            family("dropped_records_total", "Late, invalid and skipped records.") {
+            metricFamily("dropped_records_total", "Late, invalid and skipped records.") {
                 $0.totals.droppedRecords
             },
-            family("dead_letters_total", "Dead-letter records.") { $0.totals.deadLetters },
-            family("punctuations_total", "Punctuator calls.") { $0.totals.punctuations },
-            family("enforced_processing_total", "Records processed while another input was empty.")
+            metricFamily("dead_letters_total", "Dead-letter records.") { $0.totals.deadLetters },
+            metricFamily("punctuations_total", "Punctuator calls.") { $0.totals.punctuations },
+            metricFamily("enforced_processing_total", "Records processed while another input was empty.")
             {
                 $0.totals.enforcedProcessing
             },
-            family("restored_records_total", "Applied changelog records.") {
+            metricFamily("restored_records_total", "Applied changelog records.") {
                 $0.totals.restoredRecords
             },
-            family("processing_seconds_total", "Time in processors.") {
+            metricFamily("processing_seconds_total", "Time in processors.") {
                 $0.processingTime / .seconds(1)
             },
-            family("commits_total", "Successful commits.") { $0.commits },
-            family("commit_seconds_total", "Time in successful commits.") {
+            metricFamily("commits_total", "Successful commits.") { $0.commits },
+            metricFamily("commit_seconds_total", "Time in successful commits.") {
                 $0.commitTime / .seconds(1)
             },
-            family("recoveries_total", "Restarts from the last commit.") { $0.recoveries },
-            family("input_buffer_bytes", "Fetched input that is not decoded yet.") {
+            metricFamily("recoveries_total", "Restarts from the last commit.") { $0.recoveries },
+            metricFamily("input_buffer_bytes", "Fetched input that is not decoded yet.") {
                 $0.bufferedInputBytes
             },
-            family("cache_bytes", "Memory in record caches.") { $0.cacheBytes },
-            family("uncommitted_bytes", "Memory in uncommitted store writes.") {
+            metricFamily("cache_bytes", "Memory in record caches.") { $0.cacheBytes },
+            metricFamily("uncommitted_bytes", "Memory in uncommitted store writes.") {
                 $0.uncommittedBytes
             },
         ]
     }
 
-    private var taskFamilies: [Family] {
-        func family(_ name: String, _ help: String, _ samples: (TaskMetrics) -> [Sample]) -> Family
+    private var taskFamilies: [MetricFamily] {
+        func metricFamily(_ name: String, _ help: String, _ samples: (TaskMetrics) -> [MetricSample]) -> MetricFamily
         {
             let all = tasks.flatMap { task in
                 samples(task).map {
@@ -96,23 +96,23 @@ extension StreamsMetrics {
             return (name, help, all)
         }
         return [
-            family("task_processed_records_total", "Processed input records.") {
+            metricFamily("task_processed_records_total", "Processed input records.") {
                 [([], $0.totals.processedRecords)]
             },
-            family("task_dropped_records_total", "Late, invalid and skipped records.") {
+            metricFamily("task_dropped_records_total", "Late, invalid and skipped records.") {
                 [([], $0.totals.droppedRecords)]
             },
-            family("task_max_lateness_seconds", "The most that a record was behind stream time.") {
+            metricFamily("task_max_lateness_seconds", "The most that a record was behind stream time.") {
                 [([], $0.maxLateness / .seconds(1))]
             },
-            family("task_end_to_end_latency_seconds", "Wall-clock time minus stream time.") {
+            metricFamily("task_end_to_end_latency_seconds", "Wall-clock time minus stream time.") {
                 task in
                 task.endToEndLatency.map { [([], $0 / .seconds(1))] } ?? []
             },
-            family("task_input_lag", "Input offsets that the task has not processed yet.") { task in
+            metricFamily("task_input_lag", "Input offsets that the task has not processed yet.") { task in
                 task.inputLag.sorted { $0.key < $1.key }.map { ([("topic", $0.key)], $0.value) }
             },
-            family("task_changelog_lag", "Changelog offsets that are not applied yet.") { task in
+            metricFamily("task_changelog_lag", "Changelog offsets that are not applied yet.") { task in
                 task.changelogs.compactMap { log in
                     log.lag.map {
                         ([("store", log.store), ("partition", String(log.partition))], $0)

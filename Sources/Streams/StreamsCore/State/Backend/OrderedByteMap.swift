@@ -3,7 +3,7 @@
 /// Each node stores the first 24 bytes of its keys inline, so most comparisons read no other memory. Removal drops
 /// empty nodes and does not merge sparse nodes, so a removal never increases the height of the tree.
 package final class OrderedByteMap<Value> {
-    private var root = Node()
+    private var root = BTreeNode()
 
     package init() {}
 
@@ -17,7 +17,7 @@ package final class OrderedByteMap<Value> {
         let prefix = KeyPrefix(key)
         var node = root
         while !node.isLeaf { node = node.children[node.childIndex(key, prefix)] }
-        let (index, isFound) = node.search(key, prefix)
+        let (index, isFound) = node.binarySearch(key, prefix)
         return isFound ? node.values[index] : nil
     }
 
@@ -26,7 +26,7 @@ package final class OrderedByteMap<Value> {
     package func set(_ value: Value, for key: [UInt8]) -> Value? {
         let previous = root.insert(value, key, KeyPrefix(key))
         if root.isOverfull {
-            let parent = Node()
+            let parent = BTreeNode()
             parent.children = [root]
             parent.splitChild(0)
             root = parent
@@ -40,7 +40,7 @@ package final class OrderedByteMap<Value> {
     }
 
     func removeAll() {
-        if !isEmpty { root = Node() }
+        if !isEmpty { root = BTreeNode() }
     }
 
     func removeAll(in range: ByteRange) {
@@ -55,23 +55,23 @@ package final class OrderedByteMap<Value> {
         -> [(key: [UInt8], value: Value)]
     {
         var result: [(key: [UInt8], value: Value)] = []
-        if !isEmpty { root.collect(range, reversed: reversed, limit: limit, into: &result) }
+        if !isEmpty { root.collectEntries(range, reversed: reversed, limit: limit, into: &result) }
         return result
     }
 
     /// A node of the tree. A leaf has one value per key. In an inner node, `keys[i]` is the lower bound of `children[i
     /// + 1]`.
-    private final class Node {
+    private final class BTreeNode {
         var prefixes: [KeyPrefix] = []
         var keys: [[UInt8]] = []
         var values: [Value] = []
-        var children: [Node] = []
+        var children: [BTreeNode] = []
 
         var isLeaf: Bool { children.isEmpty }
         var isOverfull: Bool { keys.count > 63 }
 
         /// Returns the index of the first key that is not less than `key`.
-        func search(_ key: [UInt8], _ prefix: KeyPrefix) -> (index: Int, isFound: Bool) {
+        func binarySearch(_ key: [UInt8], _ prefix: KeyPrefix) -> (index: Int, isFound: Bool) {
             var low = 0
             var high = prefixes.count
             while low < high {
@@ -86,7 +86,7 @@ package final class OrderedByteMap<Value> {
         }
 
         func childIndex(_ key: [UInt8], _ prefix: KeyPrefix) -> Int {
-            let (index, isFound) = search(key, prefix)
+            let (index, isFound) = binarySearch(key, prefix)
             return isFound ? index + 1 : index
         }
 
@@ -97,7 +97,7 @@ package final class OrderedByteMap<Value> {
                 if children[index].isOverfull { splitChild(index) }
                 return previous
             }
-            let (index, isFound) = search(key, prefix)
+            let (index, isFound) = binarySearch(key, prefix)
             if isFound {
                 let previous = values[index]
                 values[index] = value
@@ -111,7 +111,7 @@ package final class OrderedByteMap<Value> {
 
         func splitChild(_ index: Int) {
             let left = children[index]
-            let right = Node()
+            let right = BTreeNode()
             let middle = left.keys.count / 2
             prefixes.insert(left.prefixes[middle], at: index)
             keys.insert(left.keys[middle], at: index)
@@ -132,7 +132,7 @@ package final class OrderedByteMap<Value> {
 
         func remove(_ key: [UInt8], _ prefix: KeyPrefix) {
             if isLeaf {
-                let (index, isFound) = search(key, prefix)
+                let (index, isFound) = binarySearch(key, prefix)
                 guard isFound else { return }
                 prefixes.remove(at: index)
                 keys.remove(at: index)
@@ -149,13 +149,13 @@ package final class OrderedByteMap<Value> {
             keys.remove(at: max(index - 1, 0))
         }
 
-        func collect(
+        func collectEntries(
             _ range: ByteRange, reversed: Bool, limit: Int,
             into result: inout [(key: [UInt8], value: Value)]
         ) {
             let lower = KeyPrefix(range.lower)
-            let start = isLeaf ? search(range.lower, lower).index : childIndex(range.lower, lower)
-            let bound = range.upper.map { search($0, KeyPrefix($0)).index } ?? keys.count
+            let start = isLeaf ? binarySearch(range.lower, lower).index : childIndex(range.lower, lower)
+            let bound = range.upper.map { binarySearch($0, KeyPrefix($0)).index } ?? keys.count
             let end = isLeaf ? bound : bound + 1
             for step in 0..<max(end - start, 0) {
                 guard result.count < limit else { return }
@@ -163,7 +163,7 @@ package final class OrderedByteMap<Value> {
                 if isLeaf {
                     result.append((keys[index], values[index]))
                 } else {
-                    children[index].collect(range, reversed: reversed, limit: limit, into: &result)
+                    children[index].collectEntries(range, reversed: reversed, limit: limit, into: &result)
                 }
             }
         }
@@ -180,14 +180,14 @@ private struct KeyPrefix {
     private let count: Int
 
     init(_ key: [UInt8]) {
-        func word(at start: Int) -> UInt64 {
+        func bigEndianWord(at start: Int) -> UInt64 {
             let available = min(key.count &- start, 8)
             guard available > 0 else { return 0 }
             var word: UInt64 = 0
             for index in start..<start &+ available { word = word &<< 8 | UInt64(key[index]) }
             return word &<< UInt64(truncatingIfNeeded: 64 &- 8 &* available)
         }
-        (first, second, third, count) = (word(at: 0), word(at: 8), word(at: 16), key.count)
+        (first, second, third, count) = (bigEndianWord(at: 0), bigEndianWord(at: 8), bigEndianWord(at: 16), key.count)
     }
 
     /// Returns the order of the two keys, or nil if it depends on the bytes after the prefix.

@@ -69,7 +69,7 @@ func compareBytes(_ a: [UInt8], _ b: [UInt8], from start: Int = 0) -> Int {
 public struct StateStoreError: Error, Hashable, Sendable, CustomStringConvertible {
     /// The category of a store failure, which determines whether the runtime can recover.
     public enum Kind: Hashable, Sendable {
-        /// The local state is unreadable. It must be deleted and restored from the changelog.
+        /// The local state is unreadable. The state must be deleted and restored from the changelog.
         case corrupt
         /// Another process uses the state directory.
         case locked

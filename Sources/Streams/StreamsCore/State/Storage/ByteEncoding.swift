@@ -12,17 +12,17 @@ extension [UInt8] {
     }
 
     /// Returns the big-endian integer at `index`. The caller must check that the array is long enough.
-    package func int64(at index: Int) -> Int64 { integer(at: index, byteCount: 8) }
+    package func int64(at index: Int) -> Int64 { bigEndianInteger(at: index, byteCount: 8) }
 
     /// Returns the big-endian integer at `index`. The caller must check that the array is long enough.
     package func int32(at index: Int) -> Int32 {
-        Int32(truncatingIfNeeded: integer(at: index, byteCount: 4))
+        Int32(truncatingIfNeeded: bigEndianInteger(at: index, byteCount: 4))
     }
 
     /// Appends an integer so that byte order equals numeric order.
     mutating func append(ordered value: Int64) { append(int64: value ^ .min) }
 
-    func ordered(at index: Int) -> Int64 { int64(at: index) ^ .min }
+    func orderedInt64(at index: Int) -> Int64 { int64(at: index) ^ .min }
 
     /// Appends `key` and a terminator so that appended fields do not affect the order of keys. A zero byte becomes 00
     /// FF, and the terminator is 00 00.
@@ -40,7 +40,7 @@ extension [UInt8] {
     }
 
     /// Reverses `append(escaped:)` for the bytes in `range`, which includes the terminator.
-    func unescaped(in range: Range<Int>) -> [UInt8] {
+    func unescapedKey(in range: Range<Int>) -> [UInt8] {
         var key: [UInt8] = []
         key.reserveCapacity(range.count)
         var index = range.lowerBound
@@ -61,7 +61,7 @@ extension [UInt8] {
     }
 
     @inline(__always)
-    private func integer(at index: Int, byteCount: Int) -> Int64 {
+    private func bigEndianInteger(at index: Int, byteCount: Int) -> Int64 {
         var value: Int64 = 0
         for position in index..<index + byteCount { value = value << 8 | Int64(self[position]) }
         return value
@@ -69,7 +69,7 @@ extension [UInt8] {
 }
 
 /// A reader of big-endian integers and length-prefixed bytes. Each method returns nil if the input is too short.
-package struct FieldReader {
+package struct BigEndianReader {
     private let bytes: [UInt8]
     package private(set) var position: Int
 
@@ -80,22 +80,22 @@ package struct FieldReader {
 
     package var remaining: Int { bytes.count - position }
 
-    package mutating func int32() -> Int32? { skip(4).map(bytes.int32(at:)) }
-    package mutating func int64() -> Int64? { skip(8).map(bytes.int64(at:)) }
+    package mutating func int32() -> Int32? { consumeBytes(4).map(bytes.int32(at:)) }
+    package mutating func int64() -> Int64? { consumeBytes(8).map(bytes.int64(at:)) }
 
     package mutating func bytes(count: Int) -> [UInt8]? {
-        skip(count).map { Array(bytes[$0..<position]) }
+        consumeBytes(count).map { Array(bytes[$0..<position]) }
     }
 
     /// Reads a length-prefixed field that `append(sized:)` wrote. The inner optional is nil for the length -1.
-    package mutating func sized() -> [UInt8]?? {
+    package mutating func readLengthPrefixedBytes() -> [UInt8]?? {
         guard let count = int32() else { return .none }
         if count == -1 { return .some(nil) }
         guard let value = bytes(count: Int(count)) else { return .none }
         return .some(value)
     }
 
-    private mutating func skip(_ count: Int) -> Int? {
+    private mutating func consumeBytes(_ count: Int) -> Int? {
         guard count >= 0, count <= remaining else { return nil }
         position += count
         return position - count

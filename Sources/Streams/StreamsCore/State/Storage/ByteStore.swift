@@ -14,7 +14,7 @@ package final class ByteStore {
     package let descriptor: StoreDescriptor
     let context: StoreContext
     let keyspace: Keyspace
-    let segments: Segments
+    let segments: SegmentLayout
     var metadata: StoreMetadata
     private(set) var committedMetadata: StoreMetadata
     private(set) var cache: RecordCache?
@@ -45,7 +45,7 @@ package final class ByteStore {
         committedMetadata = metadata
         kind = descriptor.configuration.kind
         storesHeaders = descriptor.configuration.storesHeaders
-        segments = Segments(retention: kind.retention ?? .max)
+        segments = SegmentLayout(retention: kind.retention ?? .max)
         loggedTopic = descriptor.usesSourceTopic ? nil : descriptor.changelogTopic
     }
 
@@ -67,19 +67,19 @@ package final class ByteStore {
     {
         try checkOpen()
         if !committedOnly, let entry = cache?.entries.value(for: key) { return entry.value }
-        return try keyspace.value(for: key, in: layers(from: time, committedOnly: committedOnly))
+        return try keyspace.value(for: key, in: visibleLayers(from: time, committedOnly: committedOnly))
     }
 
     /// Reads one page of a key range. The page may omit windows and sessions before `firstTime`.
-    func page(
+    func scanPage(
         of range: ByteRange, firstTime: Int64?, reversed: Bool, limit: Int, committedOnly: Bool
     )
         throws(StateStoreError) -> ScanPage
     {
         try checkOpen()
-        var page = try keyspace.page(
+        var page = try keyspace.scanPage(
             of: range, reversed: reversed, limit: limit,
-            in: layers(from: firstTime, committedOnly: committedOnly))
+            in: visibleLayers(from: firstTime, committedOnly: committedOnly))
         if !committedOnly, let cache {
             let cached = cache.entries.entries(in: range, reversed: reversed, limit: limit)
             page.overlay(cached.map { ($0.key, $0.value.value) }, reversed: reversed, limit: limit)
@@ -88,7 +88,7 @@ package final class ByteStore {
     }
 
     /// Returns the layers to read. The backend is skipped if all its windows or sessions are older than `time`.
-    private func layers(from time: Int64?, committedOnly: Bool) -> Keyspace.Layers {
+    private func visibleLayers(from time: Int64?, committedOnly: Bool) -> Keyspace.Layers {
         if committedOnly { return .committed }
         if let time, time > committedMetadata.observedTime { return .uncommitted }
         return .all
@@ -138,7 +138,7 @@ package final class ByteStore {
         let localKey = key.encoded(in: segments)
         if cache != nil { return try set(value, for: localKey) }
         keyspace.set(value, for: localKey)
-        if loggedTopic != nil { try log(key.changelogKey(isSession: isSession), value) }
+        if loggedTopic != nil { try writeToChangelog(key.changelogKey(isSession: isSession), value) }
     }
 
     /// Writes a tombstone for a window to the changelog, and leaves the store's entries unchanged. As in Kafka, the
@@ -147,14 +147,14 @@ package final class ByteStore {
         if !descriptor.configuration.isPersistent {
             metadata.observedTime = max(metadata.observedTime, key.time)
         }
-        if loggedTopic != nil { try log(key.changelogKey(isSession: isSession), nil) }
+        if loggedTopic != nil { try writeToChangelog(key.changelogKey(isSession: isSession), nil) }
     }
 
     /// Writes a version to the store and its changelog. Returns false if the version is too old to be stored.
     func setVersion(_ value: StoredValue, for key: [UInt8]) throws -> Bool {
         let isStored = storeVersion(value, for: key)
         if !isStored { context.expiredWrites += 1 }
-        try log(key, value)
+        try writeToChangelog(key, value)
         return isStored
     }
 
@@ -195,11 +195,11 @@ package final class ByteStore {
         keyspace.set(value, for: key)
         if isSession { flushedTime = max(flushedTime, SegmentedKey.decode(key)?.time ?? -1) }
         guard loggedTopic != nil else { return }
-        if case .keyValue = kind { return try log(key, value) }
-        try log(keyspace.segmentedKey(key).changelogKey(isSession: isSession), value)
+        if case .keyValue = kind { return try writeToChangelog(key, value) }
+        try writeToChangelog(keyspace.segmentedKey(key).changelogKey(isSession: isSession), value)
     }
 
-    private func log(_ key: [UInt8], _ value: StoredValue?) throws {
+    private func writeToChangelog(_ key: [UInt8], _ value: StoredValue?) throws {
         guard let loggedTopic, let changelog = context.changelog else { return }
         let record = ChangelogRecord(
             key: key, value: value?.isTombstone == true ? nil : value?.bytes,
@@ -257,7 +257,7 @@ package final class ByteStore {
     // MARK: Committing
 
     /// Adds the uncommitted writes, and the deletion of expired entries, to the batch of a commit.
-    func appendCommit(to batch: inout [StateMutation]) throws(StateStoreError) {
+    func appendCommitMutations(to batch: inout [StateMutation]) throws(StateStoreError) {
         if case .versioned = kind { try removeExpiredVersions() }
         keyspace.appendUncommittedWrites(to: &batch)
         switch kind {

@@ -10,7 +10,7 @@ struct SegmentedKey {
     /// The encoded length in bytes if the record key is empty.
     private static var minimumLength: Int { 22 }
 
-    func encoded(in segments: Segments) -> [UInt8] {
+    func encoded(in segments: SegmentLayout) -> [UInt8] {
         var bytes = Self.prefix(segment: segments.segment(of: time), key: key)
         bytes.append(ordered: time)
         bytes.append(ordered: suffix)
@@ -32,8 +32,8 @@ struct SegmentedKey {
         guard bytes.count >= minimumLength else { return nil }
         let end = bytes.count - 16
         return SegmentedKey(
-            key: bytes.unescaped(in: 4..<end), time: bytes.ordered(at: end),
-            suffix: bytes.ordered(at: end + 8))
+            key: bytes.unescapedKey(in: 4..<end), time: bytes.orderedInt64(at: end),
+            suffix: bytes.orderedInt64(at: end + 8))
     }
 
     /// Returns Kafka's changelog key: `key ‖ start ‖ sequence` for a window, `key ‖ end ‖ start` for a session.
@@ -61,7 +61,7 @@ struct SegmentedKey {
 }
 
 /// The division of time into segments, which has the same boundaries as in Kafka.
-struct Segments {
+struct SegmentLayout {
     let retention: Int64
     private let interval: Int64
 

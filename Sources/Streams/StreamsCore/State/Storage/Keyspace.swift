@@ -29,7 +29,7 @@ final class Keyspace {
         if let write = lastCommitted?.value(for: key) { return write }
         guard let encoded = try backend.value(for: key, in: identifier)
         else { return nil }
-        return try decode(encoded)
+        return try decodeStoredValue(encoded)
     }
 
     func set(_ value: StoredValue?, for key: [UInt8]) {
@@ -41,7 +41,7 @@ final class Keyspace {
         }
     }
 
-    func page(of range: ByteRange, reversed: Bool, limit: Int, in layers: Layers = .all)
+    func scanPage(of range: ByteRange, reversed: Bool, limit: Int, in layers: Layers = .all)
         throws(StateStoreError) -> ScanPage
     {
         if range.isEmpty { return ScanPage(entries: []) }
@@ -51,7 +51,7 @@ final class Keyspace {
         var page = ScanPage(
             entries: [], lastKey: committed.count < limit ? nil : committed.last?.key)
         page.entries.reserveCapacity(committed.count)
-        for entry in committed { page.entries.append((entry.key, try decode(entry.value))) }
+        for entry in committed { page.entries.append((entry.key, try decodeStoredValue(entry.value))) }
         if layers != .committed {
             let writes = pending.entries(in: range, reversed: reversed, limit: limit)
             page.overlay(writes, reversed: reversed, limit: limit)
@@ -65,7 +65,7 @@ final class Keyspace {
     ) throws(StateStoreError) {
         var range = range
         while true {
-            let page = try page(of: range, reversed: false, limit: 256)
+            let page = try scanPage(of: range, reversed: false, limit: 256)
             for entry in page.entries { try body(entry.key, entry.value) }
             guard let lastKey = page.lastKey else { return }
             range.advance(past: lastKey, reversed: false)
@@ -107,7 +107,7 @@ final class Keyspace {
                 + "the changelog.")
     }
 
-    private func decode(_ encoded: consuming [UInt8]) throws(StateStoreError) -> StoredValue {
+    private func decodeStoredValue(_ encoded: consuming [UInt8]) throws(StateStoreError) -> StoredValue {
         guard let value = StoredValue.decode(encoded) else { throw corruption }
         return value
     }

@@ -112,7 +112,7 @@ struct StoreMetadata: Equatable {
 
     /// Decodes the store's metadata. Returns nil if `bytes` is malformed.
     static func decode(_ bytes: [UInt8]) -> StoreMetadata? {
-        var reader = FieldReader(bytes)
+        var reader = BigEndianReader(bytes)
         guard reader.int32() == version, let time = reader.int64(), let sequence = reader.int32(),
             let high = reader.int64(), let low = reader.int64()
         else { return nil }

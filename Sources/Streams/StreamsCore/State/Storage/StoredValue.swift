@@ -47,9 +47,9 @@ struct StoredValue {
             let headersEnd = end - 4
             end = Int(encoded.int32(at: headersEnd))
             guard (0...headersEnd).contains(end) else { return nil }
-            var reader = FieldReader(encoded, position: end)
+            var reader = BigEndianReader(encoded, position: end)
             while reader.position < headersEnd {
-                guard case let key?? = reader.sized(), let value = reader.sized() else {
+                guard case let key?? = reader.readLengthPrefixedBytes(), let value = reader.readLengthPrefixedBytes() else {
                     return nil
                 }
                 headers.append(
@@ -75,11 +75,11 @@ struct ScanPage {
         _ writes: [(key: [UInt8], value: StoredValue?)], reversed: Bool, limit: Int
     ) {
         guard let lastWrite = writes.last else { return }
-        func order(_ a: [UInt8], _ b: [UInt8]) -> Int {
+        func compareInScanOrder(_ a: [UInt8], _ b: [UInt8]) -> Int {
             reversed ? compareBytes(b, a) : compareBytes(a, b)
         }
         // If `writes` was cut off by the limit, the page must end at the last write, or it could miss later writes.
-        if writes.count == limit, lastKey.map({ order(lastWrite.key, $0) < 0 }) ?? true {
+        if writes.count == limit, lastKey.map({ compareInScanOrder(lastWrite.key, $0) < 0 }) ?? true {
             lastKey = lastWrite.key
         }
         var merged: [(key: [UInt8], value: StoredValue)] = []
@@ -87,7 +87,7 @@ struct ScanPage {
         var next = 0
         for write in writes {
             while next < entries.count {
-                let position = order(entries[next].key, write.key)
+                let position = compareInScanOrder(entries[next].key, write.key)
                 if position > 0 { break }
                 if position < 0 { merged.append(entries[next]) }
                 next += 1
@@ -96,7 +96,7 @@ struct ScanPage {
         }
         merged.append(contentsOf: entries[next...])
         if let lastKey {
-            while let last = merged.last, order(last.key, lastKey) > 0 { merged.removeLast() }
+            while let last = merged.last, compareInScanOrder(last.key, lastKey) > 0 { merged.removeLast() }
         }
         entries = merged
     }

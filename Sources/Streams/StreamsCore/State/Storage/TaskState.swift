@@ -16,7 +16,7 @@ package final class TaskState {
 
         init(_ backend: any StateBackend) throws(StateStoreError) {
             self.backend = backend
-            // A store's name cannot contain a colon.
+            // This keyspace name cannot collide with a store's name, which never contains a colon.
             metadataKeyspace = try backend.openKeyspace(named: ":metadata")
         }
 
@@ -95,7 +95,7 @@ package final class TaskState {
             var batch: [StateMutation] = []
             for store in group.stores {
                 try store.checkOpen()
-                try store.appendCommit(to: &batch)
+                try store.appendCommitMutations(to: &batch)
                 guard store.metadata != store.committedMetadata else { continue }
                 batch.append(
                     .put(

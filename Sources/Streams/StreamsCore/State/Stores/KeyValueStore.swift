@@ -29,7 +29,7 @@ public final class KeyValueStore<Key, Value> {
     public func put(
         _ key: Key, _ value: Value?, timestamp: Int64? = nil, headers: [RecordHeader]? = nil
     ) throws {
-        try access.writable().set(
+        try access.requireWritableStore().set(
             codec.encode(value, timestamp: timestamp, headers: headers), for: codec.encode(key: key)
         )
     }
@@ -82,7 +82,7 @@ public final class KeyValueStore<Key, Value> {
     ) throws {
         let bytes = try codec.encode(key: key)
         guard let new = try transform(codec.timestamped(access.value(for: bytes))) else { return }
-        try access.writable().set(
+        try access.requireWritableStore().set(
             codec.encode(new.value, timestamp: new.timestamp, headers: new.headers), for: bytes)
     }
 

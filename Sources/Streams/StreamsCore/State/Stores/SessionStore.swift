@@ -25,7 +25,7 @@ public final class SessionStore<Key, Value> {
     public func put(_ session: Windowed<Key>, _ value: Value?, headers: [RecordHeader]? = nil)
         throws
     {
-        try access.writable().set(
+        try access.requireWritableStore().set(
             codec.encode(value, timestamp: nil, headers: headers), for: segmentedKey(session))
     }
 
@@ -60,7 +60,7 @@ public final class SessionStore<Key, Value> {
             keys: keys, times: (ends.lowerBound, ends.upperBound), reversed: reversed
         ) {
             [self] found, value in
-            found.suffix <= latestStart ? try codec.entry(session(found), value) : nil
+            found.suffix <= latestStart ? try codec.entry(windowedKey(found), value) : nil
         }
     }
 
@@ -71,7 +71,7 @@ public final class SessionStore<Key, Value> {
     package func retainedSessions(ends: ClosedRange<Int64>) throws
         -> [StoreEntry<Windowed<Key>, Value>]
     {
-        try access.retainedEntries(times: ends).map { try codec.entry(session($0), $1) }
+        try access.retainedEntries(times: ends).map { try codec.entry(windowedKey($0), $1) }
     }
 
     /// Keeps expired entries readable for one more retention period if the store has a cache, as Kafka's cache does.
@@ -83,10 +83,10 @@ public final class SessionStore<Key, Value> {
         sendOldValues: Bool,
         _ listener: @escaping (StoreUpdate<Windowed<Key>, Value>) throws -> Void
     ) -> Bool {
-        func decode(_ bytes: [UInt8]) throws -> Windowed<Key> {
-            try session(access.store.keyspace.segmentedKey(bytes))
+        func decodeSessionKey(_ bytes: [UInt8]) throws -> Windowed<Key> {
+            try windowedKey(access.store.keyspace.segmentedKey(bytes))
         }
-        return codec.setFlushListener(sendOldValues: sendOldValues, key: decode, listener)
+        return codec.setFlushListener(sendOldValues: sendOldValues, key: decodeSessionKey, listener)
     }
 
     private func segmentedKey(_ session: Windowed<Key>) throws -> SegmentedKey {
@@ -95,7 +95,7 @@ public final class SessionStore<Key, Value> {
             suffix: session.window.start)
     }
 
-    private func session(_ key: SegmentedKey) throws -> Windowed<Key> {
+    private func windowedKey(_ key: SegmentedKey) throws -> Windowed<Key> {
         Windowed(try codec.decode(key: key.key), window: Window(start: key.suffix, end: key.time))
     }
 }

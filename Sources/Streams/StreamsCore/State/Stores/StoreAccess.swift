@@ -26,12 +26,12 @@ package struct StoreAccess {
         try store.value(for: key, time: nil, committedOnly: isCommittedOnly)
     }
 
-    func writable() throws(StateStoreError) -> ByteStore {
+    func requireWritableStore() throws(StateStoreError) -> ByteStore {
         try store.checkOpen()
         guard mode == .readWrite else {
             throw StateStoreError(
                 .unsupported,
-                "Store \(store.name) is read-only here. Only the processors that own a store can write to it."
+                "Store \(store.name) is read-only for this caller. Only the processors that own a store can write to it."
             )
         }
         return store
@@ -65,12 +65,12 @@ package struct StoreAccess {
 
     /// Returns the windows or sessions in a range of times, including expired entries, ordered by time, suffix and key.
     func retainedEntries(times: ClosedRange<Int64>) throws -> [(SegmentedKey, StoredValue)] {
-        func prefix(_ time: Int64) -> [UInt8] {
+        func segmentPrefix(_ time: Int64) -> [UInt8] {
             SegmentedKey.prefix(segment: store.segments.segment(of: time), key: nil)
         }
         let range = ByteRange(
-            lower: prefix(times.lowerBound),
-            upper: ByteRange(prefix: prefix(times.upperBound)).upper)
+            lower: segmentPrefix(times.lowerBound),
+            upper: ByteRange(prefix: segmentPrefix(times.upperBound)).upper)
         var cursor = ByteCursor(self, ranges: [range], reversed: false)
         var entries: [(SegmentedKey, StoredValue)] = []
         while let entry = try cursor.next() {
@@ -123,12 +123,12 @@ final class StoreCodec<Key, Value> {
     {
         guard let value else { return nil }
         var stored = store.storedValue([], timestamp: timestamp, headers: headers)
-        stored.bytes = try valueSerde.serialize(value, context: context(for: stored))
+        stored.bytes = try valueSerde.serialize(value, context: serializationContext(for: stored))
         return stored
     }
 
     func value(_ stored: StoredValue) throws -> Value {
-        try valueSerde.deserialize(stored.bytes, context: context(for: stored))
+        try valueSerde.deserialize(stored.bytes, context: serializationContext(for: stored))
     }
 
     func timestamped(_ stored: StoredValue?) throws -> Timestamped<Value>? {
@@ -165,7 +165,7 @@ final class StoreCodec<Key, Value> {
         return true
     }
 
-    private func context(for stored: StoredValue) -> SerializationContext {
+    private func serializationContext(for stored: StoredValue) -> SerializationContext {
         if stored.headers.isEmpty { return valueContext }
         return SerializationContext(
             topic: valueContext.topic, isKey: false, headers: stored.headers)

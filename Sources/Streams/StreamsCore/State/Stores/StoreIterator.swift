@@ -68,7 +68,7 @@ struct ByteCursor {
     mutating func next() throws(StateStoreError) -> (key: [UInt8], value: StoredValue)? {
         while position == page.count {
             guard var range = ranges.popLast() else { return nil }
-            let next = try store.page(
+            let next = try store.scanPage(
                 of: range, firstTime: firstTime, reversed: reversed, limit: pageSize,
                 committedOnly: committedOnly)
             (page, position) = (next.entries, 0)

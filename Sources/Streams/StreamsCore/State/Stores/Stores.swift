@@ -82,30 +82,30 @@ public struct StoreDefinition<Store>: AnyStoreDefinition {
 
     /// Keeps the store in memory. The store is then restored from its changelog at every start.
     public func inMemory(_ isInMemory: Bool = true) -> Self {
-        with { $0.isPersistent = !isInMemory }
+        modifyingConfiguration { $0.isPersistent = !isInMemory }
     }
 
     /// Combines repeated writes to a key until the next commit, or until the cache is full. Versioned stores and
     /// stores that retain duplicates ignore this setting.
-    public func withCaching(_ isCached: Bool = true) -> Self { with { $0.isCached = isCached } }
+    public func withCaching(_ isCached: Bool = true) -> Self { modifyingConfiguration { $0.isCached = isCached } }
 
     /// Enables the changelog, and overrides settings of its topic.
     public func withLogging(topicConfigs: [String: String] = [:]) -> Self {
-        with {
+        modifyingConfiguration {
             $0.isLogged = true
             $0.topicConfigs = topicConfigs
         }
     }
 
     /// Disables the changelog. The contents are then lost when the task moves to another instance.
-    public func withoutLogging() -> Self { with { $0.isLogged = false } }
+    public func withoutLogging() -> Self { modifyingConfiguration { $0.isLogged = false } }
 
     /// Keeps record headers with each value and in the changelog (KIP-1271).
     public func withHeaders(_ storesHeaders: Bool = true) -> Self {
-        with { $0.storesHeaders = storesHeaders }
+        modifyingConfiguration { $0.storesHeaders = storesHeaders }
     }
 
-    private func with(_ change: (inout StoreConfiguration) -> Void) -> Self {
+    private func modifyingConfiguration(_ change: (inout StoreConfiguration) -> Void) -> Self {
         var copy = self
         change(&copy.configuration)
         return copy

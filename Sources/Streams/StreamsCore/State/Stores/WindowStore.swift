@@ -40,7 +40,7 @@ public final class WindowStore<Key, Value> {
         _ key: Key, _ value: Value?, windowStart: Int64, timestamp: Int64? = nil,
         headers: [RecordHeader]? = nil
     ) throws {
-        let store = try access.writable()
+        let store = try access.requireWritableStore()
         var key = SegmentedKey(key: try codec.encode(key: key), time: windowStart, suffix: 0)
         if retainsDuplicates {
             store.metadata.sequence = (store.metadata.sequence &+ 1) & .max
@@ -60,7 +60,7 @@ public final class WindowStore<Key, Value> {
         let bytes = try codec.encode(key: key)
         return access.scan(keys: (bytes, bytes), times: (earliest, latest), reversed: reversed) {
             [self] found, value in
-            try codec.entry(windowed(key, start: found.time), value)
+            try codec.entry(windowedKey(key, start: found.time), value)
         }
     }
 
@@ -74,7 +74,7 @@ public final class WindowStore<Key, Value> {
         let keys = (try lower.map(codec.encode(key:)), try upper.map(codec.encode(key:)))
         return access.scan(keys: keys, times: (earliest, latest), reversed: reversed) {
             [self] found, value in
-            try codec.entry(windowed(found), value)
+            try codec.entry(windowedKey(found), value)
         }
     }
 
@@ -86,7 +86,7 @@ public final class WindowStore<Key, Value> {
     ) throws {
         let key = SegmentedKey(key: try codec.encode(key: key), time: windowStart, suffix: 0)
         let new = try transform(codec.timestamped(access.value(for: key)))
-        try access.writable().set(
+        try access.requireWritableStore().set(
             codec.encode(new.value, timestamp: new.timestamp, headers: new.headers), for: key)
     }
 
@@ -97,7 +97,7 @@ public final class WindowStore<Key, Value> {
     package func retainedWindows(starts: ClosedRange<Int64>) throws
         -> [StoreEntry<Windowed<Key>, Value>]
     {
-        try access.retainedEntries(times: starts).map { try codec.entry(windowed($0), $1) }
+        try access.retainedEntries(times: starts).map { try codec.entry(windowedKey($0), $1) }
     }
 
     /// Keeps expired entries readable for one more retention period if the store has a cache, as Kafka's cache does.
@@ -109,17 +109,17 @@ public final class WindowStore<Key, Value> {
         sendOldValues: Bool,
         _ listener: @escaping (StoreUpdate<Windowed<Key>, Value>) throws -> Void
     ) -> Bool {
-        func decode(_ bytes: [UInt8]) throws -> Windowed<Key> {
-            try windowed(access.store.keyspace.segmentedKey(bytes))
+        func decodeWindowKey(_ bytes: [UInt8]) throws -> Windowed<Key> {
+            try windowedKey(access.store.keyspace.segmentedKey(bytes))
         }
-        return codec.setFlushListener(sendOldValues: sendOldValues, key: decode, listener)
+        return codec.setFlushListener(sendOldValues: sendOldValues, key: decodeWindowKey, listener)
     }
 
-    private func windowed(_ key: SegmentedKey) throws -> Windowed<Key> {
-        windowed(try codec.decode(key: key.key), start: key.time)
+    private func windowedKey(_ key: SegmentedKey) throws -> Windowed<Key> {
+        windowedKey(try codec.decode(key: key.key), start: key.time)
     }
 
-    private func windowed(_ key: Key, start: Int64) -> Windowed<Key> {
+    private func windowedKey(_ key: Key, start: Int64) -> Windowed<Key> {
         Windowed(key, window: Window(start: start, end: start.saturatingAdd(size)))
     }
 }
