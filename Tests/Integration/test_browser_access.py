@@ -36,7 +36,7 @@ class Login(BrowserTestCase):
         self.browser.fill({"SASL mechanism": "PLAIN", "User name": user, "Password": password or PASSWORDS[user]})
         self.browser.click("Log in")
 
-    def test_a_shared_link_opens_after_the_login_and_the_logout_removes_the_data(self):
+    def test_a_linked_topic_page_shows_its_data_only_while_the_user_is_logged_in(self):
         browser = self.browser
         self.open(self.cluster, "topics", "secret")
         self.log_in("ann", "wrong")
@@ -57,7 +57,7 @@ class Login(BrowserTestCase):
         self.browser.fill({"SASL mechanism": "OAUTHBEARER", "Access token": f"{token}\n"})
         self.browser.shows("ann", ".account")
 
-    def test_an_ended_session_returns_to_the_login_form(self):
+    def test_the_console_returns_to_the_login_form_when_the_session_has_ended(self):
         self.open(self.cluster)
         self.log_in("ann")
         self.browser.shows("Broker 1")
@@ -83,7 +83,7 @@ class Login(BrowserTestCase):
         browser.go("reassignments")
         browser.shows("The balancer cannot be shown. This requires the Describe and DescribeConfigs")
 
-    def test_an_acl_is_added_and_deleted(self):
+    def test_a_user_can_add_and_delete_an_acl_on_the_acls_page(self):
         browser = self.browser
         self.open(self.cluster, "acls")
         self.log_in("ann")
@@ -136,7 +136,7 @@ class Services(BrowserTestCase):
         self.browser.fill({"SASL mechanism": "PLAIN", "User name": user, "Password": PASSWORDS[user]})
         self.browser.click("Log in")
 
-    def test_a_user_sees_the_schemas_of_readable_topics_and_their_decoded_records(self):
+    def test_a_user_sees_schemas_and_decoded_records_of_the_topics_that_the_acls_allow(self):
         browser = self.browser
         self.open_as("ann", "schemas")
         browser.shows_column("subjects", "Subject", ["public-value", "secret-value"])
@@ -166,7 +166,7 @@ class Services(BrowserTestCase):
 
 
 class ReadOnly(BrowserTestCase):
-    def test_a_read_only_console_disables_changes_and_still_previews_an_offset_reset(self):
+    def test_a_read_only_console_allows_only_actions_that_change_nothing_in_the_cluster(self):
         browser = self.browser
         cluster = self.start(Cluster(1, **SINGLE_NODE, console_allow_writes="false"))
         cluster.create_topic("t")

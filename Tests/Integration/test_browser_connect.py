@@ -41,7 +41,7 @@ class ConnectorEditor(BrowserTestCase):
             return Object.fromEntries(fields.map((field) => [field.name, field.nextSibling.textContent]));"""),
         )
 
-    def test_the_form_shows_the_workers_errors_at_their_fields_and_creates_the_connector_after_a_review(self):
+    def test_the_connector_form_creates_a_connector_only_after_its_settings_pass_validation(self):
         browser = self.browser
         self.open(self.cluster, "connectors")
         browser.click("Create connector")
@@ -78,7 +78,7 @@ class ConnectorEditor(BrowserTestCase):
             },
         )
 
-    def test_pasted_json_creates_a_connector_and_invalid_json_is_kept(self):
+    def test_the_connector_editor_accepts_a_pasted_configuration_only_if_it_is_valid_json(self):
         browser = self.browser
         self.open(self.cluster, "connectors")
         browser.click("Create connector")
@@ -94,7 +94,7 @@ class ConnectorEditor(BrowserTestCase):
         browser.submit("Create connector")
         self.assertEqual(self.stored("pasted"), config | {"name": "pasted", "errors.retry.timeout": str(2**53 + 1)})
 
-    def test_an_edit_keeps_hidden_secrets_and_the_concurrent_change_of_another_setting(self):
+    def test_editing_a_connector_changes_only_the_settings_that_the_user_edited(self):
         browser = self.browser
         config = self.sink | {
             "name": "edited",
@@ -120,7 +120,7 @@ class ConnectorEditor(BrowserTestCase):
         self.assertEqual(self.stored("edited"), config | {"old.password": "hunter5", "tasks.max": "2"})
         self.assertEqual(browser.focused(), "Edit")
 
-    def test_a_task_that_cannot_reach_its_database_shows_the_cause_and_its_warnings(self):
+    def test_the_connector_page_explains_why_a_task_cannot_reach_its_database(self):
         self.addCleanup(self.worker.delete, "unreachable")
         self.worker.create(
             "unreachable",

@@ -42,7 +42,7 @@ class DeletedTopics(BrowserTestCase):
         self.browser.fill({"SASL mechanism": "PLAIN", "User name": user, "Password": PASSWORDS[user]})
         self.browser.click("Log in")
 
-    def test_a_user_undeletes_and_purges_topics_on_the_page_and_sees_no_hidden_topic(self):
+    def test_the_deleted_topics_page_lets_a_user_manage_only_the_topics_that_the_acls_allow(self):
         browser = self.browser
         self.create_and_delete("hidden")
         self.create_and_delete("bob-orders")
@@ -61,7 +61,7 @@ class DeletedTopics(BrowserTestCase):
         browser.submit("Purge topic", {"Type bob-restored to confirm": "bob-restored"})
         browser.shows("No deleted topics")
 
-    def test_a_topic_is_protected_on_its_page(self):
+    def test_a_topic_cannot_be_deleted_while_it_is_protected_through_the_topic_page(self):
         browser = self.browser
         self.admin.create_topic("ledger")
         self.open_as("ann", "topics", "ledger")

@@ -38,7 +38,7 @@ class Failover(BrowserTestCase):
         canvas = self.browser.element(f"article[aria-label='Broker {number}'] canvas")
         return self.browser.script(HAS_COLOR, canvas, color)
 
-    def test_the_map_shows_leaders_move_when_a_broker_is_killed_and_its_replicas_catch_up(self):
+    def test_the_partition_map_follows_the_failover_and_recovery_of_a_killed_broker(self):
         browser = self.browser
         self.create_topic("orders", "1:2:3,2:3:1,3:1:2")
         self.open(self.cluster)
@@ -75,7 +75,7 @@ class Failover(BrowserTestCase):
         browser.submit("Elect leaders")
         self.broker_shows(2, "1 leader")
 
-    def test_the_page_reports_that_its_node_is_down_and_recovers_without_a_reload(self):
+    def test_the_console_page_reports_a_lost_connection_until_its_node_has_restarted(self):
         browser = self.browser
         self.create_topic("orders", "1:2:3")
         self.open(self.cluster)
@@ -91,7 +91,7 @@ class Failover(BrowserTestCase):
         browser.submit("Elect leaders")
         self.broker_shows(1, "1 leader")
 
-    def test_the_page_warns_within_seconds_when_its_node_freezes(self):
+    def test_the_console_page_warns_within_seconds_when_the_node_that_serves_it_freezes(self):
         self.open(self.cluster)
         self.browser.shows("Healthy", ".page-title")
         frozen_at = time.monotonic()
@@ -144,7 +144,7 @@ class Failover(BrowserTestCase):
         self.browser.row("partitions", {"Topic": "available", "Status": "Under-replicated"})
         self.browser.shows("blocked", "tbody tr:first-child")
 
-    def test_a_reassignment_is_started_shown_and_cancelled(self):
+    def test_a_user_can_cancel_a_reassignment_that_was_started_in_the_console(self):
         browser = self.browser
         self.create_topic("moving", "1:2")
         produce(self.cluster, "moving", [{"value": "x"}])
@@ -162,7 +162,7 @@ class Failover(BrowserTestCase):
         browser.shows("No replicas are moving")
         self.assertRegex(self.tool("topics", "--describe", "--topic", "moving"), r"Replicas: 1,2\s")
 
-    def test_the_balancers_operations_and_moves_are_shown_and_drained_brokers_are_marked(self):
+    def test_the_console_shows_the_progress_of_the_balancers_operations(self):
         browser = self.browser
         self.create_topic("large", "3")
         produce(self.cluster, "large", [{"value": bytes(500_000)}] * 40)

@@ -59,7 +59,7 @@ class Interaction(BrowserTestCase):
         browser.press(Keys.ENTER, "typed-gt", Keys.ENTER)
         browser.shows("typed-gt", "h1")
 
-    def test_the_focus_returns_to_the_button_after_a_dialog_with_two_steps(self):
+    def test_closing_a_two_step_dialog_returns_the_focus_to_the_button_that_opened_it(self):
         browser = self.browser
         self.open(self.cluster, "groups", "readers")
         browser.row("offsets", {"Topic": "beta"})
@@ -71,14 +71,14 @@ class Interaction(BrowserTestCase):
         browser.until("the dialog to close", lambda: browser.count("dialog") == 0)
         self.assertEqual(browser.focused(), "Reset offsets")
 
-    def test_every_page_fits_a_phone_and_shows_its_link_in_the_navigation(self):
+    def test_every_console_page_is_usable_at_the_width_of_a_phone_screen(self):
         browser = self.browser
         browser.resize(390, 800)
         self.addCleanup(browser.resize, 1440, 900)
         for page in self.every_page():
             self.assertEqual(browser.script(OUTSIDE_WINDOW), [], page)
 
-    def test_shortcuts_open_the_help_the_filter_and_the_search(self):
+    def test_each_keyboard_shortcut_activates_its_dialog_or_field(self):
         browser = self.browser
         self.open(self.cluster, "topics")
         browser.row("topics", {"Name": "alpha"})
@@ -94,7 +94,7 @@ class Interaction(BrowserTestCase):
         browser.press(Keys.ENTER)
         browser.shows("readers", "h1")
 
-    def test_the_arrow_keys_select_a_partition_in_the_map_and_enter_opens_its_topic(self):
+    def test_the_partition_map_can_be_navigated_with_the_keyboard(self):
         browser = self.browser
         self.open(self.cluster, topic="a")
         browser.until("the tiles", lambda: browser.element(".tiles").size["height"] > 0)
@@ -125,7 +125,7 @@ class Interaction(BrowserTestCase):
             self.assertGreater(len(names), self.browser.count(".sidebar nav a"))
             self.assertNotIn("", names, page)
 
-    def test_a_refresh_preserves_the_focus_typed_text_selection_and_scroll_position(self):
+    def test_an_automatic_page_refresh_preserves_the_users_input_and_position(self):
         browser = self.browser
         for number in range(1, 25):
             self.cluster.create_topic(f"row-{number:02}")
@@ -161,7 +161,7 @@ class Interaction(BrowserTestCase):
             browser.driver.set_window_rect(**size)
         browser.until("a request", browser.requests)
 
-    def test_the_theme_follows_the_system_until_the_user_selects_a_theme_and_text_stays_readable(self):
+    def test_the_colour_theme_follows_the_system_until_the_user_selects_a_theme(self):
         browser = self.browser
         surfaces, tones = ("page", "surface", "surface-muted", "hover"), ("accent", "good", "warning", "bad")
         pairs = [(text, surface) for text in ("text", "text-muted", *tones) for surface in surfaces]

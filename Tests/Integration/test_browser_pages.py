@@ -24,7 +24,7 @@ class SingleNodeCase(BrowserTestCase):
 
 
 class Smoke(SingleNodeCase):
-    def test_a_user_creates_a_topic_produces_a_record_and_reads_it(self):
+    def test_a_record_produced_in_the_browser_to_a_new_topic_can_be_read_back(self):
         browser = self.browser
         self.open(self.cluster)
         browser.shows("Healthy", ".page-title")
@@ -39,7 +39,7 @@ class Smoke(SingleNodeCase):
 
 
 class Topics(SingleNodeCase):
-    def test_a_topic_is_created_configured_extended_and_deleted(self):
+    def test_the_topic_pages_manage_a_topic_from_creation_to_deletion(self):
         browser = self.browser
         self.open(self.cluster, "topics")
         browser.click("Create topic")
@@ -66,7 +66,7 @@ class Topics(SingleNodeCase):
         browser.shows("Topics", "h1")
         self.assertNotIn("t", self.tool("topics", "--list").split())
 
-    def test_a_rejected_form_shows_the_reason_and_keeps_its_input(self):
+    def test_a_rejected_form_stays_open_with_its_input_and_the_error_message(self):
         browser = self.browser
         self.open(self.cluster, "topics")
         browser.click("Create topic")
@@ -75,7 +75,7 @@ class Topics(SingleNodeCase):
         self.assertRegex(browser.element("dialog [role=alert]").text, r"(?i)replication factor")
         self.assertEqual(browser.find("Name", "input").get_property("value"), "wide")
 
-    def test_the_list_shows_records_and_groups_and_a_link_restores_its_filter_and_order(self):
+    def test_a_link_to_the_topic_list_restores_its_filter_and_sort_order(self):
         browser = self.browser
         for name, partitions in ("list-a", 1), ("list-b", 3), ("unrelated", 2):
             self.cluster.create_topic(name, partitions)
@@ -94,7 +94,7 @@ class Topics(SingleNodeCase):
         browser.click("Diagnosis")
         browser.shows("list-a", "section[aria-label=Diagnosis]")
 
-    def test_links_to_missing_resources_show_not_found(self):
+    def test_a_link_to_a_resource_that_does_not_exist_shows_a_not_found_message(self):
         self.open(self.cluster)
         for path in ("topics", "missing"), ("groups", "missing"), ("brokers", 9), ("nowhere",):
             self.browser.go(*path)
@@ -125,7 +125,7 @@ class Records(SingleNodeCase):
     def shows_offsets(self, offsets):
         self.browser.shows_column("records", "Offset", [str(offset) for offset in offsets])
 
-    def test_records_are_browsed_from_the_newest_the_earliest_an_offset_or_a_time(self):
+    def test_the_record_browser_starts_at_the_position_that_the_user_selects(self):
         browser = self.browser
         self.open(self.cluster, "topics", "numbers", tab="records")
         self.shows_offsets(range(119, 69, -1))
@@ -141,7 +141,7 @@ class Records(SingleNodeCase):
         browser.fill({"Value": "square\n"})
         browser.shows("searched 5", ".record-status")
 
-    def test_a_search_matches_keys_headers_and_values(self):
+    def test_a_record_search_can_match_the_key_a_header_or_the_value(self):
         self.open(self.cluster, "topics", "numbers", tab="records")
         for field, text, offsets in ("Key", "key-42", [42]), ("Header", "mod=17", [117, 17]), ("Value", "9801", [99]):
             self.browser.fill({"Key": "", "Header": "", "Value": ""})
@@ -175,7 +175,7 @@ class Records(SingleNodeCase):
         self.assertEqual([url for url in urls if "/api/records" in url], [])
         return urls
 
-    def test_produced_records_are_shown_as_json_text_and_hex_and_have_links(self):
+    def test_the_record_browser_shows_each_produced_record_in_a_format_that_suits_its_data(self):
         browser = self.browser
         self.cluster.create_topic("formats")
         self.open(self.cluster, "topics", "formats", tab="records")
@@ -197,7 +197,7 @@ class Records(SingleNodeCase):
         browser.click("Hex")
         browser.shows("00000000  7b 22 69 64", "pre")
 
-    def test_following_shows_new_records_and_resumes_after_a_pause(self):
+    def test_following_a_topic_shows_new_records_even_after_the_user_has_paused_and_resumed(self):
         browser = self.browser
         self.cluster.create_topic("live")
         self.open(self.cluster, "topics", "live", tab="records", follow="true")
@@ -279,7 +279,7 @@ class Groups(SingleNodeCase):
             cls.cluster, "work", [{"value": "x", "partition": n % 2, "timestamp": three_hours_ago} for n in range(20)]
         )
 
-    def test_lag_is_shown_in_records_and_in_time_with_its_history(self):
+    def test_the_group_page_shows_consumer_lag_in_records_and_in_seconds(self):
         browser = self.browser
         commit(self.cluster, ["slow"], "work", [4, 10])
         self.open(self.cluster, "groups")
@@ -291,7 +291,7 @@ class Groups(SingleNodeCase):
         browser.click("Diagnosis")
         browser.shows("slow", "section[aria-label=Diagnosis]")
 
-    def test_offsets_change_only_after_the_preview_is_confirmed_and_the_group_can_be_deleted(self):
+    def test_an_offset_reset_takes_effect_only_after_the_user_confirms_the_preview(self):
         browser = self.browser
         commit(self.cluster, ["rewound"], "work", [5, 9])
         self.open(self.cluster, "groups", "rewound")
@@ -306,7 +306,7 @@ class Groups(SingleNodeCase):
         browser.submit("Delete group", {"Type rewound to confirm": "rewound"})
         self.assertNotIn("rewound", self.tool("consumer-groups", "--list"))
 
-    def test_an_active_group_shows_its_members_and_rebalances_and_cannot_be_reset(self):
+    def test_the_group_page_does_not_allow_an_offset_reset_while_the_group_has_members(self):
         browser = self.browser
         member = Member(self.cluster, "active", ["work"], client_id="worker-1")
         self.addCleanup(member.close)
@@ -323,7 +323,7 @@ class Groups(SingleNodeCase):
 
 
 class Administration(SingleNodeCase):
-    def test_an_open_transaction_is_listed_and_aborted(self):
+    def test_a_user_can_abort_an_open_transaction_on_the_transactions_page(self):
         browser = self.browser
         self.cluster.create_topic("ledger")
         producer = Producer(client_settings(self.cluster, transactional_id="stuck", transaction_timeout_ms=600_000))
@@ -341,7 +341,7 @@ class Administration(SingleNodeCase):
         browser.fill({"Transactions": "Committed only"})
         browser.shows("No records")
 
-    def test_a_user_is_added_changed_and_deleted(self):
+    def test_the_users_page_manages_a_scram_user_from_creation_to_deletion(self):
         browser = self.browser
         self.open(self.cluster, "users")
         browser.click("Add user")
@@ -353,7 +353,7 @@ class Administration(SingleNodeCase):
         browser.submit("Delete credential", {"Type carol to confirm": "carol"})
         browser.shows("No users")
 
-    def test_a_quota_is_added_changed_and_deleted(self):
+    def test_the_quotas_page_manages_a_client_quota_from_creation_to_deletion(self):
         browser = self.browser
         self.open(self.cluster, "quotas")
         browser.click("Add quota")
@@ -367,7 +367,7 @@ class Administration(SingleNodeCase):
         browser.submit("Delete quota")
         browser.shows("No quotas")
 
-    def test_a_broker_shows_its_log_directory_and_configuration(self):
+    def test_the_broker_page_shows_the_log_directory_and_configuration_of_a_running_broker(self):
         self.open(self.cluster, "brokers")
         self.browser.row("quorum members", {"Node": "Node 1", "Role": "Active controller"})
         self.browser.click("Broker 1")

@@ -26,7 +26,7 @@ class Platform(BrowserTestCase):
         )
         cls.cluster = cls.start(cluster)
 
-    def test_a_connector_is_paused_resumed_stopped_and_deleted_and_a_failed_task_shows_its_error(self):
+    def test_the_connector_page_shows_each_state_change_of_a_connector_and_its_tasks(self):
         browser = self.browser
         self.open(self.cluster, "connectors")
         browser.element(".card [role=alert]")
@@ -58,7 +58,7 @@ class Platform(BrowserTestCase):
         browser.submit("Delete connector", {"Type to-file to confirm": "to-file"})
         browser.shows("No connectors")
 
-    def test_a_streams_group_shows_its_topology_and_tasks(self):
+    def test_the_page_of_a_streams_group_shows_its_topology_and_tasks(self):
         browser = self.browser
         for topic in "words-in", "words-out":
             self.cluster.create_topic(topic, 2)
@@ -82,7 +82,7 @@ class Platform(BrowserTestCase):
         browser.go("timeline", kind="rebalance")
         browser.shows("words rebalanced to 1 member", ".events")
 
-    def test_a_share_group_shows_its_lag_members_and_rebalances_and_is_reset_and_deleted(self):
+    def test_the_group_pages_support_a_share_group_from_its_first_member_to_its_deletion(self):
         browser, common = self.browser, ["--bootstrap-server", self.cluster.bootstrap]
         self.cluster.create_topic("jobs")
         produce(self.cluster, "jobs", [{"value": "x"}] * 3)
@@ -117,7 +117,7 @@ class Platform(BrowserTestCase):
         browser.submit("Delete group", {"Type workers to confirm": "workers"})
         self.assertNotIn("workers", run("share-groups", *common, "--list").stdout)
 
-    def test_a_subject_shows_its_versions_and_changes_and_records_are_decoded_and_encoded(self):
+    def test_the_console_uses_registered_schema_versions_to_show_and_produce_records(self):
         browser = self.browser
         fields = [{"name": "item", "type": "string"}, {"name": "note", "type": "string", "default": "<img src=x>"}]
         first, _ = (

@@ -23,7 +23,7 @@ check();
 
 
 class Scale(BrowserTestCase):
-    def test_pages_stay_small_and_reach_every_topic_and_group(self):
+    def test_console_pages_render_a_bounded_number_of_elements_for_10000_partitions_and_1000_groups(self):
         browser = self.browser
         self.enterContext(many_descriptors())
         cluster = self.start(Cluster(1, **SINGLE_NODE))

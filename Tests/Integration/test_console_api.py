@@ -77,7 +77,7 @@ class LagLookUps(SingleNodeCase):
             if line.startswith("kafka_network_requestmetrics_requests_total{") and '"Fetch"' in line
         )
 
-    def test_timestamp_fetches_for_lag_are_rate_limited_and_reach_every_group(self):
+    def test_every_group_gets_its_lag_in_seconds_although_timestamp_fetches_are_rate_limited(self):
         groups, partitions = 120, 8
         self.fill("behind", groups * partitions, partitions)
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
@@ -101,7 +101,7 @@ class Records(SingleNodeCase):
         while not page["done"]:
             yield (page := self.console.get("records", **query, cursor=page["cursor"]))
 
-    def test_paging_returns_every_record_once_and_merges_partitions_by_time(self):
+    def test_paging_through_a_topic_returns_every_record_once_in_timestamp_order(self):
         self.fill("paged", 100, partitions=3, **{"compression.type": "zstd"})
         pages = list(self.pages(topic="paged", limit=7, **{"from": "earliest"}))
         self.assertEqual([value for page in pages for value in values(page)], [str(i) for i in range(100)])
@@ -118,7 +118,7 @@ class Records(SingleNodeCase):
         ]:
             self.assertEqual(values(self.console.get("records", topic="paged", **query)), [*map(str, expected)], query)
 
-    def test_a_search_scans_a_bounded_amount_per_request_and_continues_from_its_cursor(self):
+    def test_a_record_search_that_reaches_its_scan_limit_continues_from_the_returned_cursor(self):
         self.fill("large", 200, value=lambda i: "a" * 100_000 + ("aab" if i == 199 else ""))
         pages = list(self.pages(topic="large", value="aaab", **{"from": "earliest"}))
         self.assertEqual(pages[0]["records"], [])
@@ -144,7 +144,7 @@ class Records(SingleNodeCase):
         self.assertEqual(record["headers"], [{"name": "<b>", "value": None}])
         self.assertEqual(code(self.console.try_post("records/produce", topic="mistyped", value="x")), "not_found")
 
-    def test_an_integer_that_javascript_would_round_is_a_string(self):
+    def test_the_api_returns_an_integer_as_a_string_if_javascript_would_round_it(self):
         self.console.create_topic("future", configs={"message.timestamp.after.max.ms": str(2**63 - 1)})
         producer = self.producer()
         producer.produce("future", "x", timestamp=2**53 + 1)
@@ -165,7 +165,7 @@ class Records(SingleNodeCase):
         self.assertEqual((values(page), page["done"]), (["0"], True))
         self.assertIn("10001 headers", page["warnings"][0])
 
-    def test_exports_contain_whole_records_and_no_spreadsheet_formula(self):
+    def test_an_export_contains_whole_records_with_spreadsheet_formulas_escaped(self):
         texts = ["=1+1", 'a,"b"\r\nc', "x" * 70_000, ' @a;"=b\n+c-d']
         self.fill("exported", 4, value=texts.__getitem__)
         target = "/api/records/export?topic=exported&from=earliest&format="
@@ -175,7 +175,7 @@ class Records(SingleNodeCase):
         rows = csv.DictReader(io.StringIO(self.console.send("GET", target + "csv")[1].decode(), newline=""))
         self.assertEqual([row["value"] for row in rows], ["'=1+1", *texts[1:3], " '@a;\"'=b\n'+c-d"])
 
-    def test_an_open_transaction_is_listed_and_its_records_are_hidden_after_the_abort(self):
+    def test_aborting_a_transaction_through_the_api_hides_its_records_from_committed_reads(self):
         self.fill("ledger", 1)
         producer = self.producer(**{"transactional.id": "stuck", "log_level": 0})
         producer.init_transactions(90)
@@ -193,7 +193,7 @@ class Records(SingleNodeCase):
 
 
 class Resources(SingleNodeCase):
-    def test_a_topic_is_created_configured_extended_and_deleted(self):
+    def test_the_api_manages_a_topic_from_creation_to_deletion(self):
         console = self.console
         console.create_topic("orders", 2, configs={"retention.ms": "60000"})
         self.assertEqual(code(console.try_post("topics/create", name="orders")), "conflict")
@@ -216,7 +216,7 @@ class Resources(SingleNodeCase):
             ["Topic orders was deleted", "Topic orders was created"],
         )
 
-    def test_group_lag_is_sampled_and_an_offset_reset_commits_the_previewed_offsets(self):
+    def test_an_offset_reset_of_a_lagging_group_commits_the_previewed_offsets(self):
         console, group = self.console, "../a group?"
         self.fill("lagging", 20, partitions=2, first_time=int(time.time() * 1000) - 3_600_000)
         self.commit(group, "lagging", [4, 10])
@@ -245,7 +245,7 @@ class Resources(SingleNodeCase):
         console.post("groups/delete", id=group, confirm=group)
         self.assertEqual(code(console.try_get("group", id=group)), "not_found")
 
-    def test_an_active_group_shows_members_and_rebalances_and_rejects_a_reset(self):
+    def test_the_api_rejects_an_offset_reset_while_the_group_has_members(self):
         self.fill("read", 2, partitions=2)
         for protocol in "classic", "consumer":
             consumer = Consumer(
@@ -300,7 +300,7 @@ class Resources(SingleNodeCase):
         self.assertEqual([entry["topic"] for entry in group["members"][0]["partitions"]], ["forged"])
         self.assertEqual([(entry["topic"], entry["partition"]) for entry in group["offsets"]], [("forged", 0)])
 
-    def test_the_api_manages_users_and_quotas_and_returns_the_doctor_findings(self):
+    def test_the_administration_routes_return_the_current_state_of_the_cluster(self):
         console = self.console
         console.post("users/set", name="ann", mechanism="SCRAM-SHA-256", password="secret", confirm="ann")
         console.wait("users", lambda found: [user["name"] for user in found["users"]] == ["ann"])
@@ -314,7 +314,7 @@ class Resources(SingleNodeCase):
         self.assertIn("node.id", [config["name"] for config in console.get("broker", id=1)["configs"]])
         self.assertEqual(code(console.try_get("connectors")), "not_configured")
 
-    def test_an_unchanged_partition_map_is_not_sent_again(self):
+    def test_the_cluster_route_omits_the_topics_if_the_client_has_their_current_version(self):
         self.console.create_topic("mapped")
         full = self.console.get("cluster")
         self.assertIn({"name": "mapped", "internal": False, "partitions": [[1, 0, [1], [1]]]}, full["topics"])
@@ -322,7 +322,7 @@ class Resources(SingleNodeCase):
         self.console.create_topic("mapped-too")
         self.assertIsNotNone(self.console.get("cluster", since=full["version"])["topics"])
 
-    def test_no_parameter_value_causes_a_crash(self):
+    def test_no_value_of_an_api_parameter_crashes_the_console(self):
         self.fill("fuzzed", 3)
         self.commit("fuzzed", "fuzzed", [1])
         names = (
@@ -384,7 +384,7 @@ class Services(SingleNodeCase):
         with urllib.request.urlopen(request, timeout=90) as response:
             return json.load(response)["id"]
 
-    def test_records_of_every_schema_type_are_encoded_decoded_and_searched_as_json(self):
+    def test_the_api_presents_records_of_every_schema_type_as_json(self):
         for kind, text, payload in [
             ("AVRO", '{"type":"record","name":"R","fields":[{"name":"n","type":"int"}]}', b"\x54"),
             ("PROTOBUF", 'syntax = "proto3"; message R { int32 n = 1; }', b"\x00\x08\x2a"),
@@ -406,7 +406,7 @@ class Services(SingleNodeCase):
             mismatch = self.console.try_post("records/produce", topic=kind, value='{"n": "x"}', valueEncoding="schema")
             self.assertEqual(code(mismatch), "invalid_request")
 
-    def test_a_schema_version_is_compared_with_the_previous_version(self):
+    def test_the_schema_route_returns_the_differences_from_the_previous_version(self):
         for symbols in ["A", "C"], ["A", "B", "C"]:
             self.register("history", "AVRO", json.dumps({"type": "enum", "name": "E", "symbols": symbols}))
         self.assertIn("history", self.console.get("schemas")["subjects"])
@@ -416,7 +416,7 @@ class Services(SingleNodeCase):
         self.assertIsNone(self.console.get("schema", subject="history", version=1)["diff"])
         self.assertEqual(code(self.console.try_get("schema", subject="missing")), "not_found")
 
-    def test_connectors_are_listed_with_hidden_secrets_and_can_be_paused_and_deleted(self):
+    def test_the_api_manages_a_connector_without_revealing_its_secrets(self):
         directory = self.enterContext(tempfile.TemporaryDirectory())
         worker = StandaloneWorker(self.cluster, directory, PORT_BASE + 60, file_connector_directories=directory)
         self.addCleanup(worker.kill)
@@ -479,7 +479,7 @@ class Services(SingleNodeCase):
                 ["No driver for [hidden] and [hidden]"] * 4,
             )
 
-    def test_a_connector_is_created_and_changed_without_secrets_in_responses_or_the_audit_log(self):
+    def test_saving_a_connector_reveals_no_secret_in_responses_or_the_audit_log(self):
         directory = self.enterContext(tempfile.TemporaryDirectory())
         worker = StandaloneWorker(self.cluster, directory, PORT_BASE + 60, file_connector_directories=directory)
         self.addCleanup(worker.kill)
@@ -524,7 +524,7 @@ class Services(SingleNodeCase):
 
 
 class Failover(unittest.TestCase):
-    def test_the_timeline_explains_a_failover_that_preceded_the_first_request(self):
+    def test_the_timeline_explains_a_failover_that_happened_before_the_console_was_opened(self):
         cluster = self.enterContext(Cluster(3, auto_leader_rebalance_enable="false")).start(120)
         cluster.create_topic("t", 6)
         victim = eventually(cluster.controller, "a controller")
@@ -568,7 +568,7 @@ class Failover(unittest.TestCase):
         }
         self.assertLessEqual({"The follower caught up with the leader.", f"Broker {victim} is shutting down."}, causes)
 
-    def test_the_cluster_page_keeps_working_while_a_broker_is_frozen_and_without_a_quorum(self):
+    def test_the_cluster_route_keeps_responding_during_broker_and_quorum_outages(self):
         cluster = self.enterContext(Cluster(3)).start(120)
         cluster.create_topic("t", 3)
         console = ConsoleClient(cluster.http_port(1))
@@ -584,7 +584,7 @@ class Failover(unittest.TestCase):
 
 
 class Deployments(unittest.TestCase):
-    def test_a_controller_serves_the_console_through_the_brokers(self):
+    def test_the_console_of_a_controller_only_node_reads_its_data_from_the_brokers(self):
         cluster = self.enterContext(Cluster(2))
         controller, broker = cluster.nodes[1], cluster.nodes[2]
         for node, role, listener in (controller, "controller", 1), (broker, "broker", 0):
@@ -608,7 +608,7 @@ class Deployments(unittest.TestCase):
         console.post("records/produce", topic="t", value="hello")
         self.assertEqual(values(console.get("records", topic="t")), ["hello"])
 
-    def test_a_standalone_console_reports_an_unreachable_cluster_and_serves_assets_from_a_folder(self):
+    def test_a_standalone_console_serves_its_pages_even_if_the_cluster_is_unreachable(self):
         directory = self.enterContext(tempfile.TemporaryDirectory())
         os.mkdir(assets := os.path.join(directory, "assets"))
         for path in os.path.join(assets, "index.html"), os.path.join(directory, "secret.js"):

@@ -152,7 +152,7 @@ class Limits(unittest.TestCase):
         with self.bounded_memory(200):
             self.assertEqual(self.export("empty")[0].count(b"\n"), 100_000)
 
-    def test_stalled_requests_do_not_keep_other_users_out(self):
+    def test_stalled_requests_do_not_block_the_requests_of_other_users(self):
         post = b"POST /api/login HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n" % (2 * MIB)
         for size in [2 * MIB - 1] * 8 + [1] * 8:
             self.connect(post + bytes(size))

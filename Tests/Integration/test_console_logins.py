@@ -34,7 +34,7 @@ class ClientCertificates(unittest.TestCase):
     def log_in(self, name, **options):
         return ConsoleClient(self.port, **options).log_in(None, None, **pem(self.certificates, name))
 
-    def test_a_user_logs_in_with_a_certificate_and_acts_under_its_principal(self):
+    def test_a_user_who_logs_in_with_a_certificate_acts_as_the_certificates_principal(self):
         self.start()
         visitor = ConsoleClient(self.port)
         self.assertEqual(visitor.session()["mechanisms"], ["CERTIFICATE"])

@@ -65,7 +65,7 @@ class Pages(BrowserTestCase):
         )
         self.assertEqual(json.loads(page["records"][0]["key"]["json"])["topic"], "consumed")
 
-    def test_a_record_that_is_sent_again_has_the_same_bytes(self):
+    def test_a_resent_record_has_the_same_bytes_as_the_original_record(self):
         for topic in "source", "target":
             self.console.create_topic(topic, 3)
         # The value is larger than the part that the page receives.
@@ -96,7 +96,7 @@ class Pages(BrowserTestCase):
             request = {"topic": "source", "partition": 2, "offset": 0, **missing}
             self.assertEqual(code(self.console.try_post("records/resend", **request)), "not_found", missing)
 
-    def test_a_schema_version_is_checked_and_registered(self):
+    def test_a_user_can_register_a_schema_version_after_checking_its_compatibility(self):
         browser = self.browser
         self.open(self.cluster, "schemas")
         browser.click("Register a schema")

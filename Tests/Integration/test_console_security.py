@@ -56,7 +56,7 @@ class WithoutAuthentication(unittest.TestCase):
         cls.console = ConsoleClient(cls.port)
         cls.console.create_topic("t")
 
-    def test_a_host_name_that_is_not_allowed_is_rejected_against_dns_rebinding(self):
+    def test_a_request_with_an_unknown_host_header_is_rejected_to_prevent_dns_rebinding(self):
         for host, status in [
             ("evil.example", 403),
             ("localhost.evil.example", 403),
@@ -72,7 +72,7 @@ class WithoutAuthentication(unittest.TestCase):
                 self.assertEqual(self.console.send("GET", target, Host=f"{host}:{self.port}")[0], status, host)
         self.assertEqual(self.console.send("GET", "/ready", Host="evil.example")[0], 200)
 
-    def test_a_request_from_another_site_or_without_the_token_changes_nothing(self):
+    def test_a_request_from_another_site_or_without_the_csrf_token_changes_nothing(self):
         for headers in [
             {"X_CSRF_Token": None},
             {"X_CSRF_Token": "guess"},
@@ -91,7 +91,7 @@ class WithoutAuthentication(unittest.TestCase):
         own = {"Origin": f"http://127.0.0.1:{self.port}"}
         self.assertEqual(code(self.console.try_post("records/produce", own, topic="t")), "ok")
 
-    def test_every_response_has_the_content_security_policy_and_data_is_never_html(self):
+    def test_every_console_response_has_headers_that_prevent_script_injection(self):
         self.console.post("records/produce", topic="t", value="<script>alert(1)</script>")
         for target, kind in [
             ("/", "text/html"),
@@ -110,7 +110,7 @@ class WithoutAuthentication(unittest.TestCase):
         self.console.send("GET", "/")
         self.assertEqual(self.console.send("GET", "/", If_None_Match=self.console.headers["ETag"]), (304, b""))
 
-    def test_a_destructive_action_needs_its_confirmation(self):
+    def test_a_destructive_action_is_rejected_without_the_confirmation_parameter(self):
         for route, body, expected in (change for change in CHANGES if change[2]):
             for confirmation in {}, {"confirm": "other"}:
                 status, answer = self.console.try_post(route, **body, **confirmation)
@@ -140,7 +140,7 @@ class WithoutAuthentication(unittest.TestCase):
                 time.sleep(0.002)
             self.assertIn(b"200 OK", slow.recv(100))
 
-    def test_the_probe_server_parses_requests_that_arrive_in_parts(self):
+    def test_the_health_probe_endpoint_parses_http_requests_that_arrive_in_parts(self):
         for parts, status in [
             ([b"GET /ready?a=b HTTP/1.1\r\nHost: h\r\n\r", b"\n"], 200),
             ([b"HEAD /live HTTP/1.0\n", b"\n"], 200),
@@ -231,7 +231,7 @@ class WithoutAuthentication(unittest.TestCase):
 
 
 class NodeSettings(unittest.TestCase):
-    def test_a_node_starts_the_console_on_first_use_and_is_read_only_on_all_interfaces(self):
+    def test_a_node_that_listens_on_all_interfaces_starts_a_read_only_console_on_first_use(self):
         cluster = self.enterContext(Cluster(1))
         node, console = cluster.nodes[1], ConsoleClient(cluster.http_port(1))
         node.write_config(http_listener=f"0.0.0.0:{console.port}")
@@ -395,7 +395,7 @@ class WithAuthentication(unittest.TestCase):
         )
         self.assertEqual(("secret" in json.dumps(group["members"]), "secret" in described.stdout), (True, True))
 
-    def test_reading_records_needs_the_read_permission_and_stops_when_it_is_revoked(self):
+    def test_a_user_can_read_records_only_while_the_user_has_the_read_permission(self):
         bob = self.user("bob", mechanism="PLAIN")
         self.assertEqual(code(bob.try_get("records", topic="shared")), "forbidden")
         self.admin.post("acls/create", **self.acl("bob", "READ", "shared"))
@@ -403,7 +403,7 @@ class WithAuthentication(unittest.TestCase):
         self.admin.post("acls/delete", **self.acl("bob", "READ", "shared"))
         eventually(lambda: code(bob.try_get("records", topic="shared")) == "forbidden", "the revocation")
 
-    def test_a_cached_name_disappears_when_its_acl_is_removed(self):
+    def test_a_cached_resource_name_is_hidden_once_the_acl_that_allowed_it_is_removed(self):
         self.admin.create_topic("revoked")
         bob = self.user("bob", mechanism="PLAIN")
         self.admin.post("acls/create", **self.acl("bob", "DESCRIBE", "revoked"))
@@ -411,7 +411,7 @@ class WithAuthentication(unittest.TestCase):
         self.admin.post("acls/delete", **self.acl("bob", "DESCRIBE", "revoked"))
         bob.wait("topics", lambda found: "revoked" not in json.dumps(found))
 
-    def test_actions_run_under_the_acls_of_the_user_and_are_logged_without_secrets(self):
+    def test_console_actions_are_authorized_and_audited_as_the_logged_in_user(self):
         ann = self.user("ann")
         self.assertEqual(code(ann.try_post("topics/delete", name="shared", confirm="shared")), "forbidden")
         self.assertEqual(code(ann.try_post("records/produce", topic="shared", value="x")), "forbidden")
@@ -427,17 +427,17 @@ class WithAuthentication(unittest.TestCase):
         for secret in "eve-password", PASSWORDS["ann"], "private data", "\nforged":
             self.assertNotIn(secret, self.log())
 
-    def test_the_csrf_token_belongs_to_one_session(self):
+    def test_a_csrf_token_is_valid_only_in_the_session_that_received_it(self):
         ann = self.user("ann")
         for token in self.admin.token, ConsoleClient(self.port).session()["csrfToken"]:
             self.assertEqual(code(ann.try_post("logout", {"X_CSRF_Token": token})), "csrf")
 
-    def test_an_access_token_logs_in_as_its_subject_claim_and_the_entered_name_is_ignored(self):
+    def test_a_login_with_an_access_token_uses_the_subject_claim_instead_of_the_entered_name(self):
         client = ConsoleClient(self.port).log_in("node", self.cluster.tokens.token("ann", 600), mechanism="OAUTHBEARER")
         self.assertEqual(client.session()["user"], "ann")
         self.assertEqual([topic["name"] for topic in client.get("topics")["topics"]], ["shared"])
 
-    def test_failed_logins_are_limited_for_each_address(self):
+    def test_failed_logins_are_rate_limited_for_each_client_address(self):
         attacker = ConsoleClient(self.port, source="127.0.0.9")
         codes = [
             code(attacker.try_post("login", username="ann", password=f"guess-{i}", mechanism="PLAIN"))

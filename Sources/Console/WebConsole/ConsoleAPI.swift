@@ -17,7 +17,7 @@ final class ConsoleAPI: Sendable {
     /// The time for which a browser keeps its device token. See `LoginThrottle`.
     private static let deviceCookieSeconds = 90 * 86_400
 
-    private enum Cookie: String { case session, device }
+    private enum CookieKind: String { case session, device }
 
     private let settings: ConsoleSettings
     private let auditLog: AuditLog
@@ -51,58 +51,64 @@ final class ConsoleAPI: Sendable {
         let access =
             await access.value(waitingAtMost: .seconds(2), staleMax: .hours(24))
             ?? .unavailable("The node is not responding. Open the console of another node.")
-        let sessionID = value(of: .session, in: request)
+        let sessionID = cookieValue(of: .session, in: request)
         let session: Session? =
             switch access {
             case .shared(let client): await sessions.sharedSession(client)
-            case .login: await sessions.session(sessionID)
+            case .login: await sessions.activeSession(sessionID)
             case .loginUnavailable, .unavailable: nil
             }
         let endpoint = "\(request.method) \(request.segments.joined(separator: "/"))"
-        if endpoint == "GET api/session" { return describe(session, access) }
+        if endpoint == "GET api/session" { return sessionResponse(session, access) }
         if let cause = access.unavailableReason { throw APIError(.unavailable, cause) }
         guard session != nil || endpoint == "POST api/login" else {
             throw APIError(.loginRequired, "Log in with your credentials for the cluster.")
         }
-        if request.method == "POST" { try checkToken(of: request, session) }
+        if request.method == "POST" { try checkCSRFToken(of: request, session) }
         guard let session, endpoint != "POST api/login" else {
             return try await logIn(request, access, replacing: sessionID)
         }
         guard endpoint != "POST api/logout" else {
-            if let sessionID { await sessions.end(sessionID) }
+            if let sessionID { await sessions.endSession(sessionID) }
             var response = HTTPResponse(json: [:])
-            response.headers.append(header(setting: .session, to: "; Max-Age=0", for: request))
+            response.headers.append(
+                cookieHeader(setting: .session, to: "; Max-Age=0", for: request))
             return response
         }
         do {
-            return try await run(request, in: session)
+            return try await runRoute(request, in: session)
         } catch let error as ClientError {
             guard case .authenticationFailed = error else { throw error }
             guard session.user != nil, let sessionID else {
                 throw APIError(.unavailable, "\(error)")
             }
             // The password has changed, or the token has expired.
-            await sessions.end(sessionID)
+            await sessions.endSession(sessionID)
             throw error
         }
     }
 
     // MARK: Routes
 
-    private func run(_ request: HTTPRequest, in session: Session) async throws -> HTTPResponse {
+    private func runRoute(_ request: HTTPRequest, in session: Session) async throws -> HTTPResponse
+    {
         let route: Route
         switch Route.all.match(request) {
         case .found(let found, _): route = found
         case .notFound: throw APIError(.notFound, "The console's API has no such route.")
-        case .methodNotAllowed(let allowed): throw APIError(.methodNotAllowed, "Use \(allowed[0]).")
+        case .methodNotAllowed(let allowed):
+            throw APIError(.methodNotAllowed, "This route requires \(allowed[0]).")
         }
         let call = APICall(
             parameters: try Parameters(request), identity: session.identity, settings: settings,
             http: http, cancellation: request.cancellation)
         switch route.effect {
-        case .read: return try await limited(.ordinary, session) { try await route.run(call) }
-        case .scan: return try await limited(.scan, session) { try await route.run(call) }
-        case .export: return try await limited(.export, session) { try await route.run(call) }
+        case .read:
+            return try await withConcurrencyLimit(.ordinary, session) { try await route.run(call) }
+        case .scan:
+            return try await withConcurrencyLimit(.scan, session) { try await route.run(call) }
+        case .export:
+            return try await withConcurrencyLimit(.export, session) { try await route.run(call) }
         case .write, .destructive: break
         }
         if let reason = settings.readOnlyReason(requiresLogin: session.user != nil) {
@@ -114,33 +120,34 @@ final class ConsoleAPI: Sendable {
         {
             throw APIError(
                 .confirmationRequired,
-                "This action cannot be undone. Confirm it by entering \(expected).",
+                "This action cannot be undone. To confirm, enter \(expected).",
                 expected: expected)
         }
-        return try await limited(.ordinary, session) {
+        return try await withConcurrencyLimit(.ordinary, session) {
             do {
                 let response = try await route.run(call)
-                audit(request, call, session, failure: nil)
+                writeAuditEntry(request, call, session, failure: nil)
                 return response
             } catch {
-                audit(request, call, session, failure: APIError(error))
+                writeAuditEntry(request, call, session, failure: APIError(error))
                 throw error
             }
         }
     }
 
-    private func limited(
+    private func withConcurrencyLimit(
         _ kind: RequestLimiter.Kind, _ session: Session, _ body: () async throws -> HTTPResponse
     ) async throws -> HTTPResponse {
         guard limiter.withLock({ $0.begin(kind, by: session.user) }) else {
             throw APIError(
-                .rateLimited, "The console is handling too many requests.", retryAfter: .seconds(1))
+                .rateLimited, "The console is handling too many requests. Try again.",
+                retryAfter: .seconds(1))
         }
         defer { limiter.withLock { $0.end(kind, by: session.user) } }
         return try await body()
     }
 
-    private func audit(
+    private func writeAuditEntry(
         _ request: HTTPRequest, _ call: APICall, _ session: Session, failure: APIError?
     ) {
         let action = AuditLog.Action(
@@ -154,7 +161,7 @@ final class ConsoleAPI: Sendable {
 
     // MARK: Sessions
 
-    private func describe(_ session: Session?, _ access: ClusterAccess) -> HTTPResponse {
+    private func sessionResponse(_ session: Session?, _ access: ClusterAccess) -> HTTPResponse {
         let requiresLogin = access.requiresLogin
         let readOnlyReason = settings.readOnlyReason(requiresLogin: requiresLogin)
         var notice: String?
@@ -162,7 +169,7 @@ final class ConsoleAPI: Sendable {
             notice = cause
         } else if requiresLogin, session == nil, settings.tls == nil, !settings.isBoundToLoopback {
             notice =
-                "This console does not use TLS. Unless a proxy adds it, your credentials are sent unencrypted."
+                "This console does not use TLS. Unless a proxy adds TLS, your credentials are sent unencrypted."
         }
         return HTTPResponse(json: [
             "version": settings.version,
@@ -179,7 +186,7 @@ final class ConsoleAPI: Sendable {
         ])
     }
 
-    private func checkToken(of request: HTTPRequest, _ session: Session?) throws(APIError) {
+    private func checkCSRFToken(of request: HTTPRequest, _ session: Session?) throws(APIError) {
         let expected = SharedBytes(utf8: session?.csrfToken ?? sessions.anonymousToken)
         guard request.header("Content-Type")?.lowercased().hasPrefix("application/json") == true,
             SharedBytes(utf8: request.header("X-CSRF-Token") ?? "").constantTimeEquals(expected)
@@ -203,16 +210,16 @@ final class ConsoleAPI: Sendable {
         let login = try LoginRequest(try Parameters(request), offered: methods)
         let attempt = LoginThrottle.Attempt(
             user: login.passwordUser, address: request.peer,
-            deviceToken: value(of: .device, in: request))
+            deviceToken: cookieValue(of: .device, in: request))
         do {
             let started = try await sessions.logIn(login, to: client, attempt: attempt)
-            if let previous { await sessions.end(previous) }
+            if let previous { await sessions.endSession(previous) }
             auditLog.login(of: started.session.user, in: request)
-            var response = describe(started.session, access)
+            var response = sessionResponse(started.session, access)
             let device = "\(started.deviceToken); Max-Age=\(Self.deviceCookieSeconds)"
             response.headers += [
-                header(setting: .session, to: started.id, for: request),
-                header(setting: .device, to: device, for: request),
+                cookieHeader(setting: .session, to: started.id, for: request),
+                cookieHeader(setting: .device, to: device, for: request),
             ]
             return response
         } catch {
@@ -230,23 +237,25 @@ final class ConsoleAPI: Sendable {
 
     /// Returns the name of a cookie. The name contains the port, because browsers share cookies between the ports of a
     /// host and several nodes may run on one host.
-    private func name(of cookie: Cookie, for request: HTTPRequest) -> String {
+    private func cookieName(of cookie: CookieKind, for request: HTTPRequest) -> String {
         let port = request.header("Host")?.split(separator: ":").last.flatMap { UInt16($0) }
         return "\(settings.tls == nil ? "" : "__Host-")martlet_\(cookie.rawValue)_\(port ?? 0)"
     }
 
-    private func header(setting cookie: Cookie, to value: String, for request: HTTPRequest)
+    private func cookieHeader(
+        setting cookie: CookieKind, to value: String, for request: HTTPRequest
+    )
         -> HTTPHeaderField
     {
         let isSecure =
             settings.tls != nil || request.header("Origin")?.hasPrefix("https://") == true
         let attributes = "Path=/; HttpOnly; SameSite=Strict" + (isSecure ? "; Secure" : "")
         return HTTPHeaderField(
-            "Set-Cookie", "\(name(of: cookie, for: request))=\(value); \(attributes)")
+            "Set-Cookie", "\(cookieName(of: cookie, for: request))=\(value); \(attributes)")
     }
 
-    private func value(of cookie: Cookie, in request: HTTPRequest) -> String? {
-        let prefix = name(of: cookie, for: request) + "="
+    private func cookieValue(of cookie: CookieKind, in request: HTTPRequest) -> String? {
+        let prefix = cookieName(of: cookie, for: request) + "="
         let pairs = request.header("Cookie")?.split { $0 == ";" || $0 == " " } ?? []
         return pairs.first { $0.hasPrefix(prefix) }.map { String($0.dropFirst(prefix.count)) }
     }

@@ -60,7 +60,7 @@ public final class ConsoleServer: Sendable {
                 onRejected: { [log] in
                     log.write(.warn, "consoleRequestRejected", peer: $0, ["cause": $1])
                 },
-                handler: { self.handle($0, $1) })
+                handler: { self.handleRequest($0, $1) })
             running = started
             return started
         }
@@ -82,7 +82,7 @@ public final class ConsoleServer: Sendable {
         request.segments.first.map { $0 == "api" || $0 == "assets" } ?? true
     }
 
-    private func handle(
+    private func handleRequest(
         _ request: HTTPRequest, _ respond: @escaping @Sendable (HTTPResponse) -> Void
     ) {
         if let otherPaths, !Self.serves(request) { return otherPaths(request, respond) }

@@ -21,7 +21,7 @@ struct StaticFiles: Sendable {
         guard segments[0] == "assets", !path.contains(".."), !path.contains("\0"),
             let type = path.split(separator: ".").last.flatMap({ Self.contentTypes[String($0)] }),
             let bytes = try contents(of: path)
-        else { throw APIError(.notFound, "The console has no such file.") }
+        else { throw APIError(.notFound, "The requested console file does not exist.") }
         let tag = "\"\(bytes.count)-\(bytes.crc32c(0..<bytes.count))\""
         let headers = [HTTPHeaderField("ETag", tag), HTTPHeaderField("Cache-Control", "no-cache")]
         guard request.header("If-None-Match") != tag else {

@@ -12,13 +12,13 @@ struct ConnectorSecretsTests {
         ("url", "https://ann:x@example/", "https://[hidden]@example/"),
         ("header.converter", "StringConverter", "StringConverter"), ("topics", "orders", "orders"),
     ])
-    func `a secret is recognized by its declared type, its name or its value`(
+    func `a connector secret is recognized by its declared type, its name or its value`(
         name: String, value: String, shown: String
     ) {
         #expect(secrets.maskedValue(name, value) == shown)
     }
 
-    @Test func `every setting of an unknown plug-in is a secret`() {
+    @Test func `the settings of an unknown connector plug-in are treated as secrets`() {
         let unknown = ConnectorSecrets.withUnknownTypes(of: ["pin": "1234", "topics": "orders"])
         #expect(
             [unknown.maskedValue("pin", "1234"), unknown.maskedValue("topics", "orders")] == [
@@ -26,7 +26,7 @@ struct ConnectorSecretsTests {
             ])
     }
 
-    @Test func `secrets that a worker's message quotes are masked`() {
+    @Test func `connector secrets are masked in a Connect worker's error message`() {
         let config = ["pin": "1234", "token": "123456", "topics": "orders"]
         let message = secrets.maskingSecrets(in: "123456 and 1234 in orders", config: config)
         #expect(message == "[hidden] and [hidden] in orders")

@@ -37,7 +37,7 @@ struct ConsoleDecisionTests {
     ]
 
     @Test(arguments: transitions)
-    func `the timeline gives a partition change its severity and cause, unless the topic is hidden`(
+    func `the timeline classifies a partition change only if the user may see the topic`(
         leader: BrokerID, isr: [BrokerID], isFenced: Bool, expected: String?
     ) {
         var (change, log) = (ClusterChange(time: 0), ClusterChangeLog())
@@ -53,8 +53,7 @@ struct ConsoleDecisionTests {
             texts.map { String($0.prefix(expected?.count ?? 0)) } == (expected.map { [$0] } ?? []))
     }
 
-    @Test func `a note is less severe than a warning, and a warning is less severe than an error`()
-    {
+    @Test func `health findings are ordered by severity from note to warning to error`() {
         let severities: [HealthFinding.Severity] = [.error, .note, .warning, .note]
         #expect(severities.sorted() == [.note, .note, .warning, .error])
     }

@@ -28,7 +28,7 @@ struct ConsoleLimitsTests {
         #expect((3_600_000...4_200_000).contains(times[0]))
     }
 
-    @Test func `the change log discards its oldest changes and keeps the sequence numbers`() {
+    @Test func `a full cluster change log drops old changes without renumbering the rest`() {
         var log = ClusterChangeLog()
         for number in 0..<20_000 {
             var change = ClusterChange(time: Timestamp(Int64(number)))
@@ -52,7 +52,7 @@ struct ConsoleLimitsTests {
         #expect(failures.isEmpty)
     }
 
-    @Test func `a line diff reproduces both texts, even if they are too large to compare`() {
+    @Test func `a line diff reproduces the old and the new text, whatever their size`() {
         var random = PRNG(seed: 37)
         func text(_ count: Int) -> String {
             (0..<count).map { _ in "\(random.next() % 3)" }.joined(separator: "\n")

@@ -90,7 +90,7 @@ struct LagTests {
     ]
 
     @Test(arguments: offsets)
-    func `lag is never negative, and is unknown without a committed offset or an end offset`(
+    func `lag is a non-negative number only if the committed and end offsets are known`(
         committed: Int64, end: Int64?, lag: Int64?, firstUnconsumed: Int64?
     ) {
         let topic = Topology.Topic(

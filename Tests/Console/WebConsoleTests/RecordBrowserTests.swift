@@ -57,7 +57,7 @@ struct FieldFilterTests {
         #"value.a = "\q""#, "value.a = 1 or value.b = 2", "value.a = 1 and", "value.a containsx",
         Array(repeating: "key exists", count: 11).joined(separator: " and "),
     ])
-    func `a malformed filter is rejected`(text: String) {
+    func `a record filter with a syntax error is rejected`(text: String) {
         #expect(throws: FieldFilter.SyntaxError.self) { try FieldFilter(parsing: text) }
     }
 
@@ -66,7 +66,7 @@ struct FieldFilterTests {
         #expect([nil, "text"].map { filter.matches(record(value: $0)) } == [true, false])
     }
 
-    @Test func `a path may omit the label of an Avro union`() throws {
+    @Test func `a filter's field path may omit the branch label of an Avro union`() throws {
         var found = record(value: "binary")
         found.decodedValue = .json(
             #"{"id":1,"city":{"shop.City":{"zip":1,"name":{"string":"Oslo"}}}}"#, schemaID: 1,
@@ -74,7 +74,7 @@ struct FieldFilterTests {
         #expect(try FieldFilter(parsing: "value.city.name = Oslo").matches(found) == true)
     }
 
-    @Test func `a value above the size limit is neither a match nor a mismatch`() throws {
+    @Test func `a filter gives no result for a record value above the size limit`() throws {
         let large = record(value: String(repeating: "x", count: (1 << 20) + 1))
         #expect(try FieldFilter(parsing: "value exists").matches(large) == nil)
     }

@@ -73,7 +73,8 @@ struct GroupSample: Sendable {
                     group.state == "PreparingRebalance"
                     ? "has not rejoined" : "has not sent the assignment"
             } else if !surplus.isEmpty {
-                sample.pendingStep = "has not released \(ClusterChecks.names(surplus.sorted()))"
+                sample.pendingStep =
+                    "has not released \(ClusterChecks.abbreviatedList(surplus.sorted()))"
             } else if let epoch = member.epoch, epoch < group.targetEpoch ?? epoch {
                 sample.pendingStep = Self.awaitedAcknowledgement
             }
@@ -107,7 +108,7 @@ struct BlockingTransaction: Sendable {
     var transaction: TransactionDescription?
 }
 
-/// Everything that `Explainer` has collected. `ExplanationChecks` derives the findings from it without any I/O.
+/// The data that `Explainer` has collected, from which `ExplanationChecks` derives findings without any I/O.
 struct Evidence: Sendable {
     /// The examined partitions, and the brokers that have their replicas.
     var snapshot: ClusterSnapshot

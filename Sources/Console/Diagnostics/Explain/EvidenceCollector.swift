@@ -16,10 +16,10 @@ final class EvidenceCollector: Sendable {
 
     init(admin: Admin) { self.admin = admin }
 
-    /// One sentence for each kind of evidence that is missing.
+    /// The descriptions of the missing evidence, with one sentence for each kind of evidence.
     var gaps: [String] { notes.withLock { $0.map(\.sentence) } }
 
-    func note(_ sentence: String, about topic: String? = nil) {
+    func recordGap(_ sentence: String, about topic: String? = nil) {
         let topic = topic ?? sentence
         notes.withLock { notes in
             if !notes.contains(where: { $0.topic == topic }) { notes.append((topic, sentence)) }
@@ -27,7 +27,9 @@ final class EvidenceCollector: Sendable {
     }
 
     /// Returns the result of `body`. If `body` fails, this method records a gap about `what` and returns nil.
-    func attempt<Output>(_ what: String, _ body: () async throws -> Output) async -> Output? {
+    func fetchOrRecordGap<Output>(_ what: String, _ body: () async throws -> Output) async
+        -> Output?
+    {
         do { return try await body() } catch {
             let denials: [ErrorCode] = [
                 .topicAuthorizationFailed, .groupAuthorizationFailed, .clusterAuthorizationFailed,
@@ -37,7 +39,7 @@ final class EvidenceCollector: Sendable {
             if case ClientError.rejected(let code, _) = error, denials.contains(code) {
                 reason = "this user lacks an ACL (\(code.name))"
             }
-            note(
+            recordGap(
                 "\(what) could not be read: \(reason)\(reason.hasSuffix(".") ? "" : ".")",
                 about: what)
             return nil
@@ -45,7 +47,7 @@ final class EvidenceCollector: Sendable {
     }
 
     /// Runs `body` concurrently for each key, and returns the successful results.
-    func attemptEach<Key: Hashable & Sendable, Output: Sendable>(
+    func fetchEachOrRecordGap<Key: Hashable & Sendable, Output: Sendable>(
         _ what: String, _ keys: [Key], _ body: @escaping @Sendable (Key) async throws -> Output
     ) async -> [Key: Output] {
         await withTaskGroup(of: (Key, Output?).self) { group in
@@ -54,7 +56,7 @@ final class EvidenceCollector: Sendable {
                 if index >= Self.concurrencyMax, let (key, output) = await group.next() {
                     found[key] = output
                 }
-                group.addTask { (key, await self.attempt(what) { try await body(key) }) }
+                group.addTask { (key, await self.fetchOrRecordGap(what) { try await body(key) }) }
             }
             for await (key, output) in group { found[key] = output }
             return found
@@ -62,25 +64,25 @@ final class EvidenceCollector: Sendable {
     }
 
     /// Observes the partitions of `topics`, and optionally a group that reads them, for at most `observation`.
-    func collect(
+    func collectEvidence(
         _ topics: [TopicDescription], group: (id: Identifier, sample: GroupSample)?,
         for observation: Duration
     ) async throws(ClientError) -> Evidence {
         let (snapshot, throttled) = try await snapshot(of: topics)
-        var first = await sample(snapshot)
+        var first = await sampleProgress(snapshot)
         first.group = group?.sample
         var evidence = Evidence(
             snapshot: snapshot, throttledTopics: throttled, first: first, last: first)
-        evidence.logStartOffsets = await offsets(.earliest, Array(first.highWatermarks.keys))
+        evidence.logStartOffsets = await listOffsets(.earliest, Array(first.highWatermarks.keys))
         // The number of iterations is fixed, so that the loop ends even if the wall clock is set back.
         for _ in 0..<observation.inMilliseconds / Self.samplingInterval.inMilliseconds {
             guard !evidence.isSettled, evidence.elapsed < observation else { break }
             await admin.sleep(for: Self.samplingInterval)
             guard !Task.isCancelled else { throw .cancelled }
-            var next = await sample(snapshot)
+            var next = await sampleProgress(snapshot)
             if let (id, initial) = group {
                 next.group =
-                    await attempt("The group's latest state") {
+                    await fetchOrRecordGap("The group's latest state") {
                         try await sampleGroup(id, kind: initial.kind)
                     } ?? evidence.last.group
             }
@@ -104,7 +106,7 @@ final class EvidenceCollector: Sendable {
         var snapshot = ClusterSnapshot(cluster: cluster, now: await admin.wallTime())
         let partitions = topics.flatMap(\.partitions)
         let hosts = Set(partitions.flatMap(\.replicas))
-        snapshot.reachability = await attemptEach(
+        snapshot.reachability = await fetchEachOrRecordGap(
             "A broker's state", snapshot.unfencedBrokers.map(\.id).filter(hosts.contains)
         ) {
             [admin] broker in
@@ -114,7 +116,7 @@ final class EvidenceCollector: Sendable {
             }
             return .reachable
         }
-        let configs = await attemptEach("The topic's settings", topics.map(\.name)) {
+        let configs = await fetchEachOrRecordGap("The topic's settings", topics.map(\.name)) {
             [admin] name in
             let entries = try await admin.describeConfigs([ConfigResource(.topic, name)]).flatMap(
                 \.entries)
@@ -130,7 +132,7 @@ final class EvidenceCollector: Sendable {
             $0.leader == .none || $0.inSyncReplicas.count < $0.replicas.count
         }
         if isDegraded || snapshot.reachability.values.contains(where: { $0 != .reachable }) {
-            await addCauses(to: &snapshot)
+            await addOutageCauses(to: &snapshot)
         }
         let throttled = configs.filter {
             $1["follower.replication.throttled.replicas"]?.isEmpty == false
@@ -139,7 +141,7 @@ final class EvidenceCollector: Sendable {
     }
 
     /// Adds the state of the quorum, of reassignments and of log directories, which can explain missing replicas.
-    private func addCauses(to snapshot: inout ClusterSnapshot) async {
+    private func addOutageCauses(to snapshot: inout ClusterSnapshot) async {
         do {
             snapshot.quorum = .success(
                 try await admin.describeQuorum(within: Self.controllerTimeout))
@@ -147,20 +149,21 @@ final class EvidenceCollector: Sendable {
             snapshot.quorum = .failure(error)
         }
         if !snapshot.isQuorumLost {
-            let moves = await attempt("Reassignments") {
+            let moves = await fetchOrRecordGap("Reassignments") {
                 try await admin.listReassignments(within: Self.controllerTimeout)
             }
             for move in moves ?? [] { snapshot.addingReplicas[move.partition] = Set(move.adding) }
         }
         let reachable = snapshot.reachability.filter { $1 == .reachable }.keys
-        snapshot.directories = await attemptEach("Log directories", Array(reachable)) { [admin] in
+        snapshot.directories = await fetchEachOrRecordGap("Log directories", Array(reachable)) {
+            [admin] in
             try await admin.describeLogDirectories(of: $0, topics: [])
         }.sorted { $0.key < $1.key }.map { .init(broker: $0.key, result: .success($0.value)) }
     }
 
     // MARK: Offsets
 
-    private func sample(_ snapshot: ClusterSnapshot) async -> ProgressSample {
+    private func sampleProgress(_ snapshot: ClusterSnapshot) async -> ProgressSample {
         var (led, lagging): ([TopicPartition], [ReplicaID]) = ([], [])
         for (topic, state) in snapshot.partitions
         where snapshot.reachability[state.leader] == .reachable {
@@ -172,7 +175,7 @@ final class EvidenceCollector: Sendable {
             }.map { ReplicaID(partition: partition, broker: $0) }
         }
         var sample = ProgressSample(time: await admin.wallTime())
-        sample.followers = await attemptEach(
+        sample.followers = await fetchEachOrRecordGap(
             "The offsets of some followers", Array(lagging.prefix(Self.detailsMax))
         ) {
             [admin] in
@@ -182,29 +185,29 @@ final class EvidenceCollector: Sendable {
             .upperBound.rawValue
         }.filter { $1 >= 0 }
         // The high watermarks are read first, so a lower last stable offset proves that a transaction is open.
-        sample.highWatermarks = await offsets(.latest, led)
-        sample.stableOffsets = await offsets(.latest, led, isolation: .readCommitted)
+        sample.highWatermarks = await listOffsets(.latest, led)
+        sample.stableOffsets = await listOffsets(.latest, led, isolation: .readCommitted)
         return sample
     }
 
-    private func offsets(
+    private func listOffsets(
         _ spec: OffsetSpec, _ partitions: [TopicPartition],
         isolation: IsolationLevel = .readUncommitted
     ) async -> [TopicPartition: Int64] {
         let what = "The offsets of some partitions"
-        let results = await attempt(what) {
+        let results = await fetchOrRecordGap(what) {
             try await admin.listOffsets(partitions.map { ($0, spec) }, isolation: isolation)
         }
         var found: [TopicPartition: Int64] = [:]
         for (partition, result) in results ?? [] {
-            found[partition] = await attempt(what) { try result.get().offset.rawValue }
+            found[partition] = await fetchOrRecordGap(what) { try result.get().offset.rawValue }
         }
         return found.filter { $1 >= 0 }
     }
 
     private func transactions(blocking partitions: [TopicPartition]) async -> [BlockingTransaction]
     {
-        let producers = await attemptEach(
+        let producers = await fetchEachOrRecordGap(
             "The producers with open transactions", Array(partitions.prefix(Self.detailsMax))
         ) {
             [admin] in
@@ -217,10 +220,11 @@ final class EvidenceCollector: Sendable {
             .map { BlockingTransaction(partition: partition, producer: $0) }
         }
         guard !found.isEmpty else { return [] }
-        let listed = await attempt("Transactional IDs") {
+        let listed = await fetchOrRecordGap("Transactional IDs") {
             try await admin.listTransactions(producers: found.map(\.producer.id))
         }
-        let described = await attemptEach("Transactions", (listed ?? []).map(\.id)) { [admin] in
+        let described = await fetchEachOrRecordGap("Transactions", (listed ?? []).map(\.id)) {
+            [admin] in
             try await admin.describeTransaction($0)
         }
         for index in found.indices {

@@ -28,18 +28,19 @@ public struct Explainer: Sendable {
     ///   and another error if no broker responds. Other missing evidence is listed in the result.
     public func explain(_ subject: Explanation.Subject) async throws(ClientError) -> Explanation {
         switch subject {
-        case .topic(let name): try await explain(subject, try await describeTopic(name))
-        case .partition(let partition): try await explain(subject, try await describe(partition))
+        case .topic(let name): try await explainPartitions(subject, try await describeTopic(name))
+        case .partition(let partition):
+            try await explainPartitions(subject, try await describePartition(partition))
         case .group(let id): try await explainGroup(id)
         }
     }
 
-    private func explain(_ subject: Explanation.Subject, _ topic: TopicDescription)
+    private func explainPartitions(_ subject: Explanation.Subject, _ topic: TopicDescription)
         async throws(ClientError) -> Explanation
     {
         let collector = EvidenceCollector(admin: admin)
-        let evidence = try await collector.collect([topic], group: nil, for: observation)
-        let readers = await laggingReaders(of: evidence, collector)
+        let evidence = try await collector.collectEvidence([topic], group: nil, for: observation)
+        let readers = await laggingGroupFindings(of: evidence, collector)
         return Explanation(
             subject, findings: ExplanationChecks.partitionFindings(evidence) + readers,
             observations: ExplanationChecks.observations(evidence),
@@ -53,7 +54,7 @@ public struct Explainer: Sendable {
             throw .rejected(
                 .topicAuthorizationFailed,
                 message:
-                    "This user may not describe topic '\(name)'. Allow the operation Describe on it."
+                    "This user may not describe topic '\(name)'. Allow the operation Describe on the topic."
             )
         case .failure(.rejected(.unknownTopicOrPartition, _)),
             .failure(.rejected(.invalidTopicException, _)), nil:
@@ -61,13 +62,14 @@ public struct Explainer: Sendable {
             throw .rejected(
                 .unknownTopicOrPartition,
                 message: "Topic '\(name)' does not exist."
-                    + Self.suggestion(for: name, among: known))
+                    + Self.similarNameSuggestion(for: name, among: known))
         case .failure(let error): throw error
         }
     }
 
     /// Returns the description of a partition's topic, without its other partitions.
-    private func describe(_ partition: TopicPartition) async throws(ClientError) -> TopicDescription
+    private func describePartition(_ partition: TopicPartition) async throws(ClientError)
+        -> TopicDescription
     {
         var topic = try await describeTopic(partition.topic)
         let count = topic.partitions.count
@@ -80,25 +82,27 @@ public struct Explainer: Sendable {
         )
     }
 
-    private static func suggestion(for name: Identifier, among known: [Identifier]) -> String {
+    private static func similarNameSuggestion(for name: Identifier, among known: [Identifier])
+        -> String
+    {
         known.first { EditDistance.levenshtein.between(name.text, $0.text, limit: 2) != nil }
             .map { " Did you mean '\($0)'?" } ?? ""
     }
 
     /// Returns a note about the groups whose offsets are behind the records that were readable at the start.
-    private func laggingReaders(of evidence: Evidence, _ collector: EvidenceCollector) async
+    private func laggingGroupFindings(of evidence: Evidence, _ collector: EvidenceCollector) async
         -> [HealthFinding]
     {
         let ends = evidence.first.stableOffsets
         guard !ends.isEmpty,
-            let groups = await collector.attempt(
-                "The groups that read it", { try await admin.listGroups() })
+            let groups = await collector.fetchOrRecordGap(
+                "The topic's consumer groups", { try await admin.listGroups() })
         else { return [] }
         if groups.count > Self.groupsMax {
-            collector.note(
+            collector.recordGap(
                 "Only \(Self.groupsMax) of the cluster's \(groups.count) groups were examined.")
         }
-        let lags = await collector.attemptEach(
+        let lags = await collector.fetchEachOrRecordGap(
             "The offsets of some groups", groups.prefix(Self.groupsMax).map(\.id)
         ) {
             [admin] group in
@@ -126,18 +130,20 @@ public struct Explainer: Sendable {
             switch error {
             case .rejected(.groupIdNotFound, _):
                 let known =
-                    await collector.attempt("The groups") { try await admin.listGroups() } ?? []
+                    await collector.fetchOrRecordGap("The groups") { try await admin.listGroups() }
+                    ?? []
                 throw .rejected(
                     .groupIdNotFound,
                     message: "Group '\(id)' does not exist."
-                        + Self.suggestion(for: id, among: known.map(\.id)))
+                        + Self.similarNameSuggestion(for: id, among: known.map(\.id)))
             case .rejected(.groupAuthorizationFailed, _), .rejected(.topicAuthorizationFailed, _):
                 throw .rejected(
                     .groupAuthorizationFailed,
                     message:
                         "This user may not describe group '\(id)'. Allow the operation Describe on the "
                         + "group and on its topics.")
-            case .timedOut, .disconnected: return try await explainCoordinator(of: id, error)
+            case .timedOut, .disconnected:
+                return try await explainUnavailableCoordinator(of: id, error)
             default: throw error
             }
         }
@@ -146,16 +152,18 @@ public struct Explainer: Sendable {
         for (name, result) in try await admin.describeTopics(Set(partitions.map(\.topic)).sorted())
         {
             guard
-                var topic = await collector.attempt(
+                var topic = await collector.fetchOrRecordGap(
                     "The partitions of \(name)", { try result.get() })
             else { continue }
             topic.partitions.removeAll { !partitions.contains(TopicPartition(name, $0.partition)) }
             topics.append(topic)
         }
-        let evidence = try await collector.collect(topics, group: (id, group), for: observation)
+        let evidence = try await collector.collectEvidence(
+            topics, group: (id, group), for: observation)
         if let last = evidence.last.group, last.isRebalancing, last.currentRebalance == nil {
-            collector.note(
-                "The coordinator did not report the cause of the rebalance. Its log has the cause.")
+            collector.recordGap(
+                "The coordinator did not report the cause of the rebalance. See the coordinator's log."
+            )
         }
         return Explanation(
             .group(id),
@@ -166,20 +174,20 @@ public struct Explainer: Sendable {
     }
 
     /// Explains a group whose coordinator does not respond, by examining the partition that stores the group.
-    private func explainCoordinator(of id: Identifier, _ failure: ClientError)
+    private func explainUnavailableCoordinator(of id: Identifier, _ failure: ClientError)
         async throws(ClientError)
         -> Explanation
     {
         let collector = EvidenceCollector(admin: admin)
         var (findings, observations): ([HealthFinding], [String]) = ([], [])
         var remedy = "run martlet doctor; the topic __consumer_offsets must exist and have leaders"
-        let offsets = await collector.attempt("The partition that stores the group") {
+        let offsets = await collector.fetchOrRecordGap("The partition that stores the group") {
             try await describeTopic("__consumer_offsets")
         }
         if var topic = offsets, !topic.partitions.isEmpty {
             let number = CoordinatorPartitioner.partition(of: id, among: topic.partitions.count)
             topic.partitions.removeAll { $0.partition != number }
-            let evidence = try await collector.collect([topic], group: nil, for: .zero)
+            let evidence = try await collector.collectEvidence([topic], group: nil, for: .zero)
             findings = ExplanationChecks.partitionFindings(evidence)
             observations = ExplanationChecks.observations(evidence)
             remedy =

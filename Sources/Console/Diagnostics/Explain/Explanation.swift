@@ -54,7 +54,7 @@ public struct Explanation: Sendable {
     /// One sentence for each piece of evidence that could not be collected, for example because of a missing ACL.
     public let unavailableEvidence: [String]
 
-    /// The state and its first cause, in one or two sentences.
+    /// The state of the topic, partition or group and the first cause of that state, in one or two sentences.
     public var summary: String {
         if state == .healthy, !unavailableEvidence.isEmpty {
             return "\(subject) shows no problem, but some evidence is missing."

@@ -7,29 +7,31 @@ extension ExplanationChecks {
 
     static func groupFindings(_ evidence: Evidence, group id: Identifier) -> [HealthFinding] {
         guard let group = evidence.last.group else { return [] }
-        let history = rebalanceHistory(group, now: evidence.last.time, id: id)
+        let history = recentRebalanceFindings(group, now: evidence.last.time, id: id)
         // The assignment is incomplete during a rebalance, so lag cannot be attributed to members.
-        if group.isRebalancing { return [rebalance(of: group)] + history }
-        return invalidOffsets(evidence, group, id: id) + offsetsBeyondEnd(evidence)
-            + lag(evidence, group) + history
+        if group.isRebalancing { return [ongoingRebalanceFinding(of: group)] + history }
+        return offsetOutOfRangeFindings(evidence, group, id: id) + offsetBeyondEndFindings(evidence)
+            + groupLagFindings(evidence, group) + history
     }
 
     // MARK: Rebalances
 
-    private static func trigger(_ cause: String, _ member: Identifier, in group: GroupSample)
+    private static func rebalanceCauseText(
+        _ cause: String, _ member: Identifier, in group: GroupSample
+    )
         -> String
     {
         member.isEmpty ? cause : "\(cause): \(group.label(of: member))"
     }
 
-    private static func rebalance(of group: GroupSample) -> HealthFinding {
+    private static func ongoingRebalanceFinding(of group: GroupSample) -> HealthFinding {
         var details = ["state \(group.state)"]
         if let current = group.currentRebalance {
             details.append(
-                "it began \(current.elapsed.rounded) ago because "
-                    + trigger(current.cause, current.member, in: group))
+                "the rebalance began \(current.elapsed.rounded) ago because "
+                    + rebalanceCauseText(current.cause, current.member, in: group))
             if let remaining = current.remaining {
-                details.append("it times out in \(remaining.rounded)")
+                details.append("the rebalance times out in \(remaining.rounded)")
             }
         }
         let pending = group.members.compactMap { member in
@@ -39,8 +41,8 @@ extension ExplanationChecks {
         let remedy =
             group.state == "NotReady"
             ? "create the topology's source topics; martlet streams-groups --describe shows the group"
-            : "a member continues only when its application polls, so find out what blocks it, or restart it; "
-                + "the coordinator removes it after max.poll.interval.ms"
+            : "a member continues only when its application polls, so unblock or restart the application; "
+                + "the coordinator removes the member after max.poll.interval.ms"
         return HealthFinding(
             .warning, "rebalancing",
             pending.first.map { "The rebalance waits for member \($0), which \($1)." }
@@ -48,7 +50,9 @@ extension ExplanationChecks {
             evidence: details.joined(separator: "; "), remedy: remedy)
     }
 
-    private static func rebalanceHistory(_ group: GroupSample, now: Timestamp, id: Identifier)
+    private static func recentRebalanceFindings(
+        _ group: GroupSample, now: Timestamp, id: Identifier
+    )
         -> [HealthFinding]
     {
         let recent = group.history.filter { now - $0.startTime < recentRebalances.age }
@@ -56,8 +60,8 @@ extension ExplanationChecks {
         let command =
             "martlet consumer-groups --describe \(id.shellOption("group")) --history lists the rebalances"
         var details =
-            "the last one began \((now - last.startTime).rounded) ago because "
-            + "\(trigger(last.cause, last.member, in: group)), and took \(last.duration.rounded)"
+            "the last rebalance began \((now - last.startTime).rounded) ago because "
+            + "\(rebalanceCauseText(last.cause, last.member, in: group)), and took \(last.duration.rounded)"
         if last.hasTimedOut {
             details += "; member \(last.waitedFor) did not respond in time and was removed"
         }
@@ -84,7 +88,9 @@ extension ExplanationChecks {
 
     // MARK: Lag
 
-    private static func invalidOffsets(_ evidence: Evidence, _ group: GroupSample, id: Identifier)
+    private static func offsetOutOfRangeFindings(
+        _ evidence: Evidence, _ group: GroupSample, id: Identifier
+    )
         -> [HealthFinding]
     {
         let details = group.offsets.sorted { $0.key < $1.key }.compactMap { partition, offset in
@@ -107,7 +113,7 @@ extension ExplanationChecks {
 
     /// Reports committed offsets that the log has not reached, for example after a truncation. The lag of such a group
     /// would otherwise appear as zero.
-    private static func offsetsBeyondEnd(_ evidence: Evidence) -> [HealthFinding] {
+    private static func offsetBeyondEndFindings(_ evidence: Evidence) -> [HealthFinding] {
         // The committed offsets of the first sample were read before the high watermarks, so a valid offset cannot
         // exceed its high watermark.
         let offsets = evidence.first.group?.offsets ?? [:]
@@ -123,7 +129,8 @@ extension ExplanationChecks {
                 .warning, "offset-beyond-end",
                 "The group has committed an offset beyond the end of the log, so it can skip records.",
                 evidence: details.prefix(mentionsMax).joined(separator: "; "),
-                remedy: "stop its consumers, and run martlet consumer-groups --reset-offsets")
+                remedy:
+                    "stop the group's consumers, and run martlet consumer-groups --reset-offsets")
         ]
     }
 
@@ -143,7 +150,7 @@ extension ExplanationChecks {
             let oldest = partitions.compactMap { evidence.oldestUnread[$0] }.filter { $0 != .none }
                 .min()
             text =
-                "\(counted(lag, "unread record")) in \(ClusterChecks.names(partitions))"
+                "\(counted(lag, "unread record")) in \(ClusterChecks.abbreviatedList(partitions))"
                 + (oldest.map { ", the oldest written \((evidence.last.time - $0).rounded) ago" }
                     ?? "")
                 + "; in \(evidence.elapsed.rounded), \(consumed) were committed and \(produced) arrived"
@@ -156,7 +163,9 @@ extension ExplanationChecks {
         }
     }
 
-    private static func lag(_ evidence: Evidence, _ group: GroupSample) -> [HealthFinding] {
+    private static func groupLagFindings(_ evidence: Evidence, _ group: GroupSample)
+        -> [HealthFinding]
+    {
         // Some clients never commit the offset after a final transaction marker, which is not a record.
         let lagging = evidence.laggingPartitions.filter {
             evidence.oldestUnread[$0] != nil || GroupProgress([$0], evidence).lag > 1
@@ -166,8 +175,11 @@ extension ExplanationChecks {
             return [
                 HealthFinding(
                     lagging.isEmpty ? .note : .warning, "no-members", "The group has no members.",
-                    evidence: lagging.isEmpty ? "it has consumed all readable records" : total.text,
-                    remedy: "start its consumers, or delete the group if it is no longer needed")
+                    evidence: lagging.isEmpty
+                        ? "the group has consumed all readable records" : total.text,
+                    remedy:
+                        "start the group's consumers, or delete the group if it is no longer needed"
+                )
             ]
         }
         guard !lagging.isEmpty else { return [] }
@@ -177,7 +189,7 @@ extension ExplanationChecks {
             return [
                 HealthFinding(
                     .warning, "group-lag", "The group \(total.trend).", evidence: total.text,
-                    remedy: "check its consumers, and add more if they are busy")
+                    remedy: "check the group's consumers, and add consumers if they are busy")
             ]
         }
         let unassigned = Set(lagging).subtracting(group.members.flatMap(\.partitions)).sorted()
@@ -186,12 +198,12 @@ extension ExplanationChecks {
             "The group has offsets in partitions that no member consumes.",
             evidence: GroupProgress(unassigned, evidence).text,
             remedy:
-                "subscribe to their topics again, or run martlet consumer-groups --delete-offsets")
-        return slowMembers(evidence, group, lagging: Set(lagging))
+                "subscribe to these topics again, or run martlet consumer-groups --delete-offsets")
+        return slowMemberFindings(evidence, group, lagging: Set(lagging))
             + (unassigned.isEmpty ? [] : [stale])
     }
 
-    private static func slowMembers(
+    private static func slowMemberFindings(
         _ evidence: Evidence, _ group: GroupSample, lagging: Set<TopicPartition>
     )
         -> [HealthFinding]
@@ -208,13 +220,13 @@ extension ExplanationChecks {
         return slow.prefix(mentionsMax).map { member, progress in
             let remedy =
                 if progress.consumed <= 0 {
-                    "check whether its process is blocked, fails on one record, or commits rarely"
+                    "check whether the member is blocked, fails on one record, or commits rarely"
                 } else if progress.consumed > progress.produced {
                     "wait, or add consumers to catch up sooner"
                 } else if current > 0 {
-                    "check its host, and whether a few keys send most records to its partitions"
+                    "check the member's host, and whether a few keys send most records to its partitions"
                 } else {
-                    "make the processing faster, or add consumers; each partition has at most one"
+                    "make the processing faster, or add consumers; each partition has at most one consumer"
                 }
             return HealthFinding(
                 .warning, "slow-member", "Member \(member.label) \(progress.trend).",

@@ -17,15 +17,16 @@ enum ExplanationChecks {
         let checks: [[HealthFinding]] = [
             ClusterChecks.quorumLoss(snapshot), brokers,
             ClusterChecks.checkLogDirectories(snapshot),
-            ClusterChecks.checkOfflinePartitions(snapshot), unreachableReplicas(evidence),
-            laggingFollowers(evidence), ClusterChecks.checkUnderReplicatedPartitions(snapshot),
-            openTransactions(evidence),
+            ClusterChecks.checkOfflinePartitions(snapshot), unreachableReplicaFindings(evidence),
+            laggingFollowerFindings(evidence),
+            ClusterChecks.checkUnderReplicatedPartitions(snapshot),
+            openTransactionFindings(evidence),
         ]
         return checks.flatMap { $0 }
     }
 
     /// Reports leaders and in-sync followers that do not respond, but that the controller has not replaced yet.
-    private static func unreachableReplicas(_ evidence: Evidence) -> [HealthFinding] {
+    private static func unreachableReplicaFindings(_ evidence: Evidence) -> [HealthFinding] {
         let silent = evidence.snapshot.reachability.filter { $1 != .reachable }.keys.sorted()
         return silent.flatMap { broker in
             let id = broker.rawValue
@@ -38,7 +39,7 @@ enum ExplanationChecks {
                     HealthFinding(
                         .error, "leader-unreachable",
                         "Broker \(id) leads \(counted(led.count, "partition")) but does not respond.",
-                        evidence: ClusterChecks.names(led),
+                        evidence: ClusterChecks.abbreviatedList(led),
                         remedy:
                             "start broker \(id), or wait for broker.session.timeout.ms, after which the "
                             + "controller elects another in-sync replica"))
@@ -49,9 +50,9 @@ enum ExplanationChecks {
                         .warning, "stalled-follower",
                         "Broker \(id) does not respond but is still in the ISR, so consumers and writes with "
                             + "acks=all may be waiting for it.",
-                        evidence: ClusterChecks.names(followed),
+                        evidence: ClusterChecks.abbreviatedList(followed),
                         remedy:
-                            "start broker \(id), or wait for replica.lag.time.max.ms, after which it "
+                            "start broker \(id), or wait for replica.lag.time.max.ms, after which the broker "
                             + "leaves the ISR"))
             }
             return findings
@@ -60,7 +61,7 @@ enum ExplanationChecks {
 
     /// Reports the progress of running replicas that are not in the ISR, including the replicas that a reassignment
     /// adds.
-    private static func laggingFollowers(_ evidence: Evidence) -> [HealthFinding] {
+    private static func laggingFollowerFindings(_ evidence: Evidence) -> [HealthFinding] {
         let replicas = evidence.partitions.flatMap { partition in
             partition.state.replicas.filter {
                 evidence.snapshot.reachability[$0] == .reachable && partition.state.leader != .none
@@ -68,18 +69,21 @@ enum ExplanationChecks {
                     && !partition.state.offlineReplicas.contains($0)
             }.map { ReplicaID(partition: partition.id, broker: $0) }
         }
-        func isAdded(_ replica: ReplicaID) -> Bool {
+        func isAddedByReassignment(_ replica: ReplicaID) -> Bool {
             evidence.snapshot.addingReplicas[replica.partition]?.contains(replica.broker) == true
         }
         return Set(replicas.map(\.broker)).sorted().flatMap { broker in
             [false, true].compactMap { isMove in
-                let own = replicas.filter { $0.broker == broker && isAdded($0) == isMove }
-                return own.isEmpty ? nil : finding(about: own, on: broker, isMove: isMove, evidence)
+                let own = replicas.filter {
+                    $0.broker == broker && isAddedByReassignment($0) == isMove
+                }
+                return own.isEmpty
+                    ? nil : laggingFollowerFinding(about: own, on: broker, isMove: isMove, evidence)
             }
         }
     }
 
-    private static func finding(
+    private static func laggingFollowerFinding(
         about replicas: [ReplicaID], on broker: BrokerID, isMove: Bool, _ evidence: Evidence
     ) -> HealthFinding {
         let details = replicas.prefix(mentionsMax).map { replica in
@@ -107,18 +111,18 @@ enum ExplanationChecks {
             remedy: isThrottled
                 ? "wait, repeat the command that started the move with a higher --throttle, or raise "
                     + "leader.replication.throttled.rate and follower.replication.throttled.rate"
-                : "wait if it advances; otherwise read the log of broker \(id), and check its disks and its "
+                : "wait if the follower's offset advances; otherwise read the log of broker \(id), and check its disks and its "
                     + "network path to the leaders")
     }
 
     // MARK: Transactions
 
-    private static func openTransactions(_ evidence: Evidence) -> [HealthFinding] {
+    private static func openTransactionFindings(_ evidence: Evidence) -> [HealthFinding] {
         let blocked = evidence.blockedPartitions
         var findings: [HealthFinding] = []
         let byProducer = Dictionary(grouping: evidence.transactions, by: \.producer.id.rawValue)
         for (_, entries) in byProducer.sorted(by: { $0.key < $1.key }).prefix(mentionsMax) {
-            findings.append(finding(about: entries, evidence))
+            findings.append(openTransactionFinding(about: entries, evidence))
         }
         guard findings.isEmpty, !blocked.isEmpty else { return findings }
         return [
@@ -127,7 +131,7 @@ enum ExplanationChecks {
                 "An open transaction blocks read_committed consumers.",
                 evidence: blockedOffsetsText(of: blocked, evidence),
                 remedy:
-                    "identify it with martlet transactions describe-producers, which needs the ACL Read "
+                    "identify the transaction with martlet transactions describe-producers, which needs the ACL Read "
                     + "on the topic")
         ]
     }
@@ -146,7 +150,9 @@ enum ExplanationChecks {
 
     /// Returns the finding for one producer's open transaction. `entries` has one element for each blocked partition,
     /// and must not be empty.
-    private static func finding(about entries: [BlockingTransaction], _ evidence: Evidence)
+    private static func openTransactionFinding(
+        about entries: [BlockingTransaction], _ evidence: Evidence
+    )
         -> HealthFinding
     {
         let (entry, details) = (
@@ -163,7 +169,7 @@ enum ExplanationChecks {
                 evidence: details
                     + "; no transaction that this user may describe includes the partition",
                 remedy:
-                    "confirm it with martlet transactions find-hanging \(topic), "
+                    "confirm that the transaction hangs with martlet transactions find-hanging \(topic), "
                     + "then run martlet transactions abort \(topic) --partition "
                     + "\(entry.partition.partition) --start-offset \(start)")
         }
@@ -199,8 +205,8 @@ enum ExplanationChecks {
         var lines = ordered.prefix(observedPartitionsMax).map { id, topic, state in
             let parts: [String?] = [
                 state.leader == .none ? "no leader" : "leader \(state.leader.rawValue)",
-                "replicas [\(ClusterChecks.list(state.replicas))]",
-                "ISR [\(ClusterChecks.list(state.inSyncReplicas))]",
+                "replicas [\(ClusterChecks.brokerIDList(state.replicas))]",
+                "ISR [\(ClusterChecks.brokerIDList(state.inSyncReplicas))]",
                 topic.minInSync.map { "min.insync.replicas \($0)" },
                 last.highWatermarks[id].map { "high watermark \($0)" },
                 last.group?.offsets[id].map { "committed \($0)" },

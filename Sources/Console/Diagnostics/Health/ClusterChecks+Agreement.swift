@@ -16,12 +16,13 @@ extension ClusterChecks {
     /// Reports servers that disagree about the cluster, and brokers that report a problem of their own.
     static func checkAgreement(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         let members = snapshot.views.filter { $0.cluster.clusterID == snapshot.cluster.clusterID }
-        return foreignServers(snapshot) + quorumDisagreement(members) + divergedMetadata(members)
-            + reportedProblems(snapshot)
+        return checkClusterIDs(snapshot) + checkQuorumAgreement(members)
+            + checkMetadataAgreement(members)
+            + checkBrokerHealthReports(snapshot)
     }
 
     /// Reports bootstrap servers of another cluster. `checkListeners` reports the advertised addresses.
-    private static func foreignServers(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
+    private static func checkClusterIDs(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         let advertised = snapshot.unfencedBrokers.map(\.address)
         let foreign = snapshot.views.filter {
             $0.cluster.clusterID != snapshot.cluster.clusterID && !advertised.contains($0.address)
@@ -40,12 +41,12 @@ extension ClusterChecks {
         ]
     }
 
-    private static func quorumDisagreement(_ views: [ServerResponses]) -> [HealthFinding] {
+    private static func checkQuorumAgreement(_ views: [ServerResponses]) -> [HealthFinding] {
         let quorums = views.compactMap { view -> (address: ServerAddress, summary: String)? in
             guard let quorum = view.quorum, quorum.leaderID != .none else { return nil }
             let summary =
                 "leader \(quorum.leaderID.rawValue), epoch \(quorum.leaderEpoch.rawValue), "
-                + "voters \(list(Set(quorum.voters.map(\.id))))"
+                + "voters \(brokerIDList(Set(quorum.voters.map(\.id))))"
             return (view.address, summary)
         }
         guard Set(quorums.map(\.summary)).count > 1 else { return [] }
@@ -62,7 +63,7 @@ extension ClusterChecks {
         ]
     }
 
-    private static func divergedMetadata(_ views: [ServerResponses]) -> [HealthFinding] {
+    private static func checkMetadataAgreement(_ views: [ServerResponses]) -> [HealthFinding] {
         let reports = views.compactMap(\.cluster.healthReport)
         for first in reports where first.metadataOffset >= .zero {
             let other = reports.first {
@@ -75,7 +76,7 @@ extension ClusterChecks {
                     .error, "metadata-divergence",
                     "Nodes \(first.brokerID.rawValue) and \(other.brokerID.rawValue) have different metadata logs.",
                     evidence:
-                        "their topics or broker registrations differ at offset \(first.metadataOffset.rawValue)",
+                        "the nodes' topics or broker registrations differ at offset \(first.metadataOffset.rawValue)",
                     remedy:
                         "a majority of the controllers may have been formatted again or restored; stop the "
                         + "nodes that lack your topics, and do not delete any directory")
@@ -84,13 +85,13 @@ extension ClusterChecks {
         return []
     }
 
-    /// Reports the unfenced brokers whose own health report says that they cannot serve.
-    private static func reportedProblems(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
+    /// Reports the unfenced brokers whose own health report shows that they cannot serve requests.
+    private static func checkBrokerHealthReports(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         snapshot.unfencedBrokers.compactMap { broker in
             guard let problem = snapshot.reportedProblem(of: broker.id) else { return nil }
             return HealthFinding(
                 .error, "broker-not-ready",
-                "Broker \(broker.id.rawValue) reports that it cannot serve.",
+                "Broker \(broker.id.rawValue) reports that it cannot serve requests.",
                 evidence: problem, remedy: "read the log of broker \(broker.id.rawValue)")
         }
     }
@@ -103,7 +104,7 @@ extension ClusterChecks {
                 .warning, "voter-behind",
                 "Controller \(voter.id.rawValue) fetches from the quorum leader, but does not catch up with its log.",
                 evidence:
-                    "its log ends at offset \(voter.logEndOffset.rawValue), and the high watermark is "
+                    "the controller's log ends at offset \(voter.logEndOffset.rawValue), and the high watermark is "
                     + "\(quorum.highWatermark.rawValue)",
                 remedy: "read the log of controller \(voter.id.rawValue), and check its disk")
         }

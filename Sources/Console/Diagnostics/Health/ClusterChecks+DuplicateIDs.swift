@@ -11,7 +11,8 @@ extension ClusterChecks {
                 .error, "duplicate-broker-id", "Two processes use broker ID \(id).",
                 evidence: "broker \(id) is registered at \(node.address.description), and the "
                     + "controller rejects a second process at \(duplicate)",
-                remedy: "stop the second process; to add it as a new broker, give it its own "
+                remedy:
+                    "stop the second process; to run that process as a new broker, give it its own "
                     + "node.id and newly formatted log directories")
         }
     }

@@ -23,7 +23,7 @@ extension ClusterChecks {
         let action =
             absent.isEmpty
             ? "start the controllers that are down, or restore the network to them"
-            : "start or resume node \(list(absent)) and any other controller that is down"
+            : "start or resume node \(brokerIDList(absent)) and any other controller that is down"
         return [
             HealthFinding(
                 .error, "quorum-majority",
@@ -62,11 +62,12 @@ extension ClusterChecks {
 
     /// Returns a message fragment that lists the partitions that an unavailable broker still leads, or "" if it leads
     /// none.
-    static func staleLeadership(of broker: BrokerID, _ snapshot: ClusterSnapshot) -> String {
+    static func staleLeadershipText(of broker: BrokerID, _ snapshot: ClusterSnapshot) -> String {
         let led = snapshot.partitions.filter { $0.partition.leader == broker }.map {
             TopicPartition($0.topic.description.name, $0.partition.partition)
         }
-        return led.isEmpty ? "" : "; the metadata still lists it as the leader of \(names(led))"
+        return led.isEmpty
+            ? "" : "; the metadata still lists the broker as the leader of \(abbreviatedList(led))"
     }
 
     /// Reports that no server responded.
@@ -118,7 +119,7 @@ extension QuorumDescription {
     /// every 500 ms.
     static let fetchTimeout = Duration.milliseconds(1_500)
 
-    /// The time since a voter or observer last fetched, by the leader's clock. Nil if the response omits it.
+    /// The time since a voter or observer last fetched, by the leader's clock, or nil if that time is unknown.
     func timeSinceFetch(of id: BrokerID) -> Duration? {
         let replicas = voters + observers
         // Times come from the network, so negative values are dropped before any arithmetic.

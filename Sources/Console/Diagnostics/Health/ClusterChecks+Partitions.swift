@@ -7,18 +7,18 @@ extension ClusterChecks {
     private static let maxNamesPerFinding = 5
 
     /// Lists the first partitions or topics by name, followed by the number of the others.
-    static func names(_ items: [some CustomStringConvertible]) -> String {
+    static func abbreviatedList(_ items: [some CustomStringConvertible]) -> String {
         let named = items.prefix(maxNamesPerFinding).map(\.description).joined(separator: ", ")
         let rest = items.count - maxNamesPerFinding
         return rest > 0 ? "\(named) and \(rest) more" : named
     }
 
-    static func list(_ brokers: some Sequence<BrokerID>) -> String {
+    static func brokerIDList(_ brokers: some Sequence<BrokerID>) -> String {
         brokers.sorted().map { String($0.rawValue) }.joined(separator: ", ")
     }
 
     /// Returns the start of a sentence, such as `1 partition has` or `2 partitions have`.
-    private static func subject(
+    private static func partitionCountPhrase(
         _ partitions: [TopicPartition], _ singular: String, _ plural: String
     ) -> String {
         partitions.count == 1
@@ -42,18 +42,18 @@ extension ClusterChecks {
 
         var remedy: String {
             let (brokers, election) = (
-                list(awaited), "martlet leader-election --election-type unclean"
+                brokerIDList(awaited), "martlet leader-election --election-type unclean"
             )
             let lastResort =
                 "if the data is permanently lost, delete the topic, or assign the partition to a running "
                 + "broker with martlet reassign-partitions and then elect that empty replica"
             return switch (awaited.isEmpty, hasOtherReplica) {
             case (false, true):
-                "start broker \(brokers); if it is permanently lost, run \(election), which loses records"
+                "start broker \(brokers); if the broker is permanently lost, run \(election), which loses records"
             case (false, false):
                 "start broker \(brokers), because no other broker has a replica; \(lastResort)"
             case (true, true):
-                "check the log directories of their replicas; \(election) elects any available "
+                "check the log directories of these partitions' replicas; \(election) elects any available "
                     + "replica and may lose records"
             case (true, false):
                 "repair the log directory of the only replica and restart its broker; \(lastResort)"
@@ -92,15 +92,16 @@ extension ClusterChecks {
         -> [HealthFinding]
     {
         causes.sorted { $0.key.precedes($1.key) }.map { cause, partitions in
-            let start = "\(subject(partitions, "has", "have")) no leader"
+            let start = "\(partitionCountPhrase(partitions, "has", "have")) no leader"
             guard !cause.awaited.isEmpty else {
                 return HealthFinding(
                     .error, "leaderless", "\(start) and no eligible replica.",
-                    evidence: names(partitions), remedy: cause.remedy)
+                    evidence: abbreviatedList(partitions), remedy: cause.remedy)
             }
             return HealthFinding(
                 .error, "leaderless", "\(start): all in-sync replicas are offline.",
-                evidence: "\(names(partitions)) wait for broker \(list(cause.awaited))",
+                evidence:
+                    "\(abbreviatedList(partitions)) wait for broker \(brokerIDList(cause.awaited))",
                 remedy: cause.remedy)
         }
     }
@@ -112,10 +113,11 @@ extension ClusterChecks {
     ) -> HealthFinding {
         HealthFinding(
             .error, "leaderless",
-            "\(subject(partitions, "has", "have")) no leader: the running replica restarted "
+            "\(partitionCountPhrase(partitions, "has", "have")) no leader: the running replica restarted "
                 + "uncleanly and may lack records.",
-            evidence: "\(names(partitions)) wait for broker \(list(absent))",
-            remedy: "start broker \(list(absent)); otherwise the controller elects the longest "
+            evidence: "\(abbreviatedList(partitions)) wait for broker \(brokerIDList(absent))",
+            remedy:
+                "start broker \(brokerIDList(absent)); otherwise the controller elects the longest "
                 + "available log after election.log.comparison.timeout.ms")
     }
 
@@ -175,33 +177,35 @@ extension ClusterChecks {
             }
         }
         let findings = causes.sorted { $0.key.key < $1.key.key }.map { cause, partitions in
-            finding(cause, partitions, snapshot)
+            underReplicationFinding(cause, partitions, snapshot)
         }
         return findings
-            + rejectedWrites(
+            + belowMinISRFindings(
                 belowMinimum,
-                remedy: "start broker \(list(missing)); if it is running, read its log to see why "
+                remedy:
+                    "start broker \(brokerIDList(missing)); if it is running, read its log to see why "
                     + "its replicas are out of sync")
-            + rejectedWrites(
+            + belowMinISRFindings(
                 awaitingCopy,
                 remedy: "wait until the reassignment has copied the new replica, or lower "
                     + "min.insync.replicas of the topic to its previous replication factor")
     }
 
-    private static func rejectedWrites(_ partitions: [TopicPartition], remedy: String)
+    private static func belowMinISRFindings(_ partitions: [TopicPartition], remedy: String)
         -> [HealthFinding]
     {
         guard !partitions.isEmpty else { return [] }
         return [
             HealthFinding(
                 .error, "below-min-isr",
-                "\(subject(partitions, "rejects", "reject")) writes with acks=all.",
-                evidence: "\(names(partitions)): fewer replicas in sync than min.insync.replicas",
+                "\(partitionCountPhrase(partitions, "rejects", "reject")) writes with acks=all.",
+                evidence:
+                    "\(abbreviatedList(partitions)): fewer replicas in sync than min.insync.replicas",
                 remedy: remedy)
         ]
     }
 
-    private static func finding(
+    private static func underReplicationFinding(
         _ cause: OutOfSyncReason, _ partitions: [TopicPartition], _ snapshot: ClusterSnapshot
     ) -> HealthFinding {
         let what: String
@@ -221,15 +225,15 @@ extension ClusterChecks {
                 "repair the disk and restart broker \(id.rawValue), or remove the directory from "
                 + "log.dirs"
         case .behind(let id):
-            what = "because broker \(id.rawValue) is running but lags behind their leaders"
+            what = "because broker \(id.rawValue) is running but lags behind the partition leaders"
             remedy =
                 "check that broker \(id.rawValue) can reach the leaders' inter-broker listeners, and "
                 + "that its disk and network are not saturated"
         }
         return HealthFinding(
             .warning, "under-replicated",
-            "\(subject(partitions, "is", "are")) under-replicated \(what).",
-            evidence: names(partitions), remedy: remedy)
+            "\(partitionCountPhrase(partitions, "is", "are")) under-replicated \(what).",
+            evidence: abbreviatedList(partitions), remedy: remedy)
     }
 
     // MARK: Replication factors
@@ -238,7 +242,7 @@ extension ClusterChecks {
         // Count fenced brokers too, because a temporary outage does not justify a lower replication factor.
         let count = snapshot.cluster.nodes.count
         return excessiveReplicationConfigs(snapshot, count) + topicReplicationFindings(snapshot)
-            + uncleanElections(snapshot)
+            + uncleanElectionFindings(snapshot)
     }
 
     /// Reports configs that require more replicas than there are brokers.
@@ -257,14 +261,14 @@ extension ClusterChecks {
             return HealthFinding(
                 .error, "replication-factor",
                 "\(name) requires \(value) brokers, but only \(count) are registered.",
-                evidence: "as set on broker \(list(brokers.map(\.broker)))",
+                evidence: "as set on broker \(brokerIDList(brokers.map(\.broker)))",
                 remedy: "set \(name) to at most \(count), or run more brokers")
         }
     }
 
-    private static func uncleanElections(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
+    private static func uncleanElectionFindings(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         let names = snapshot.topics.filter(\.allowsUncleanElection).map(\.description.name)
-        return finding(
+        return findingsListingTopics(
             names, .warning, "unclean-election",
             ("allows", "allow"), "unclean leader election, which can lose acknowledged records.",
             "set unclean.leader.election.enable=false; if an unclean election is needed, run "
@@ -272,7 +276,7 @@ extension ClusterChecks {
     }
 
     /// Returns one health finding that lists `topics`, or no finding if `topics` is empty.
-    private static func finding(
+    private static func findingsListingTopics(
         _ topics: [Identifier], _ severity: HealthFinding.Severity, _ check: String,
         _ verb: (singular: String, plural: String), _ what: String, _ remedy: String
     ) -> [HealthFinding] {
@@ -281,7 +285,8 @@ extension ClusterChecks {
             topics.count == 1 ? "1 topic \(verb.singular)" : "\(topics.count) topics \(verb.plural)"
         return [
             HealthFinding(
-                severity, check, "\(subject) \(what)", evidence: names(topics), remedy: remedy)
+                severity, check, "\(subject) \(what)", evidence: abbreviatedList(topics),
+                remedy: remedy)
         ]
     }
 
@@ -299,15 +304,15 @@ extension ClusterChecks {
             if least > factor { impossible.append(name) }
             if factor > 1, least == factor { tight.append(name) }
         }
-        return finding(
+        return findingsListingTopics(
             single, .warning, "replication-factor",
             ("has", "have"), "a single replica: one broker failure causes an outage or loses data.",
             "add replicas with martlet topics --alter --replication-factor")
-            + finding(
+            + findingsListingTopics(
                 impossible, .warning, "min-insync-replicas",
                 ("has", "have"), "a min.insync.replicas above the replication factor.",
                 "lower min.insync.replicas, or add replicas")
-            + finding(
+            + findingsListingTopics(
                 tight, .warning, "min-insync-replicas",
                 ("rejects", "reject"), "writes with acks=all as soon as one broker is down.",
                 "set min.insync.replicas below the number of replicas")
@@ -315,8 +320,8 @@ extension ClusterChecks {
 
     // MARK: Disks
 
-    /// The fraction of free disk space below which the health check reports a warning. Below `lowSpaceErrorRatio`, it
-    /// reports an error.
+    /// The fraction of free disk space below which the health check reports a warning. Below `lowSpaceErrorRatio`, the
+    /// check reports an error.
     private static let lowSpaceWarningRatio = 0.10
     private static let lowSpaceErrorRatio = 0.03
 

@@ -39,7 +39,7 @@ extension ClusterChecks {
         responses.flatMap { response -> [HealthFinding] in
             let id = response.broker.rawValue
             switch response.result {
-            case .success(let summaries): return summaries.map { finding($0, of: id) }
+            case .success(let summaries): return summaries.map { setAsideFinding($0, of: id) }
             case .failure(let error):
                 return [
                     HealthFinding(
@@ -54,7 +54,7 @@ extension ClusterChecks {
         }
     }
 
-    private static func finding(_ summary: SetAsideSummary, of id: Int32) -> HealthFinding {
+    private static func setAsideFinding(_ summary: SetAsideSummary, of id: Int32) -> HealthFinding {
         let evidence =
             "\(summary.entries) \(summary.entries == 1 ? "entry" : "entries"), \(summary.bytes) bytes: "
             + summary.examples
@@ -76,7 +76,7 @@ extension ClusterChecks {
         case "possibly-committed":
             return HealthFinding(
                 .note, "set-aside",
-                "Broker \(id) has set aside records that it cannot prove to be unacknowledged.",
+                "Broker \(id) has set aside records that may have been acknowledged to producers.",
                 evidence: evidence,
                 remedy: "this is normal after a crash; if records are missing, \(list)")
         default:

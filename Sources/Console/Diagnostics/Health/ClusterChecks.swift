@@ -43,14 +43,14 @@ package enum ClusterChecks {
             if node.isFenced {
                 let evidence =
                     snapshot.isQuorumLost
-                    ? "it was fenced before the quorum lost its leader"
-                    : "the controller receives no heartbeats from it"
+                    ? "the broker was fenced before the quorum lost its leader"
+                    : "the controller receives no heartbeats from the broker"
                 return HealthFinding(
                     .error, "fenced-broker",
                     "Broker \(id) is fenced: it is down, frozen, disconnected or still starting.",
                     evidence: "\(evidence) (\(address))",
                     remedy:
-                        "start it, or read its log; if it will not return, run martlet cluster "
+                        "start broker \(id), or read its log; if the broker will not return, run martlet cluster "
                         + "decommission --id \(id)")
             }
             switch snapshot.reachability[node.id] ?? .notProbed {
@@ -58,8 +58,9 @@ package enum ClusterChecks {
             case .down(let reason):
                 return HealthFinding(
                     .error, "broker-down", "Broker \(id) is down or unreachable.",
-                    evidence: "\(address): \(reason)" + staleLeadership(of: node.id, snapshot),
-                    remedy: "start broker \(id); if it is running, read its log and check the "
+                    evidence: "\(address): \(reason)" + staleLeadershipText(of: node.id, snapshot),
+                    remedy:
+                        "start broker \(id); if the broker is running, read its log and check the "
                         + "network path to \(address)")
             case .advertisedAddressUnreachable(let reason):
                 return HealthFinding(
@@ -68,14 +69,14 @@ package enum ClusterChecks {
                     evidence: "\(address): \(reason)",
                     remedy:
                         "set advertised.listeners of broker \(id) to an address that this machine "
-                        + "reaches, or publish or open its port")
+                        + "reaches, or publish or open the broker's port")
             case .unresponsive(let reason):
                 return HealthFinding(
                     .error, "silent-broker",
                     "Broker \(id) accepts connections but does not respond: it is frozen or overloaded.",
-                    evidence: "\(address): \(reason)" + staleLeadership(of: node.id, snapshot),
+                    evidence: "\(address): \(reason)" + staleLeadershipText(of: node.id, snapshot),
                     remedy: "check the process of broker \(id), its log and its disks, and restart "
-                        + "it if it does not recover")
+                        + "the broker if it does not recover")
             case .otherCluster(let cluster):
                 return HealthFinding(
                     .error, "advertised-listener",
@@ -194,7 +195,8 @@ package enum ClusterChecks {
                     .warning, "clock-skew",
                     "\(ahead.count == 1 ? "A partition has" : "\(ahead.count) partitions have") records "
                         + "with future timestamps: time-based retention will keep them too long.",
-                    evidence: "\(worst.partition) has one \(seconds) s ahead of this machine",
+                    evidence:
+                        "\(worst.partition) has a timestamp \(seconds) s ahead of this machine",
                     remedy: "correct the clock of the producer, or limit "
                         + "message.timestamp.after.max.ms"))
         }

@@ -22,12 +22,12 @@ package struct ClusterInspector: Sendable {
     package func snapshot(extending probed: ClusterSnapshot) async -> ClusterSnapshot {
         var snapshot = probed
         let reachesController = HealthAssessment(.snapshot(probed)).suspected.isEmpty
-        async let addingReplicas = reachesController ? addingReplicas() : [:]
+        async let addingReplicas = reachesController ? replicasBeingAdded() : [:]
         let unchecked = snapshot.unfencedBrokers.filter {
             [.reachable, .notProbed].contains(snapshot.reachability[$0.id])
         }
         let probes = await concurrently(unchecked) { node throws(ClientError) in
-            await reachability(node, of: probed.cluster.clusterID)
+            await probeReachability(node, of: probed.cluster.clusterID)
         }
         for (node, result) in probes { snapshot.reachability[node.id] = result.value }
         for node in snapshot.unfencedBrokers where snapshot.reachability[node.id] == .reachable {
@@ -41,7 +41,7 @@ package struct ClusterInspector: Sendable {
         snapshot.setAsideRecords = await BrokerSetAsideRecords.fetch(
             from: snapshot.reachableBrokers.map(\.id), using: admin)
         do {
-            snapshot.topics = try await topics()
+            snapshot.topics = try await describeAllTopics()
             snapshot.maxTimestamps = await maxTimestamps(snapshot)
         } catch {
             snapshot.topicsFailure = error
@@ -52,7 +52,7 @@ package struct ClusterInspector: Sendable {
 
     // MARK: Brokers
 
-    private func reachability(
+    private func probeReachability(
         _ node: NodeDescription, of clusterID: String
     ) async -> ClusterSnapshot.Reachability {
         do {
@@ -97,7 +97,7 @@ package struct ClusterInspector: Sendable {
 
     /// Returns the replicas that partition reassignments are adding. The result is empty if no controller is active; a
     /// separate health check reports that problem.
-    private func addingReplicas() async -> [TopicPartition: Set<BrokerID>] {
+    private func replicasBeingAdded() async -> [TopicPartition: Set<BrokerID>] {
         let found = await Result { () async throws(ClientError) in
             try await withTemporaryAdmin(client, runtime) { admin throws(ClientError) in
                 try await admin.listReassignments()
@@ -108,7 +108,7 @@ package struct ClusterInspector: Sendable {
             reassignments.map { ($0.partition, Set($0.adding)) }, uniquingKeysWith: { $1 })
     }
 
-    private func topics() async throws(ClientError) -> [ClusterSnapshot.Topic] {
+    private func describeAllTopics() async throws(ClientError) -> [ClusterSnapshot.Topic] {
         let names = try await admin.listTopics().map(\.name)
         let described = try await admin.describeTopics(names)
         let minimums = try await admin.topicConfig("min.insync.replicas", of: names)

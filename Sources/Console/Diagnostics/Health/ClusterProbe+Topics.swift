@@ -8,7 +8,7 @@ extension ClusterProbe {
     ) async {
         let described: [TopicDescription]
         do {
-            described = try await watchedTopics(at: source, skipsListing: skipsListing)
+            described = try await describeWatchedTopics(at: source, skipsListing: skipsListing)
         } catch {
             snapshot.topicsFailure = error
             return
@@ -60,29 +60,32 @@ extension ClusterProbe {
             reassignments.map { ($0.partition, Set($0.adding)) }, uniquingKeysWith: { $1 })
     }
 
-    private func watchedTopics(
+    private func describeWatchedTopics(
         at source: ServerAddress, skipsListing: Bool
     ) async throws(ClientError) -> [TopicDescription] {
         if case .named(let names) = topics.selection {
             let internalTopics = topics.usesGroups ? [WatchedTopics.offsetsTopic] : []
-            return try await describe(Set(names + internalTopics).sorted(), at: source)
+            return try await describeAuthorizedTopics(
+                Set(names + internalTopics).sorted(), at: source)
         }
         guard !skipsListing else { return [] }
         let all = try await request(to: source) { admin throws(ClientError) in
             try await admin.listTopics()
         }.get()
-        let isWatched = topics.predicate()
+        let isWatched = topics.makeTopicNameFilter()
         let watched = all.filter { isWatched($0.name) }
         // Metadata omits the eligible leader replicas, which identify the broker that an offline partition needs.
         let offline = watched.filter { $0.partitions.contains { $0.leader == .none } }
         let details = Dictionary(
-            try await describe(offline.map(\.name), at: source).map { ($0.name, $0) },
+            try await describeAuthorizedTopics(offline.map(\.name), at: source).map {
+                ($0.name, $0)
+            },
             uniquingKeysWith: { $1 })
         return watched.map { details[$0.name] ?? $0 }
     }
 
     /// Describes the topics that exist and that the client may describe.
-    private func describe(
+    private func describeAuthorizedTopics(
         _ names: [Identifier], at source: ServerAddress
     ) async throws(ClientError) -> [TopicDescription] {
         let allowed = names.filter { !deniedTopics.contains($0) }

@@ -25,7 +25,7 @@ package actor ClusterProbe {
         }
     }
 
-    private enum Response: Sendable {
+    private enum ProbeResponse: Sendable {
         case cluster(ServerAddress, Result<ClusterDescription, ClientError>)
         case quorum(ServerAddress, Result<QuorumDescription, ClientError>)
     }
@@ -85,12 +85,12 @@ package actor ClusterProbe {
         let start = SystemClock.monotonic()
         var round = ProbeRound(isControllers: configuration.endpointType == .controllers)
         round.awaitsAllServers = awaitsAllServers
-        round = await query(
+        round = await queryServers(
             configuration.bootstrapServers + knownBrokers, extending: round,
             quorumTimeout: Self.quorumTimeout)
         if round.hasFailures, SystemClock.monotonic() - start > Self.quorumRetryTimeout {
             // The early responses are outdated by now: an election or a fencing may have completed.
-            round = await query(
+            round = await queryServers(
                 round.responsive.map(\.address), extending: round,
                 quorumTimeout: Self.quorumRetryTimeout)
         }
@@ -170,10 +170,10 @@ package actor ClusterProbe {
     }
 
     /// Queries the `seeds` servers, and every broker that their responses list, until the probe round is complete.
-    private func query(
+    private func queryServers(
         _ seeds: [ServerAddress], extending previous: ProbeRound, quorumTimeout: Duration
     ) async -> ProbeRound {
-        await withTaskGroup(of: Response.self) { group in
+        await withTaskGroup(of: ProbeResponse.self) { group in
             var round = previous
             var outstanding: Set<ServerAddress> = []
             var next = seeds
@@ -206,7 +206,7 @@ package actor ClusterProbe {
         }
     }
 
-    private func describeCluster(_ admin: Admin, at address: ServerAddress) async -> Response {
+    private func describeCluster(_ admin: Admin, at address: ServerAddress) async -> ProbeResponse {
         let includesFenced = configuration.endpointType == .brokers
         let result = await send(over: admin, to: address) { admin throws(ClientError) in
             includesFenced
@@ -218,7 +218,7 @@ package actor ClusterProbe {
 
     private func describeQuorum(
         _ admin: Admin, at address: ServerAddress, _ timeout: Duration
-    ) async -> Response {
+    ) async -> ProbeResponse {
         // The controller authorizes the request, so a lost quorum causes a timeout even without the permission.
         if let quorumDenial, !knownBrokers.contains(where: { failingSince[$0] != nil }) {
             return .quorum(address, .failure(quorumDenial))

@@ -59,9 +59,9 @@ package struct ProbeRound: Sendable {
     /// leader if it is a broker, a server that can reach the quorum, and any other server.
     var source: (address: ServerAddress, cluster: ClusterDescription)? {
         let all = responsive
-        let connected = all.filter { leader(through: $0.address) != nil }
+        let connected = all.filter { quorumLeader(through: $0.address) != nil }
         let onLeader = connected.first { server in
-            let leader = leader(through: server.address)
+            let leader = quorumLeader(through: server.address)
             return server.cluster.nodes.contains { $0.id == leader && $0.address == server.address }
         }
         return onLeader ?? connected.first ?? all.first
@@ -76,7 +76,7 @@ package struct ProbeRound: Sendable {
     /// fenced therefore does not delay the round.
     var isComplete: Bool {
         guard let source else { return false }
-        if isControllers, leader(through: source.address) != nil { return true }
+        if isControllers, quorumLeader(through: source.address) != nil { return true }
         let fenced = source.cluster.nodes.filter(\.isFenced).map(\.address)
         let others = awaitsAllServers ? addresses.filter { !fenced.contains($0) } : []
         return (requiredAddresses + others).allSatisfy { clusters[$0] != nil }
@@ -103,14 +103,14 @@ package struct ProbeRound: Sendable {
                 of: node, failingFor: failingFor[node.address] ?? .zero, snapshot)
             snapshot.reachability[node.id] = reachability
         }
-        if !isControllers, leader(through: source.address) != nil, !snapshot.isQuorumLost {
+        if !isControllers, quorumLeader(through: source.address) != nil, !snapshot.isQuorumLost {
             snapshot.isolatedBrokers = source.cluster.nodes.filter { foundNoController($0.address) }
                 .map(\.id)
         }
         return snapshot
     }
 
-    private func leader(through address: ServerAddress) -> BrokerID? {
+    private func quorumLeader(through address: ServerAddress) -> BrokerID? {
         guard case .success(let quorum)? = quorums[address] else { return nil }
         return quorum.leaderID
     }
@@ -131,7 +131,7 @@ package struct ProbeRound: Sendable {
                 ? .reachable : .otherCluster(cluster.clusterID)
         case .failure(let error)?:
             if error.isTimeout { return .unresponsive(reason: error.probeReason) }
-            return isRunning(node, failingFor: failingFor, snapshot)
+            return appearsToBeRunning(node, failingFor: failingFor, snapshot)
                 ? .advertisedAddressUnreachable(reason: error.probeReason)
                 : .down(reason: error.probeReason)
         }
@@ -139,7 +139,7 @@ package struct ProbeRound: Sendable {
 
     /// Returns true if an unreachable broker appears to be running. The result distinguishes a wrong advertised address
     /// from a dead broker, although both cause the same connection error.
-    private func isRunning(
+    private func appearsToBeRunning(
         _ node: NodeDescription, failingFor: Duration, _ snapshot: ClusterSnapshot
     ) -> Bool {
         if case .success(let quorum) = snapshot.quorum, let age = quorum.timeSinceFetch(of: node.id)

@@ -23,7 +23,7 @@ package struct WatchedTopics: Hashable, Sendable {
     }
 
     /// Returns a predicate over topic names. An invalid regular expression selects every topic.
-    func predicate() -> (Identifier) -> Bool {
+    func makeTopicNameFilter() -> (Identifier) -> Bool {
         let usesGroups = usesGroups
         switch selection {
         case .all: return { _ in true }

@@ -38,7 +38,7 @@ final class ClientIdentity: Sendable {
             RegistryConnection(url: $0, authorization: authorization, tls: settings.serviceTLS)
         }
         doctor = Cached(maxAge: .seconds(10)) { () throws(ClientError) in
-            await Self.inspect(view)
+            await Self.inspectCluster(view)
         }
         setAsideFindings = Cached(maxAge: .seconds(5)) { () throws(ClientError) in
             try await Self.findSetAsideRecords(view)
@@ -57,7 +57,7 @@ final class ClientIdentity: Sendable {
         return ClusterChecks.setAsideFindings(responses)
     }
 
-    private static func inspect(_ view: ClusterView) async -> ClusterProbe.Outcome {
+    private static func inspectCluster(_ view: ClusterView) async -> ClusterProbe.Outcome {
         var client = view.configuration
         client.operationTimeout = ClusterInspector.operationTimeout
         let probe = ClusterProbe(client, runtime: view.runtime, topics: .none)

@@ -34,30 +34,33 @@ struct LoginRequest: Sendable {
         methods =
             requested == nil && !passwords.isEmpty
             ? passwords : Array(offered.filter { $0.name == requested ?? $0.name }.prefix(1))
-        func field(_ name: String, bytesMax: Int = Int(Int16.max)) throws(APIError) -> String {
+        func requiredFormField(_ name: String, bytesMax: Int = Int(Int16.max)) throws(APIError)
+            -> String
+        {
             let text = try parameters.optionalText(name, bytesMax: bytesMax) ?? ""
             // Control characters separate the fields of SASL messages and of HTTP headers.
             guard !text.isEmpty, text.utf8.allSatisfy({ $0 >= 0x20 }) else {
-                throw parameters.invalid(name, "text without control characters")
+                throw parameters.invalidValueError(name, "text without control characters")
             }
             return text
         }
         switch methods.first {
         case nil:
-            throw parameters.invalid(
+            throw parameters.invalidValueError(
                 "mechanism", "one of \(offered.map(\.name).joined(separator: ", "))")
         case .password, .delegationToken:
             (name, secret) = (
-                try field("username", bytesMax: Self.userBytesMax), try field("password")
+                try requiredFormField("username", bytesMax: Self.userBytesMax),
+                try requiredFormField("password")
             )
-        case .accessToken: (name, secret) = ("", try field("password"))
+        case .accessToken: (name, secret) = ("", try requiredFormField("password"))
         case .certificate:
             let key = try parameters.optionalText("key", bytesMax: Self.keyBytesMax) ?? ""
             let chain =
                 try parameters.optionalText("certificate", bytesMax: Self.certificateBytesMax) ?? ""
             // The key must not be smuggled in with the certificates, where `keyBytesMax` would not apply.
             guard !chain.utf8.contains("PRIVATE KEY".utf8) else {
-                throw parameters.invalid("certificate", "PEM certificates without a key")
+                throw parameters.invalidValueError("certificate", "PEM certificates without a key")
             }
             (name, secret) = ("", chain + "\n" + key)
         }
@@ -67,7 +70,7 @@ struct LoginRequest: Sendable {
     /// accepted one of the configurations.
     ///
     /// - Throws: `login_failed` for an unknown delegation token, and for an invalid or untrusted certificate.
-    func resolve(
+    func resolveCredentials(
         _ base: ClientConfiguration, node: ConsoleSettings.Node?, transport: any Transport
     ) async throws(APIError) -> (user: Identifier, candidates: [ClientConfiguration]) {
         var user = Identifier(name)
@@ -79,7 +82,7 @@ struct LoginRequest: Sendable {
                 client.credentials = .scram(scram, user: name, password: secret, isToken: false)
             case .password: client.credentials = .plain(user: name, password: secret)
             case .accessToken(let claim):
-                (user, client.credentials) = (subject(in: claim), .token(.issued(secret)))
+                (user, client.credentials) = (tokenSubject(in: claim), .token(.issued(secret)))
             case .delegationToken(let scram):
                 guard let owner = await node?.principal(.delegationToken(id: Identifier(name)))
                 else {
@@ -88,7 +91,7 @@ struct LoginRequest: Sendable {
                 user = owner.principalName
                 client.credentials = .scram(scram, user: name, password: secret, isToken: true)
             case .certificate(let listener, let trustStore):
-                let subject = try verifiedSubject(trustStore: trustStore, transport)
+                let subject = try verifiedCertificateSubject(trustStore: trustStore, transport)
                 guard
                     let principal = await node?.principal(
                         .certificate(subject: subject, listener: listener))
@@ -107,7 +110,7 @@ struct LoginRequest: Sendable {
 
     /// Verifies the client certificate and returns its subject. The brokers verify the certificate again, but this
     /// check gives a precise error without waiting for a timeout.
-    private func verifiedSubject(
+    private func verifiedCertificateSubject(
         trustStore: TLSSettings.Store?, _ transport: any Transport
     ) throws(APIError) -> String {
         var tls = TLSSettings()
@@ -125,7 +128,7 @@ struct LoginRequest: Sendable {
     }
 
     /// Returns a claim of the JWT. The form's user name is not used, because the cluster does not verify it.
-    private func subject(in claim: String) -> Identifier {
+    private func tokenSubject(in claim: String) -> Identifier {
         let payload = secret.split(separator: ".").dropFirst().first.flatMap {
             SharedBytes(base64URL: $0)?.utf8
         }

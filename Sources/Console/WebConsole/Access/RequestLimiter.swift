@@ -5,7 +5,7 @@ internal import Model
 /// Each kind of request has its own limit. A user who has logged in may use half of each limit, so that one user cannot
 /// keep the others out.
 struct RequestLimiter {
-    /// The kinds of requests, by the memory that they need.
+    /// The categories of API requests, which differ in the amount of memory that a request needs.
     enum Kind {
         case ordinary, scan, export
 
@@ -26,7 +26,7 @@ struct RequestLimiter {
     /// - Parameter scansMax: The limit on scans, if the memory limit allows fewer scans than usual.
     init(scansMax: Int = Kind.scan.concurrencyMax) { self.scansMax = scansMax }
 
-    /// Returns false if a limit has been reached. Otherwise the caller must call `end`.
+    /// Admits a request, or returns false if a limit has been reached. The caller must `end` each admitted request.
     mutating func begin(_ kind: Kind, by user: Identifier?) -> Bool {
         let users = running[kind] ?? []
         let limit = kind == .scan ? scansMax : kind.concurrencyMax

@@ -17,7 +17,7 @@ struct Session: Sendable {
     var principal: String { "User:\(user?.text ?? "ANONYMOUS")" }
 }
 
-/// The console's sessions. They exist only in memory, so a restart logs every user out.
+/// The store of the console's login sessions. Sessions exist only in memory, so a restart logs every user out.
 actor SessionStore {
     /// The time after which even an active session ends.
     private static let lifetime = Duration.hours(12)
@@ -37,7 +37,7 @@ actor SessionStore {
         let deviceToken: String
     }
 
-    private struct Entry {
+    private struct StoredSession {
         let session: Session
         let login: LoginRequest
         let expiry: Instant
@@ -49,7 +49,7 @@ actor SessionStore {
     private let settings: ConsoleSettings
     private let runtime: ClientRuntime
     private let log: Log
-    private var entries: [String: Entry] = [:]
+    private var entries: [String: StoredSession] = [:]
     private var sharedIdentity: ClientIdentity?
     private var throttle = LoginThrottle()
     private var loginCount = 0
@@ -67,8 +67,8 @@ actor SessionStore {
     }
 
     /// Returns the session with this ID unless it has expired, and postpones its timeout.
-    func session(_ id: String?) -> Session? {
-        removeExpired()
+    func activeSession(_ id: String?) -> Session? {
+        removeExpiredSessions()
         guard let id else { return nil }
         entries[id]?.lastUse = SystemClock.monotonic()
         return entries[id]?.session
@@ -89,23 +89,23 @@ actor SessionStore {
         }
         loginCount += 1
         defer { loginCount -= 1 }
-        let (user, candidates) = try await login.resolve(
+        let (user, candidates) = try await login.resolveCredentials(
             base, node: settings.node, transport: runtime.transport)
         for (index, client) in candidates.enumerated() {
             do {
-                guard try await isAccepted(client) else { continue }
+                guard try await clusterAcceptsCredentials(client) else { continue }
             } catch {
-                // The cluster is unavailable. The attempt counts only if a broker has already rejected the password.
+                // The cluster is unavailable. The login counts as failed only if a broker rejected the password.
                 if index == 0 { throttle.withdraw(counters) }
                 throw error
             }
             throttle.withdraw(counters)
-            return start(user, client, login)
+            return startSession(user, client, login)
         }
         throw APIError.credentialsRejected
     }
 
-    func end(_ id: String) {
+    func endSession(_ id: String) {
         guard let identity = entries.removeValue(forKey: id)?.session.identity,
             !entries.values.contains(where: { $0.session.identity === identity })
         else { return }
@@ -114,7 +114,9 @@ actor SessionStore {
 
     /// Returns true if the cluster accepts the credentials. The check opens a new connection, because an existing
     /// connection stays open after a password change.
-    private func isAccepted(_ client: ClientConfiguration) async throws(ClientError) -> Bool {
+    private func clusterAcceptsCredentials(_ client: ClientConfiguration) async throws(ClientError)
+        -> Bool
+    {
         do throws(ClientError) {
             _ = try await withTemporaryAdmin(client, runtime, timeout: Self.loginTimeout) {
                 admin throws(ClientError) in try await admin.describeCluster()
@@ -125,10 +127,12 @@ actor SessionStore {
         }
     }
 
-    private func start(_ user: Identifier, _ client: ClientConfiguration, _ login: LoginRequest)
+    private func startSession(
+        _ user: Identifier, _ client: ClientConfiguration, _ login: LoginRequest
+    )
         -> NewSession
     {
-        removeExpired()
+        removeExpiredSessions()
         if entries.count >= settings.sessionsMax {
             // Evict a session of the user with the most sessions, so that repeated logins cannot log other users out.
             let byUser = Dictionary(grouping: entries, by: \.value.session.user)
@@ -137,15 +141,16 @@ actor SessionStore {
                 byUser[user].flatMap { $0.count == most ? $0 : nil }
                 ?? Array(byUser.values.filter { $0.count == most }.joined())
             if let oldest = candidates.min(by: { $0.value.lastUse < $1.value.lastUse }) {
-                end(oldest.key)
+                endSession(oldest.key)
             }
         }
         let (id, now) = (Self.randomToken(), SystemClock.monotonic())
         let session = Session(
-            user: user, csrfToken: Self.randomToken(), identity: identity(of: user, client))
-        entries[id] = Entry(
+            user: user, csrfToken: Self.randomToken(),
+            identity: findOrCreateIdentity(of: user, client))
+        entries[id] = StoredSession(
             session: session, login: login, expiry: now + Self.lifetime, lastUse: now)
-        if verifier == nil { verifier = Task { await verifyPeriodically() } }
+        if verifier == nil { verifier = Task { await verifySessionsPeriodically() } }
         return NewSession(
             id: id, session: session,
             deviceToken: throttle.deviceToken(of: user, fresh: Self.randomToken()))
@@ -153,7 +158,9 @@ actor SessionStore {
 
     /// Returns the user's identity with these credentials. Creating an identity may end the sessions of the user's
     /// least recently used identity.
-    private func identity(of user: Identifier, _ client: ClientConfiguration) -> ClientIdentity {
+    private func findOrCreateIdentity(of user: Identifier, _ client: ClientConfiguration)
+        -> ClientIdentity
+    {
         // The user names are compared as bytes, because the credentials compare Unicode-equivalent names as equal.
         let own = distinctIdentities(in: entries.values.filter { $0.session.user == user }).map(
             \.session.identity)
@@ -168,7 +175,7 @@ actor SessionStore {
     }
 
     /// Returns the most recently used entry of each identity, most recent first.
-    private func distinctIdentities(in all: [Entry]) -> [Entry] {
+    private func distinctIdentities(in all: [StoredSession]) -> [StoredSession] {
         var seen: Set<ObjectIdentifier> = []
         return all.sorted { $0.lastUse > $1.lastUse }.filter {
             seen.insert(ObjectIdentifier($0.session.identity)).inserted
@@ -176,23 +183,25 @@ actor SessionStore {
     }
 
     private func endSessions(of identity: ClientIdentity) {
-        for (id, entry) in entries where entry.session.identity === identity { end(id) }
+        for (id, entry) in entries where entry.session.identity === identity { endSession(id) }
     }
 
-    private func removeExpired() {
+    private func removeExpiredSessions() {
         let now = SystemClock.monotonic()
         for (id, entry) in entries
-        where now >= entry.expiry || now - entry.lastUse >= settings.sessionTimeout { end(id) }
+        where now >= entry.expiry || now - entry.lastUse >= settings.sessionTimeout {
+            endSession(id)
+        }
     }
 
     /// Ends the sessions that have expired or whose credentials were revoked. Brokers do not close the connections of
     /// such credentials, unless `connections.max.reauth.ms` is set.
-    private func verifyPeriodically() async {
+    private func verifySessionsPeriodically() async {
         while !entries.isEmpty {
             do { try await Task.sleep(for: Self.verificationInterval) } catch { break }
-            removeExpired()
-            for entry in distinctIdentities(in: Array(entries.values)) where await isRevoked(entry)
-            {
+            removeExpiredSessions()
+            for entry in distinctIdentities(in: Array(entries.values))
+            where await hasRevokedCredentials(entry) {
                 log.info("consoleSessionRevoked", ["principal": entry.session.principal])
                 endSessions(of: entry.session.identity)
                 if let user = entry.session.user { throttle.revokeDeviceToken(of: user) }
@@ -203,12 +212,12 @@ actor SessionStore {
 
     /// Returns true if the cluster now rejects the session's credentials. An unavailable cluster revokes no session,
     /// because operators need the console most during an outage.
-    private func isRevoked(_ entry: Entry) async -> Bool {
+    private func hasRevokedCredentials(_ entry: StoredSession) async -> Bool {
         let client = entry.session.identity.view.configuration
         do {
-            _ = try await entry.login.resolve(
+            _ = try await entry.login.resolveCredentials(
                 client, node: settings.node, transport: runtime.transport)
-            return try await !isAccepted(client)
+            return try await !clusterAcceptsCredentials(client)
         } catch {
             return APIError(error).code == .loginFailed
         }

@@ -7,7 +7,7 @@
   const system = matchMedia('(prefers-color-scheme: dark)');
   let selected = null;
 
-  /** Browsers throw if the user has disabled storage. The selection then lasts until the page is reloaded. */
+  /** Browsers throw if the user has disabled storage. The selected theme then lasts until the page is reloaded. */
   function withStorage(action) {
     try {
       action(localStorage);

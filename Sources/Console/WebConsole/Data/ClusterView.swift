@@ -31,7 +31,7 @@ final class ClusterView: Sendable {
         _ configuration: ClientConfiguration, runtime: ClientRuntime, recordLimits: RecordLimits,
         lastModified: (@Sendable () async -> Instant)?
     ) {
-        func client(timeout: Duration) -> Admin {
+        func makeAdminClient(timeout: Duration) -> Admin {
             var limited = configuration
             (limited.operationTimeout, limited.requestTimeout) = (timeout, timeout)
             limited.connectTimeout = min(timeout, limited.connectTimeout)
@@ -39,11 +39,13 @@ final class ClusterView: Sendable {
         }
         (self.configuration, self.runtime) = (configuration, runtime)
         monitor = BrokerMonitor(configuration, runtime: runtime)
-        admin = client(timeout: .seconds(15))
-        reader = client(timeout: brokerTimeout)
+        admin = makeAdminClient(timeout: .seconds(15))
+        reader = makeAdminClient(timeout: brokerTimeout)
         deletedTopics = DeletedTopicAccessCache(reader)
-        let metadata = client(timeout: .seconds(5))
-        let (forwarded, background) = (client(timeout: brokerTimeout), client(timeout: .seconds(5)))
+        let metadata = makeAdminClient(timeout: .seconds(5))
+        let (forwarded, background) = (
+            makeAdminClient(timeout: brokerTimeout), makeAdminClient(timeout: .seconds(5))
+        )
         clients = [admin, reader, metadata, forwarded, background]
         let (changes, reader) = (lastModified == nil ? changes : nil, reader)
         let watcher = lastModified.map(TopologyFreshnessCheck.init)

@@ -52,8 +52,9 @@ struct APIError: Error {
         switch error {
         case let error as APIError: self = error
         case let rejection as HTTPRejection: self.init(rejection: rejection)
-        case let error as ClientError: self.init(Self.code(of: error), Self.sentence("\(error)"))
-        default: self.init(.unavailable, Self.sentence("\(error)"))
+        case let error as ClientError:
+            self.init(Self.apiErrorCode(of: error), Self.formattedAsSentence("\(error)"))
+        default: self.init(.unavailable, Self.formattedAsSentence("\(error)"))
         }
     }
 
@@ -68,7 +69,7 @@ struct APIError: Error {
         }
     }
 
-    private static func code(of error: ClientError) -> Code {
+    private static func apiErrorCode(of error: ClientError) -> Code {
         switch error {
         case .authenticationFailed: .loginRequired
         case .unknownPartition: .notFound
@@ -88,7 +89,7 @@ struct APIError: Error {
         }
     }
 
-    private static func sentence(_ text: String) -> String {
+    private static func formattedAsSentence(_ text: String) -> String {
         text.prefix(1).uppercased() + text.dropFirst() + (text.hasSuffix(".") ? "" : ".")
     }
 

@@ -9,13 +9,13 @@ func object(_ members: JSONMembers) -> JSONValue {
     .object(members.map { JSONValue.Member(name: $0, value: $1.browserValue) })
 }
 
-/// Returns a JSON object whose member names are data.
+/// Returns a JSON object whose member names are known only at run time.
 func object(entries: [(String, some JSONConvertible)]) -> JSONValue {
     .object(entries.map { JSONValue.Member(name: $0, value: $1.browserValue) })
 }
 
 extension JSONValue {
-    /// Returns this object with further members.
+    /// Returns a copy of this JSON object with the members `more` appended.
     func adding(_ more: JSONMembers) -> JSONValue {
         .object((members ?? []) + more.map { Member(name: $0, value: $1.browserValue) })
     }

@@ -11,12 +11,12 @@ struct Parameters: Sendable {
     /// The maximum length of a name in bytes, which is the maximum length of a string in the Kafka protocol.
     private static let nameBytesMax = Int(Int16.max)
 
-    private final class NameList: Sendable {
+    private final class ReadParameterNames: Sendable {
         let names = Mutex<[String]>([])
     }
 
     let values: JSONValue
-    private let read = NameList()
+    private let read = ReadParameterNames()
 
     /// The names of the parameters that the accessors have looked up, in order.
     var namesRead: [String] { read.names.withLock { $0 } }
@@ -43,16 +43,16 @@ struct Parameters: Sendable {
 
     private init(values: JSONValue) { self.values = values }
 
-    func invalid(_ name: String, _ requirement: String) -> APIError {
+    func invalidValueError(_ name: String, _ requirement: String) -> APIError {
         APIError(.invalidRequest, "The parameter \(name) must be \(requirement).")
     }
 
-    private func value(_ name: String) -> JSONValue? {
+    private func lookUpParameter(_ name: String) -> JSONValue? {
         read.names.withLock { if !$0.contains(name) { $0.append(name) } }
         return values[name].flatMap { $0 == .null ? nil : $0 }
     }
 
-    private func required<T>(_ name: String, _ value: T?) throws(APIError) -> T {
+    private func requirePresent<T>(_ name: String, _ value: T?) throws(APIError) -> T {
         guard let value else {
             throw APIError(.invalidRequest, "The parameter \(name) is missing.")
         }
@@ -60,10 +60,10 @@ struct Parameters: Sendable {
     }
 
     func optionalText(_ name: String, bytesMax: Int = .max) throws(APIError) -> String? {
-        guard let value = value(name) else { return nil }
-        guard let text = value.string else { throw invalid(name, "a string") }
+        guard let value = lookUpParameter(name) else { return nil }
+        guard let text = value.string else { throw invalidValueError(name, "a string") }
         guard text.utf8.count <= bytesMax else {
-            throw invalid(name, "at most \(bytesMax) bytes long")
+            throw invalidValueError(name, "at most \(bytesMax) bytes long")
         }
         return text
     }
@@ -73,75 +73,80 @@ struct Parameters: Sendable {
     }
 
     func name(_ name: String) throws(APIError) -> Identifier {
-        try required(name, optionalName(name))
+        try requirePresent(name, optionalName(name))
     }
 
     func text(_ name: String) throws(APIError) -> String { try self.name(name).text }
 
     func optionalInteger(_ name: String, in range: ClosedRange<Int64>) throws(APIError) -> Int64? {
-        guard let value = value(name) else { return nil }
-        return try integer(value, named: name, in: range)
+        guard let value = lookUpParameter(name) else { return nil }
+        return try parseInteger(value, named: name, in: range)
     }
 
     func integer(_ name: String, in range: ClosedRange<Int64>) throws(APIError) -> Int64 {
-        try required(name, optionalInteger(name, in: range))
+        try requirePresent(name, optionalInteger(name, in: range))
     }
 
     /// Returns a partition number, a node ID or another non-negative 32-bit number.
-    func optionalIndex(_ name: String) throws(APIError) -> Int32? {
+    func optionalNonNegativeInt32(_ name: String) throws(APIError) -> Int32? {
         try optionalInteger(name, in: 0...Int64(Int32.max)).map { Int32($0) }
     }
 
-    func index(_ name: String) throws(APIError) -> Int32 { try required(name, optionalIndex(name)) }
+    func nonNegativeInt32(_ name: String) throws(APIError) -> Int32 {
+        try requirePresent(name, optionalNonNegativeInt32(name))
+    }
 
-    func indexes(_ name: String) throws(APIError) -> [Int32] {
-        try elements(name).map { element throws(APIError) in
-            Int32(try integer(element, named: name, in: 0...Int64(Int32.max)))
+    func nonNegativeInt32Array(_ name: String) throws(APIError) -> [Int32] {
+        try arrayElements(name).map { element throws(APIError) in
+            Int32(try parseInteger(element, named: name, in: 0...Int64(Int32.max)))
         }
     }
 
     /// Returns the partition that the members `topic` and `partition` name.
     func partition() throws(APIError) -> TopicPartition {
-        TopicPartition(try name("topic"), try index("partition"))
+        TopicPartition(try name("topic"), try nonNegativeInt32("partition"))
     }
 
     /// Returns the entry of `choices` that the parameter names, or `fallback` if the parameter is absent.
     func choice<T>(
         _ name: String, _ choices: KeyValuePairs<String, T>, default fallback: T? = nil
     ) throws(APIError) -> T {
-        guard let text = try optionalText(name) else { return try required(name, fallback) }
+        guard let text = try optionalText(name) else { return try requirePresent(name, fallback) }
         guard let choice = choices.first(where: { $0.key == text }) else {
-            throw invalid(name, "one of \(choices.map(\.key).joined(separator: ", "))")
+            throw invalidValueError(name, "one of \(choices.map(\.key).joined(separator: ", "))")
         }
         return choice.value
     }
 
     /// Returns the objects of an array. An absent array is empty.
-    func objects(_ name: String) throws(APIError) -> [Parameters] {
-        try elements(name).map(Parameters.init)
+    func objectArray(_ name: String) throws(APIError) -> [Parameters] {
+        try arrayElements(name).map(Parameters.init)
     }
 
     /// Returns the members of an object, with strings for numbers and Booleans. An absent object is empty.
-    func entries(_ name: String) throws(APIError) -> [(name: String, value: String?)] {
-        guard let value = value(name) else { return [] }
-        guard let members = value.members else { throw invalid(name, "an object") }
+    func objectMembers(_ name: String) throws(APIError) -> [(name: String, value: String?)] {
+        guard let value = lookUpParameter(name) else { return [] }
+        guard let members = value.members else { throw invalidValueError(name, "an object") }
         return members.map {
             ($0.name, $0.value == .null ? nil : $0.value.string ?? $0.value.text())
         }
     }
 
-    private func elements(_ name: String) throws(APIError) -> [JSONValue] {
-        guard let value = value(name) else { return [] }
-        guard let elements = value.array else { throw invalid(name, "an array") }
+    private func arrayElements(_ name: String) throws(APIError) -> [JSONValue] {
+        guard let value = lookUpParameter(name) else { return [] }
+        guard let elements = value.array else { throw invalidValueError(name, "an array") }
         return elements
     }
 
-    private func integer(
+    private func parseInteger(
         _ value: JSONValue, named name: String, in range: ClosedRange<Int64>
     ) throws(APIError) -> Int64 {
         guard let number = value.number?.int64 ?? value.string.flatMap({ Int64($0) }),
             range.contains(number)
-        else { throw invalid(name, "an integer from \(range.lowerBound) to \(range.upperBound)") }
+        else {
+            throw invalidValueError(
+                name, "an integer from \(range.lowerBound) to \(range.upperBound)")
+        }
         return number
     }
 }

@@ -13,14 +13,14 @@ extension APICall {
     /// configs.
     private static let balancerBrokersMax = 3
 
-    func balancer() async throws -> JSONValue {
+    func describeBalancer() async throws -> JSONValue {
         let topology = try await view.topology.value()
-        try requireOnCluster(.describeConfigs, in: topology)
+        try requireClusterPermission(.describeConfigs, in: topology)
         var failure: ClientError?
         for broker in topology.upBrokers.prefix(Self.balancerBrokersMax) {
             do {
                 guard let configs = try await balancerConfigs(at: broker) else { continue }
-                return object(["balancer": Self.balancer(configs, topology)])
+                return object(["balancer": Self.balancerJSON(configs, topology)])
             } catch {
                 failure = error
             }
@@ -53,7 +53,8 @@ extension APICall {
     }
 
     /// Describes the balancer. The moves and replication factors of topics that the user may not describe are omitted.
-    private static func balancer(_ configs: [String: String], _ topology: Topology) -> JSONValue {
+    private static func balancerJSON(_ configs: [String: String], _ topology: Topology) -> JSONValue
+    {
         let requests = BalancerRequests { configs[$0] }
         let state =
             configs[BalancerState.key].flatMap { BalancerState(json: $0) } ?? BalancerState()

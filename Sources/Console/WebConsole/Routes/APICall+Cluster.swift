@@ -12,14 +12,14 @@ internal import WireMessages
 extension APICall {
     private static let catchUpMax = 200
 
-    func cluster() async throws -> HTTPResponse {
+    func describeCluster() async throws -> HTTPResponse {
         let (topology, observed) = try await view.observedTopology()
         // DescribeQuorum stalls while no controller is active, which is when this route matters most.
         let quorum =
             topology.allowsOnCluster(.describe)
             ? await view.quorum.value(waitingAtMost: .milliseconds(300), staleMax: .seconds(2))
             : nil
-        let (sample, history) = await view.sampler.usage(waits: false)
+        let (sample, history) = await view.sampler.latestUsage(waits: false)
         let (version, problems) = (topology.version, topology.problemCounts)
         let brokers = topology.brokers.map { broker in
             object([
@@ -41,11 +41,11 @@ extension APICall {
         let head = object([
             "time": SystemClock.wall(), "version": version, "clusterId": topology.clusterID,
             "controllerId": quorum.flatMap { $0.leaderID == .none ? nil : $0.leaderID },
-            "brokers": brokers, "quorum": quorum.map(Self.json), "totals": totals,
+            "brokers": brokers, "quorum": quorum.map(Self.quorumJSON), "totals": totals,
             "quorumForbidden": !topology.allowsOnCluster(.describe),
-            "metadata": Self.json(ofMetadataIn: observed),
-            "minInSync": await minInSync(of: topology),
-            "history": Self.throughput(history) { $0.cluster },
+            "metadata": Self.metadataStatusJSON(of: observed),
+            "minInSync": await minInSyncReplicasJSON(of: topology),
+            "history": Self.throughputChart(history) { $0.cluster },
         ])
         // The partitions make up most of the response, so `topicsJSON` writes them without building a JSON tree.
         let topics = try parameters.optionalText("since") == version ? "null" : topology.topicsJSON
@@ -53,16 +53,16 @@ extension APICall {
     }
 
     /// Returns the age of the metadata and the unavailable brokers. Every page polls this route.
-    func health() async throws -> JSONValue {
+    func describeClusterHealth() async throws -> JSONValue {
         let (topology, observed) = try await view.observedTopology()
         let fenced = topology.brokers.filter { !$0.isUp }.map(\.id)
         return object([
-            "metadata": Self.json(ofMetadataIn: observed),
+            "metadata": Self.metadataStatusJSON(of: observed),
             "unavailableBrokers": observed.unreachable.union(fenced).sorted(),
         ])
     }
 
-    private static func json(ofMetadataIn observed: BrokerObservations) -> JSONValue {
+    private static func metadataStatusJSON(of observed: BrokerObservations) -> JSONValue {
         object([
             "ageMs": observed.metadataAge?.inMilliseconds, "isStale": observed.isMetadataStale,
             "hasDiverged": observed.hasDivergedMetadata,
@@ -70,7 +70,7 @@ extension APICall {
     }
 
     /// Returns the `min.insync.replicas` of the under-replicated topics, as far as they are known without delay.
-    private func minInSync(of topology: Topology) async -> [JSONValue] {
+    private func minInSyncReplicasJSON(of topology: Topology) async -> [JSONValue] {
         let topics = topology.topics.filter { $0.problemCounts.underReplicated > 0 }
         guard !topics.isEmpty,
             let known = await view.minInSync.value(
@@ -81,8 +81,8 @@ extension APICall {
         }
     }
 
-    private static func json(of quorum: QuorumDescription) -> JSONValue {
-        func json(_ replica: QuorumReplica) -> JSONValue {
+    private static func quorumJSON(of quorum: QuorumDescription) -> JSONValue {
+        func replicaJSON(_ replica: QuorumReplica) -> JSONValue {
             let lag = max(0, quorum.highWatermark.rawValue) - max(0, replica.logEndOffset.rawValue)
             return object([
                 "id": replica.id, "logEndOffset": replica.logEndOffset, "lag": max(0, lag),
@@ -92,13 +92,13 @@ extension APICall {
         return object([
             "leaderId": quorum.leaderID, "epoch": quorum.leaderEpoch.rawValue,
             "inactiveVoters": quorum.absentVoters + quorum.laggingVoters.map(\.id),
-            "highWatermark": quorum.highWatermark, "voters": quorum.voters.map(json),
-            "observers": quorum.observers.map(json),
+            "highWatermark": quorum.highWatermark, "voters": quorum.voters.map(replicaJSON),
+            "observers": quorum.observers.map(replicaJSON),
         ])
     }
 
-    /// Returns a throughput chart. The first sample has no rate, so it is omitted.
-    static func throughput(
+    /// Returns the data points of a throughput chart. The first sample is omitted, because that sample has no rate.
+    static func throughputChart(
         _ history: UsageHistory, _ rate: (UsageHistory.Point) -> Throughput?
     ) -> JSONValue {
         let points = Array(history.points.dropFirst())
@@ -113,7 +113,7 @@ extension APICall {
 
     // MARK: Timeline
 
-    func timeline() async throws -> JSONValue {
+    func listTimelineEvents() async throws -> JSONValue {
         let limit = Int(try parameters.optionalInteger("limit", in: 1...1000) ?? 200)
         let (topic, group) = (
             try parameters.optionalName("topic"), try parameters.optionalName("group")
@@ -126,7 +126,7 @@ extension APICall {
             log = await view.changes.log
         }
         // The node's log covers all topics. Only a broker can determine whether the user may describe a deleted topic.
-        let describable = try await view.deletedTopics.describable(in: log)
+        let describable = try await view.deletedTopics.describableDeletedTopics(in: log)
         var timeline = Timeline(limit: limit) { name in
             name == topic ?? name && (describable.contains(name) || topology[name] != nil)
         }
@@ -135,18 +135,18 @@ extension APICall {
                 log, showsBrokers: topic == nil,
                 showsController: topic == nil && topology.allowsOnCluster(.describe))
         }
-        if let sample = await view.sampler.usage().sample {
+        if let sample = await view.sampler.latestUsage().sample {
             timeline.addRebalances(
                 of: sample,
                 groups: group.map { [$0] } ?? topic.map { Set(sample.readers[$0] ?? []) })
         }
         return object([
-            "events": timeline.newestEvents.map(Self.json),
+            "events": timeline.newestEvents.map(Self.eventJSON),
             "source": settings.node == nil ? "polling" : "metadata-log",
         ])
     }
 
-    private static func json(of event: TimelineEvent) -> JSONValue {
+    private static func eventJSON(of event: TimelineEvent) -> JSONValue {
         let partitions = event.partitions.map { partition, before, after in
             partition.jsonValue.adding([
                 "leader": after.leader, "previousLeader": before.leader, "isr": after.isr,
@@ -163,7 +163,7 @@ extension APICall {
 
     // MARK: Health
 
-    func doctor() async throws -> JSONValue {
+    func runDoctorChecks() async throws -> JSONValue {
         var examined = object([:])
         var (time, metadataAge) = (SystemClock.wall(), Duration?.none)
         let findings: [HealthFinding]
@@ -180,16 +180,16 @@ extension APICall {
         }
         return object([
             "time": time, "examined": examined, "metadataAgeMs": metadataAge?.inMilliseconds,
-            "findings": findings.sorted { $0.severity > $1.severity }.map(Self.json),
+            "findings": findings.sorted { $0.severity > $1.severity }.map(Self.findingJSON),
         ])
     }
 
     /// Returns the findings about the records that the running brokers have set aside.
-    func setAsideRecords() async throws -> JSONValue {
-        object(["findings": try await identity.setAsideFindings.value().map(Self.json)])
+    func listSetAsideFindings() async throws -> JSONValue {
+        object(["findings": try await identity.setAsideFindings.value().map(Self.findingJSON)])
     }
 
-    func explain() async throws -> JSONValue {
+    func explainRequestedSubject() async throws -> JSONValue {
         guard
             let subject = Explanation.Subject(
                 kind: try parameters.text("kind"), name: try parameters.text("name"))
@@ -206,13 +206,13 @@ extension APICall {
         }
         return object([
             "state": explanation.state.rawValue, "summary": explanation.summary,
-            "findings": explanation.findings.map(Self.json),
+            "findings": explanation.findings.map(Self.findingJSON),
             "observations": explanation.observations,
             "unavailableEvidence": explanation.unavailableEvidence,
         ])
     }
 
-    static func json(of finding: HealthFinding) -> JSONValue {
+    static func findingJSON(of finding: HealthFinding) -> JSONValue {
         object([
             "severity": finding.severity.rawValue, "check": finding.check,
             "problem": finding.problem, "evidence": finding.evidence, "remedy": finding.remedy,
@@ -221,15 +221,15 @@ extension APICall {
 
     // MARK: Brokers
 
-    func broker() async throws -> JSONValue {
-        let id = BrokerID(try parameters.index("id"))
+    func describeBroker() async throws -> JSONValue {
+        let id = BrokerID(try parameters.nonNegativeInt32("id"))
         guard
             let known = try await view.topology.value().brokers.first(where: {
                 $0.id == id.rawValue
             })
         else { throw APIError(.notFound, "The cluster has no broker \(id.rawValue).") }
         guard known.isUp else { throw APIError(.unavailable, "Broker \(id.rawValue) is down.") }
-        let configs = try await configs(
+        let configs = try await describeConfigs(
             of: ConfigResource(.broker, Identifier(node: id)), at: .node(id))
         let directories = try await admin.describeLogDirectories(of: id).map { directory in
             object([
@@ -246,7 +246,7 @@ extension APICall {
     }
 
     /// Describes a resource's configuration with its documentation, which `Admin.describeConfigs` does not request.
-    func configs(
+    func describeConfigs(
         of resource: ConfigResource, at destination: RequestDestination = .any
     ) async throws(ClientError) -> [JSONValue] {
         var entry = DescribeConfigsRequest.DescribeConfigsResource()
@@ -270,7 +270,7 @@ extension APICall {
         }
     }
 
-    func catchUp() async throws -> JSONValue {
+    func listOutOfSyncReplicas() async throws -> JSONValue {
         let topology = try await view.topology.value()
         var replicas: [(partition: TopicPartition, broker: Int32)] = []
         for topic in topology.topics where topic.problemCounts.underReplicated > 0 {
@@ -290,7 +290,7 @@ extension APICall {
         ])
     }
 
-    func electPreferred() async throws -> JSONValue {
+    func electPreferredLeaders() async throws -> JSONValue {
         let results = try await admin.electLeaders(.preferred, of: nil)
         await view.invalidate()
         return object(["elected": results.count { $0.failure == nil }])

@@ -7,9 +7,9 @@ internal import TextFormats
 /// Connect has no ACLs of its own, so these routes require an ACL on the Kafka cluster: Describe and
 /// DescribeConfigs to read, and Alter to change a connector.
 extension APICall {
-    func connectors() async throws -> JSONValue {
+    func listConnectors() async throws -> JSONValue {
         var clusters: [JSONValue] = []
-        for worker in try await workers(for: .describeConfigs) {
+        for worker in try await authorizedWorkers(for: .describeConfigs) {
             var (connectors, failure) = ([JSONValue](), String?.none)
             do {
                 let listed = try await worker.request(
@@ -19,7 +19,7 @@ extension APICall {
                     // The list of connectors does not load the plug-ins' definitions, so any setting may be a secret.
                     let secrets = ConnectorSecrets.withUnknownTypes(of: config)
                     connectors.append(
-                        Self.connector(
+                        Self.connectorJSON(
                             member.name, status: member.value["status"], config: config,
                             secrets: secrets))
                 }
@@ -32,11 +32,11 @@ extension APICall {
         return object(["clusters": clusters])
     }
 
-    func connector() async throws -> JSONValue {
+    func describeConnector() async throws -> JSONValue {
         let worker = try await selectedWorker(for: .describeConfigs)
         let name = try parameters.text("name")
         let status = try await worker.request("GET", ["connectors", name, "status"])
-        let config = try await worker.config(of: name)
+        let config = try await worker.connectorConfig(of: name)
         let secrets = try await worker.secrets(of: config)
         var topics: JSONValue?
         do {
@@ -47,11 +47,11 @@ extension APICall {
             guard error.code == .forbidden else { throw error }
         }
         let shown = config.sorted { $0.key < $1.key }.map { ($0, secrets.maskedValue($0, $1)) }
-        return Self.connector(name, status: status, config: config, secrets: secrets)
+        return Self.connectorJSON(name, status: status, config: config, secrets: secrets)
             .adding(["config": object(entries: shown), "topics": topics ?? .array([])])
     }
 
-    func connectorPlugins() async throws -> JSONValue {
+    func listConnectorPlugins() async throws -> JSONValue {
         let listed = try await selectedWorker(for: .describeConfigs)
             .request("GET", ["connector-plugins"])
         let plugins = (listed.array ?? []).map {
@@ -60,9 +60,9 @@ extension APICall {
         return object(["plugins": plugins])
     }
 
-    func connectorPlugin() async throws -> JSONValue {
+    func describeConnectorPlugin() async throws -> JSONValue {
         let definitions = try await selectedWorker(for: .describeConfigs)
-            .definitions(of: try parameters.text("class"))
+            .settingDefinitions(of: try parameters.text("class"))
         let settings = definitions.map {
             object([
                 "name": $0["name"]?.string, "type": $0["type"]?.string,
@@ -81,7 +81,7 @@ extension APICall {
             ? try parameters.text("name") : nil
     }
 
-    func connectorAction() async throws {
+    func performConnectorAction() async throws {
         let worker = try await selectedWorker(for: .alter)
         let (method, suffix): (String, [String]) = try parameters.choice(
             "action",
@@ -98,7 +98,7 @@ extension APICall {
     /// Returns the worker that the parameter `cluster` names, or the first worker if the parameter is absent.
     func selectedWorker(for operation: AclOperation) async throws -> ConnectWorker {
         let (workers, name) = (
-            try await workers(for: operation), try parameters.optionalText("cluster")
+            try await authorizedWorkers(for: operation), try parameters.optionalText("cluster")
         )
         guard let worker = workers.first(where: { name == nil || $0.name == name }) else {
             throw APIError(.notFound, "The console is not configured for this Connect cluster.")
@@ -107,16 +107,17 @@ extension APICall {
     }
 
     /// Throws unless the user may perform `operation`, which is Alter or DescribeConfigs, on the Kafka cluster.
-    func requireOnCluster(_ operation: AclOperation, in topology: Topology) throws(APIError) {
+    func requireClusterPermission(_ operation: AclOperation, in topology: Topology) throws(APIError)
+    {
         guard !topology.allowsOnCluster(operation) else { return }
         // A broker reports the allowed operations only to a user with Describe, which Alter implies.
         let names =
             operation == .alter ? "Alter permission" : "Describe and DescribeConfigs permissions"
-        throw APIError(.forbidden, "This requires the \(names) on the cluster.")
+        throw APIError(.forbidden, "The request requires the \(names) on the cluster.")
     }
 
     /// Returns the configured workers, if the user may perform `operation` on the Kafka cluster.
-    private func workers(for operation: AclOperation) async throws -> [ConnectWorker] {
+    private func authorizedWorkers(for operation: AclOperation) async throws -> [ConnectWorker] {
         guard !settings.connectURLs.isEmpty else {
             throw APIError(
                 .notConfigured,
@@ -125,7 +126,7 @@ extension APICall {
         }
         // No broker authorizes the request itself, so a change must not rely on cached permissions.
         if operation == .alter { await view.topology.invalidate() }
-        try requireOnCluster(operation, in: try await view.topology.value())
+        try requireClusterPermission(operation, in: try await view.topology.value())
         return settings.connectURLs.map {
             ConnectWorker(
                 url: $0, http: http, tls: settings.serviceTLS, authorization: identity.authorization
@@ -134,18 +135,18 @@ extension APICall {
     }
 
     /// Describes a connector and its tasks. The secrets that the worker's messages quote are masked.
-    private static func connector(
+    private static func connectorJSON(
         _ name: String, status: JSONValue?, config: [String: String], secrets: ConnectorSecrets
     ) -> JSONValue {
-        func message(_ value: JSONValue?) -> String? {
+        func maskedMessage(_ value: JSONValue?) -> String? {
             guard let text = value?.string else { return nil }
             return secrets.maskingSecrets(in: text, config: config)
         }
-        func state(_ value: JSONValue?) -> JSONValue {
+        func statusJSON(_ value: JSONValue?) -> JSONValue {
             object([
                 "state": value?["state"]?.string ?? "UNASSIGNED",
                 "worker": value?["worker_id"]?.string,
-                "trace": message(value?["trace"]),
+                "trace": maskedMessage(value?["trace"]),
             ])
         }
         // Only Martlet's workers report progress, retries and warnings.
@@ -156,13 +157,15 @@ extension APICall {
                     "total": task["progress"]?["total"]?.number?.int64,
                 ])
             }
-            let warnings: [String] = (task["warnings"]?.array ?? []).compactMap { message($0) }
-            return state(task).adding([
-                "id": task["id"], "progress": progress, "retrying": message(task["retrying"]),
+            let warnings: [String] = (task["warnings"]?.array ?? []).compactMap {
+                maskedMessage($0)
+            }
+            return statusJSON(task).adding([
+                "id": task["id"], "progress": progress, "retrying": maskedMessage(task["retrying"]),
                 "warnings": warnings,
             ])
         }
-        return state(status?["connector"]).adding([
+        return statusJSON(status?["connector"]).adding([
             "name": name, "type": status?["type"]?.string ?? "unknown",
             "class": config["connector.class"],
             "tasks": tasks,

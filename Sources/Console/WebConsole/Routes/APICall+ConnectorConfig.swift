@@ -30,7 +30,7 @@ extension APICall {
         }
 
         /// Sets a setting, or removes it if `value` is nil. A value that equals the masked current value is ignored.
-        mutating func set(_ name: String, to value: String?) {
+        mutating func applySetting(_ name: String, to value: String?) {
             if let current = before[name], value == secrets.maskedValue(name, current) { return }
             if value?.contains(ConnectorSecrets.mask) == true {
                 let message = "The value of \(name) contains \(ConnectorSecrets.mask)."
@@ -41,7 +41,7 @@ extension APICall {
 
         /// Sends a request with the new configuration. Stored secrets that the worker quotes in an error message are
         /// masked.
-        func send(
+        func sendMaskingSecrets(
             _ method: String, _ path: [String], _ body: JSONValue, to worker: ConnectWorker
         ) async throws(APIError) -> JSONValue {
             do { return try await worker.request(method, path, body: body) } catch {
@@ -62,7 +62,7 @@ extension APICall {
             change.errors.append(("name", "A connector with this name exists already."))
         }
         if change.errors.isEmpty, let plugin = change.after["connector.class"] {
-            let result = try await change.send(
+            let result = try await change.sendMaskingSecrets(
                 "PUT", ["connector-plugins", plugin, "config", "validate"], change.body, to: worker)
             for value in (result["configs"]?.array ?? []).compactMap({ $0["value"] }) {
                 for message in (value["errors"]?.array ?? []).compactMap(\.string) {
@@ -83,9 +83,9 @@ extension APICall {
         if let error = change.errors.first { throw APIError(.invalidRequest, error.message) }
         if isNew {
             let body = object(["name": change.name, "config": change.body])
-            _ = try await change.send("POST", ["connectors"], body, to: worker)
+            _ = try await change.sendMaskingSecrets("POST", ["connectors"], body, to: worker)
         } else {
-            _ = try await change.send(
+            _ = try await change.sendMaskingSecrets(
                 "PUT", ["connectors", change.name, "config"], change.body, to: worker)
         }
     }
@@ -93,13 +93,13 @@ extension APICall {
     private func connectorChange(at worker: ConnectWorker, isNew: Bool) async throws
         -> ConnectorChange
     {
-        let (name, entries) = (try parameters.text("name"), try parameters.entries("config"))
-        let before = isNew ? [:] : try await worker.config(of: name)
+        let (name, entries) = (try parameters.text("name"), try parameters.objectMembers("config"))
+        let before = isNew ? [:] : try await worker.connectorConfig(of: name)
         let plugin = entries.first { $0.name == "connector.class" }?.value
         let secrets = try await worker.secrets(
             of: isNew ? ["connector.class": plugin ?? ""] : before)
         var change = ConnectorChange(name: name, before: before, after: before, secrets: secrets)
-        for entry in entries { change.set(entry.name, to: entry.value) }
+        for entry in entries { change.applySetting(entry.name, to: entry.value) }
         if change.after["name"] ?? name != name {
             change.errors.append(
                 ("name", "The setting name must be \(name), the connector's name."))

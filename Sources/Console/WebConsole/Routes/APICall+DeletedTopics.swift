@@ -7,7 +7,7 @@ extension APICall {
     /// How long a request waits for an undeletion. The undeletion continues in the cluster after that.
     private static let undeletionWaitMax = Duration.seconds(25)
 
-    func deletedTopics() async throws -> JSONValue {
+    func listDeletedTopics() async throws -> JSONValue {
         let topics = try await admin.listDeletedTopics().map { topic in
             object([
                 "name": topic.name, "id": topic.id.description, "deletedAt": topic.deletedAt,

@@ -18,14 +18,15 @@ extension APICall {
         var streams: JSONValue?
     }
 
-    func groups() async throws -> JSONValue {
+    func listGroups() async throws -> JSONValue {
         let listed = try await view.groups.value()
         let topology = try await view.topology.value()
-        let sample = await view.sampler.usage().sample
+        let sample = await view.sampler.latestUsage().sample
         let groups = listed.map(\.listing).map { listing in
             let state = sample?.groups[listing.id]
             return object([
-                "id": listing.id, "type": Self.type(of: listing), "protocol": listing.protocolType,
+                "id": listing.id, "type": Self.groupType(of: listing),
+                "protocol": listing.protocolType,
                 "state": listing.state, "members": state?.memberCount,
                 "topics": (state?.topics ?? []).filter { topology[$0] != nil }, "lag": state?.lag,
                 "lagSeconds": state?.lagSeconds,
@@ -34,20 +35,20 @@ extension APICall {
         return object(["groups": groups, "sampledAt": sample?.time])
     }
 
-    private static func type(of listing: GroupListing) -> String {
+    private static func groupType(of listing: GroupListing) -> String {
         listing.type.isEmpty ? "Classic" : listing.type
     }
 
-    /// Returns the group's type. If the group is not listed, describing it as a classic group reveals why.
+    /// Returns the group's type. An unlisted group is described, so that the broker's error reaches the user.
     func type(ofGroup id: Identifier) async throws -> String {
         if let found = try await view.groups.value().first(where: { $0.listing.id == id }) {
-            return Self.type(of: found.listing)
+            return Self.groupType(of: found.listing)
         }
         return try await admin.describeGroup(id).isClassic ? "Classic" : "Consumer"
     }
 
     /// Returns a group's committed offsets, or the start offsets of a share group, sorted by partition.
-    func committed(
+    func committedOffsets(
         by id: Identifier, type: String
     ) async throws -> [(partition: TopicPartition, offset: Int64)] {
         let offsets =
@@ -59,12 +60,12 @@ extension APICall {
         }
     }
 
-    func group() async throws -> JSONValue {
+    func describeRequestedGroup() async throws -> JSONValue {
         let id = try parameters.name("id")
         let type = try await type(ofGroup: id)
-        let group = try await describe(id, type: type)
-        let rebalances = try await rebalances(of: id, type: type, at: group.coordinator)
-        let committed = try await committed(by: id, type: type)
+        let group = try await groupState(id, type: type)
+        let rebalances = try await recentRebalances(of: id, type: type, at: group.coordinator)
+        let committed = try await committedOffsets(by: id, type: type)
         let topology = try await view.topology.value()
         // A classic group's leader can assign any number of partitions that do not exist.
         var owners: [TopicPartition: Identifier] = [:]
@@ -79,7 +80,7 @@ extension APICall {
         let starts = await PartitionValues.offsets(.earliest, of: topics, using: view.reader)
         let ends = await PartitionValues.offsets(.latest, of: topics, using: view.reader)
         let lag = GroupLag(committed, starts: starts, ends: ends)
-        let ages = await view.sampler.ages.ages(
+        let ages = await view.sampler.ages.recordAges(
             at: lag.behind, in: topology, fetchesMax: 100,
             until: SystemClock.monotonic() + .milliseconds(400))
         // A share group may have acknowledged records after its start offset, so only the broker knows its lag.
@@ -108,7 +109,7 @@ extension APICall {
     }
 
     private func lagHistory(of id: Identifier) async -> JSONValue {
-        let points = await view.sampler.usage().history.points
+        let points = await view.sampler.latestUsage().history.points
         return object([
             "times": points.map(\.time), "lag": points.map { $0.lag(of: id)?.lag },
             "lagSeconds": points.map { $0.lag(of: id)?.seconds },
@@ -116,21 +117,24 @@ extension APICall {
     }
 
     /// Returns the group's recent rebalances, newest first. Only Martlet reports them.
-    private func rebalances(of id: Identifier, type: String, at coordinator: BrokerID) async throws
+    private func recentRebalances(of id: Identifier, type: String, at coordinator: BrokerID)
+        async throws
         -> [JSONValue]
     {
-        let group = try await GroupSample.describe([id], ofType: type, at: coordinator, admin).first
-        func nonEmpty(_ id: Identifier) -> Identifier? { id.isEmpty ? nil : id }
+        let group = try await GroupSample.describeMembership(
+            [id], ofType: type, at: coordinator, admin
+        ).first
+        func nilIfEmpty(_ id: Identifier) -> Identifier? { id.isEmpty ? nil : id }
         return (group?.rebalances ?? []).reversed().map {
             object([
                 "time": $0.beganMs, "durationMs": $0.tookMs, "cause": $0.cause,
-                "member": nonEmpty($0.memberID), "waitedFor": nonEmpty($0.waitedForMemberID),
+                "member": nilIfEmpty($0.memberID), "waitedFor": nilIfEmpty($0.waitedForMemberID),
                 "timedOut": $0.hasTimedOut, "generation": $0.generation, "members": $0.members,
             ])
         }
     }
 
-    private static func member(
+    private static func memberDescription(
         _ id: Identifier, instance: Identifier?, client: Identifier, host: Identifier,
         _ assigned: [TopicPartition]
     ) -> (json: JSONValue, id: Identifier, partitions: [TopicPartition]) {
@@ -146,14 +150,14 @@ extension APICall {
         return (json, id, partitions)
     }
 
-    func describe(_ id: Identifier, type: String) async throws -> GroupState {
-        guard type != "Streams" else { return try await describeStreams(id) }
+    func groupState(_ id: Identifier, type: String) async throws -> GroupState {
+        guard type != "Streams" else { return try await describeStreamsGroup(id) }
         let group =
             type == "Share"
             ? try await admin.describeShareGroup(id)
             : try await admin.describeGroup(id)
         let members = group.members.map {
-            Self.member(
+            Self.memberDescription(
                 $0.id, instance: $0.instanceID, client: $0.clientID, host: $0.host,
                 $0.assignment ?? [])
         }
@@ -164,7 +168,7 @@ extension APICall {
 
     /// Describes a streams group. This method sends StreamsGroupDescribe itself, because `StreamsGroupDescription`
     /// omits hosts and repartition sinks.
-    private func describeStreams(_ id: Identifier) async throws -> GroupState {
+    private func describeStreamsGroup(_ id: Identifier) async throws -> GroupState {
         let coordinator = try await admin.describeStreamsGroup(id).coordinator.id
         var request = StreamsGroupDescribeRequest()
         request.groupIDs = [id]
@@ -174,7 +178,7 @@ extension APICall {
         }
         try group.errorCode.check(group.errorMessage)
         let parts = group.topology?.subtopologies ?? []
-        func json(_ tasks: [StreamsGroupDescribeResponse.TaskIds]) -> [JSONValue] {
+        func tasksJSON(_ tasks: [StreamsGroupDescribeResponse.TaskIds]) -> [JSONValue] {
             tasks.map {
                 object(["subtopology": $0.subtopologyID, "partitions": $0.partitions.sorted()])
             }
@@ -187,7 +191,7 @@ extension APICall {
                 return topics.flatMap { topic in tasks.partitions.map { TopicPartition(topic, $0) }
                 }
             }
-            return Self.member(
+            return Self.memberDescription(
                 member.memberID, instance: member.instanceID, client: member.clientID,
                 host: member.clientHost, partitions.sorted())
         }
@@ -202,9 +206,9 @@ extension APICall {
         let tasks = group.members.map { member in
             object([
                 "id": member.memberID, "processId": member.processID,
-                "active": json(member.assignment.activeTasks),
-                "standby": json(member.assignment.standbyTasks),
-                "warmup": json(member.assignment.warmupTasks),
+                "active": tasksJSON(member.assignment.activeTasks),
+                "standby": tasksJSON(member.assignment.standbyTasks),
+                "warmup": tasksJSON(member.assignment.warmupTasks),
             ])
         }
         return GroupState(

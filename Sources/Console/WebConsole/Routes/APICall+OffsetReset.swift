@@ -5,11 +5,11 @@ internal import TextFormats
 
 /// The routes that reset a group's offsets. The reset commits exactly the offsets that the user has previewed.
 extension APICall {
-    private enum ResetTarget { case earliest, latest, offset, time, shift }
+    private enum OffsetResetTarget { case earliest, latest, offset, time, shift }
 
-    func previewReset() async throws -> JSONValue {
+    func previewOffsetReset() async throws -> JSONValue {
         let id = try parameters.name("id")
-        let target: ResetTarget = try parameters.choice(
+        let target: OffsetResetTarget = try parameters.choice(
             "to",
             [
                 "earliest": .earliest, "latest": .latest, "offset": .offset, "time": .time,
@@ -20,7 +20,9 @@ extension APICall {
             ? 0
             : try parameters.integer("value", in: (target == .shift ? -Int64.max : 0)...Int64.max)
         let type = try await type(ofGroup: id)
-        let current = Dictionary(try await committed(by: id, type: type).map { ($0, $1) }) { $1 }
+        let current = Dictionary(try await committedOffsets(by: id, type: type).map { ($0, $1) }) {
+            $1
+        }
         let topology = try await view.topology.value()
         let partitions =
             try await selectedPartitions() ?? current.keys.filter { topology[$0] != nil }.sorted()
@@ -49,7 +51,7 @@ extension APICall {
             ])
         }
         return object([
-            "active": try await !describe(id, type: type).members.isEmpty, "offsets": offsets,
+            "active": try await !groupState(id, type: type).members.isEmpty, "offsets": offsets,
         ])
     }
 
@@ -57,7 +59,7 @@ extension APICall {
     private func selectedPartitions() async throws -> [TopicPartition]? {
         guard let name = try parameters.optionalName("topic") else { return nil }
         let all = 0..<Int32(try await topic(named: name).partitions.count)
-        let numbers = Set(try parameters.indexes("partitions"))
+        let numbers = Set(try parameters.nonNegativeInt32Array("partitions"))
         if let unknown = numbers.first(where: { !all.contains($0) }) {
             throw APIError(.notFound, "The topic \(name) has no partition \(unknown).")
         }
@@ -69,14 +71,17 @@ extension APICall {
     func resetOffsets() async throws {
         let id = try parameters.name("id")
         var offsets: [TopicPartition: Offset] = [:]
-        for entry in try parameters.objects("offsets") {
+        for entry in try parameters.objectArray("offsets") {
             offsets[try entry.partition()] = Offset(try entry.integer("target", in: 0...Int64.max))
         }
-        guard !offsets.isEmpty else { throw parameters.invalid("offsets", "a non-empty array") }
+        guard !offsets.isEmpty else {
+            throw parameters.invalidValueError("offsets", "a non-empty array")
+        }
         let type = try await type(ofGroup: id)
-        guard try await describe(id, type: type).members.isEmpty else {
+        guard try await groupState(id, type: type).members.isEmpty else {
             throw APIError(
-                .conflict, "The group \(id) has members. Stop them, then reset the offsets.")
+                .conflict,
+                "The group \(id) has members. Stop its consumers, then reset the offsets.")
         }
         let results =
             type == "Share"

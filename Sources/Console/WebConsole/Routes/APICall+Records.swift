@@ -15,11 +15,11 @@ extension APICall {
     private static let followInterval = Duration.milliseconds(250)
     private static let followRounds = 4
 
-    func records() async throws -> HTTPResponse {
-        var (query, topic) = try await query(limit: 50, atMost: 500)
+    func readRecords() async throws -> HTTPResponse {
+        var (query, topic) = try await requestedQuery(limit: 50, atMost: 500)
         let follows = try parameters.choice(
             "follow", ["true": true, "false": false], default: false)
-        let decode = identity.registry?.decoding(topic: topic.name, for: query)
+        let decode = identity.registry?.schemaDecoder(topic: topic.name, for: query)
         var page = RecordPage()
         for _ in 0..<(follows ? Self.followRounds : 1) {
             if follows, case .cursor = query.start {
@@ -39,8 +39,8 @@ extension APICall {
         ])
     }
 
-    func export() async throws -> HTTPResponse {
-        var (query, topic) = try await query(limit: 10_000, atMost: 100_000)
+    func exportRecords() async throws -> HTTPResponse {
+        var (query, topic) = try await requestedQuery(limit: 10_000, atMost: 100_000)
         let format = try parameters.choice(
             "format", ["jsonl": RecordFormat.jsonl, "csv": .csv], default: .jsonl)
         query.limit = min(query.limit, query.limits.exportRecords)
@@ -48,8 +48,8 @@ extension APICall {
         query.timeLimit = .seconds(20)
         let page = try await RecordScanner.read(
             query, of: topic, using: view.reader,
-            decode: identity.registry?.decoding(topic: topic.name, for: query))
-        let (text, count) = await format.export(page.records, limits: query.limits)
+            decode: identity.registry?.schemaDecoder(topic: topic.name, for: query))
+        let (text, count) = await format.exportFile(page.records, limits: query.limits)
         var response = HTTPResponse(
             status: 200, text: text, contentType: "application/octet-stream")
         let name = "\(PercentEncoding.encode(topic.name.text)).\(format)"
@@ -67,32 +67,34 @@ extension APICall {
             isCancelled: { [cancellation] in cancellation.isCancelled })
     }
 
-    private func query(limit: Int64, atMost: Int64) async throws -> (RecordQuery, Topology.Topic) {
+    private func requestedQuery(limit: Int64, atMost: Int64) async throws -> (
+        RecordQuery, Topology.Topic
+    ) {
         var query = emptyQuery
         query.limit = Int(try parameters.optionalInteger("limit", in: 1...atMost) ?? limit)
-        query.start = try start()
+        query.start = try requestedStart()
         query.isolation = try parameters.choice(
             "isolation", ["read_uncommitted": .readUncommitted, "read_committed": .readCommitted],
             default: IsolationLevel.readUncommitted)
-        func pattern(_ name: String) throws -> BytePattern? {
+        func requestedPattern(_ name: String) throws -> BytePattern? {
             try parameters.optionalText(name, bytesMax: Self.patternBytesMax).map(BytePattern.init)
         }
         (query.key, query.header, query.value) = try (
-            pattern("key"), pattern("header"), pattern("value")
+            requestedPattern("key"), requestedPattern("header"), requestedPattern("value")
         )
-        query.filter = try filter()
+        query.filter = try requestedFieldFilter()
         (query.keyDecoder, query.valueDecoder) = try (
-            decoder("keyDecoder"), decoder("valueDecoder")
+            requestedDecoder("keyDecoder"), requestedDecoder("valueDecoder")
         )
         let topic = try await topic(named: try parameters.name("topic"))
-        query.partition = try parameters.optionalIndex("partition")
+        query.partition = try parameters.optionalNonNegativeInt32("partition")
         if let number = query.partition, number >= topic.partitions.count {
             throw APIError(.notFound, "The topic \(topic.name) has no partition \(number).")
         }
         return (query, topic)
     }
 
-    private func filter() throws -> FieldFilter? {
+    private func requestedFieldFilter() throws -> FieldFilter? {
         guard let text = try parameters.optionalText("filter", bytesMax: Self.patternBytesMax)
         else { return nil }
         do {
@@ -102,20 +104,21 @@ extension APICall {
         }
     }
 
-    private func decoder(_ name: String) throws -> DataDecoder {
+    private func requestedDecoder(_ name: String) throws -> DataDecoder {
         try parameters.choice(
             name,
             ["auto": .automatic, "raw": .raw, "integer": .integer, "float": .float, "uuid": .uuid],
             default: DataDecoder.automatic)
     }
 
-    private func start() throws -> RecordQuery.Start {
+    private func requestedStart() throws -> RecordQuery.Start {
         if let cursor = try parameters.optionalText("cursor") {
             return .cursor(
                 try cursor.split(separator: ".").map { part in
                     guard part != "_" else { return nil }
                     guard let offset = Int64(part, radix: 36), offset >= 0 else {
-                        throw parameters.invalid("cursor", "the cursor of an earlier response")
+                        throw parameters.invalidValueError(
+                            "cursor", "the cursor of an earlier response")
                     }
                     return offset
                 })
@@ -126,30 +129,32 @@ extension APICall {
         case "end": return .end
         case "offset": return .offset(try parameters.integer("offset", in: 0...Int64.max))
         case "time": return .time(Timestamp(try parameters.integer("time", in: 0...Int64.max)))
-        default: throw parameters.invalid("from", "one of newest, earliest, end, offset, time")
+        default:
+            throw parameters.invalidValueError("from", "one of newest, earliest, end, offset, time")
         }
     }
 
     // MARK: Producing
 
-    func produce() async throws -> JSONValue {
+    func produceRecord() async throws -> JSONValue {
         // Look the topic up first, so that a mistyped name does not auto-create a topic.
         let topic = try await topic(named: try parameters.name("topic")).name
         var record = ProducerRecord(
-            topic: topic, partition: try parameters.optionalIndex("partition"),
-            key: try await data("key", for: topic), value: try await data("value", for: topic))
-        record.headers = try parameters.objects("headers").map { header in
+            topic: topic, partition: try parameters.optionalNonNegativeInt32("partition"),
+            key: try await encodedKeyOrValue("key", for: topic),
+            value: try await encodedKeyOrValue("value", for: topic))
+        record.headers = try parameters.objectArray("headers").map { header in
             RecordHeader(
                 try header.text("name"),
                 value: try header.optionalText("value").map(SharedBytes.init(utf8:)))
         }
-        return try await send(record)
+        return try await sendWithTemporaryProducer(record)
     }
 
     /// Writes a copy of a stored record. The copy has the same key, value and headers, and a new timestamp.
-    func resend() async throws -> JSONValue {
+    func resendRecord() async throws -> JSONValue {
         let source = try await topic(named: try parameters.name("topic"))
-        let partition = try parameters.index("partition")
+        let partition = try parameters.nonNegativeInt32("partition")
         let offset = try parameters.integer("offset", in: 0...Int64.max)
         let target = try await topic(named: try parameters.optionalName("toTopic") ?? source.name)
         var query = emptyQuery
@@ -168,14 +173,14 @@ extension APICall {
         }
         // Within its topic, the copy stays in the partition of the original, whichever partitioner the producer used.
         let samePartition = target.name == source.name ? partition : nil
-        return try await send(
+        return try await sendWithTemporaryProducer(
             ProducerRecord(
                 topic: target.name,
-                partition: try parameters.optionalIndex("toPartition") ?? samePartition,
+                partition: try parameters.optionalNonNegativeInt32("toPartition") ?? samePartition,
                 key: record.key, value: record.value, headers: record.headers))
     }
 
-    private func send(_ record: ProducerRecord) async throws -> JSONValue {
+    private func sendWithTemporaryProducer(_ record: ProducerRecord) async throws -> JSONValue {
         var settings = ProducerConfiguration()
         (settings.linger, settings.blockMax, settings.deliveryTimeout) = (
             .zero, .seconds(10), .seconds(15)
@@ -189,27 +194,32 @@ extension APICall {
         return object(["partition": written.partition.partition, "offset": written.offset])
     }
 
-    private func data(_ name: String, for topic: Identifier) async throws -> SharedBytes? {
+    private func encodedKeyOrValue(_ name: String, for topic: Identifier) async throws
+        -> SharedBytes?
+    {
         guard let text = try parameters.optionalText(name) else { return nil }
         switch try parameters.optionalText(name + "Encoding") ?? "text" {
         case "text": return SharedBytes(utf8: text)
         case "base64":
             guard let bytes = SharedBytes(base64: text) else {
-                throw parameters.invalid(name, "base64")
+                throw parameters.invalidValueError(name, "base64")
             }
             return bytes
         case "hex":
             let digits = text.filter { !$0.isWhitespace }.map(\.hexDigitValue)
             let values = digits.compactMap { $0 }
             guard values.count == digits.count, values.count % 2 == 0 else {
-                throw parameters.invalid(name, "pairs of hexadecimal digits")
+                throw parameters.invalidValueError(name, "pairs of hexadecimal digits")
             }
             return SharedBytes(
                 stride(from: 0, to: values.count, by: 2).map {
                     UInt8(values[$0] << 4 | values[$0 + 1])
                 })
-        case "schema": return try await registry().encode(text, subject: "\(topic)-\(name)")
-        default: throw parameters.invalid(name + "Encoding", "one of text, base64, hex, schema")
+        case "schema":
+            return try await configuredRegistry().encode(text, subject: "\(topic)-\(name)")
+        default:
+            throw parameters.invalidValueError(
+                name + "Encoding", "one of text, base64, hex, schema")
         }
     }
 }

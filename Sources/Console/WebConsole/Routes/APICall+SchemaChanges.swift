@@ -11,9 +11,9 @@ extension APICall {
     private static let referencesMax = 100
 
     /// Checks a schema against the subject's compatibility level, without registering the schema.
-    func checkSchema() async throws -> JSONValue {
+    func checkSchemaCompatibility() async throws -> JSONValue {
         let (subject, definition) = try await proposedSchema()
-        let result = try await registry().call { client throws(RegistryClientError) in
+        let result = try await configuredRegistry().call { client throws(RegistryClientError) in
             try client.checkCompatibility(definition, subject: subject)
         }
         return object(["compatible": result.isCompatible, "messages": result.messages])
@@ -21,8 +21,9 @@ extension APICall {
 
     func registerSchema() async throws -> JSONValue {
         let (subject, definition) = try await proposedSchema()
-        try await requireWrite(on: subject)
-        let (id, version) = try await registry().call { client throws(RegistryClientError) in
+        try await requireWritePermission(on: subject)
+        let (id, version) = try await configuredRegistry().call {
+            client throws(RegistryClientError) in
             let id = try client.register(definition, subject: subject)
             return (id, try client.lookUp(definition, subject: subject).version)
         }
@@ -34,11 +35,12 @@ extension APICall {
         let type = try parameters.choice(
             "type", ["AVRO": SchemaType.avro, "JSON": .json, "PROTOBUF": .protobuf], default: .avro)
         guard let text = try parameters.optionalText("schema", bytesMax: Self.schemaBytesMax) else {
-            throw parameters.invalid("schema", "the text of a schema")
+            throw parameters.invalidValueError("schema", "the text of a schema")
         }
-        let given = try parameters.objects("references")
+        let given = try parameters.objectArray("references")
         guard given.count <= Self.referencesMax else {
-            throw parameters.invalid("references", "at most \(Self.referencesMax) references")
+            throw parameters.invalidValueError(
+                "references", "at most \(Self.referencesMax) references")
         }
         var definition = SchemaDefinition(type: type, text: text)
         for reference in given {
@@ -47,13 +49,13 @@ extension APICall {
                 SchemaReference(
                     name: try reference.text("name"),
                     subject: try await visibleSubject(in: reference),
-                    version: try reference.index("version")))
+                    version: try reference.nonNegativeInt32("version")))
         }
         return (subject, definition)
     }
 
     /// Requires the Write permission on the subject's topic, or the Alter permission on the cluster.
-    private func requireWrite(on subject: String) async throws {
+    private func requireWritePermission(on subject: String) async throws {
         // No broker authorizes the request itself, so a change must not rely on cached permissions.
         await view.topology.invalidate()
         if try await view.topology.value().allowsOnCluster(.alter) { return }
@@ -66,7 +68,7 @@ extension APICall {
         }
         throw APIError(
             .forbidden,
-            "This requires the Write permission on the subject's topic, or the Alter permission on the cluster."
+            "Registering a schema requires the Write permission on the subject's topic, or Alter on the cluster."
         )
     }
 }

@@ -8,7 +8,7 @@ internal import TextFormats
 /// The registry receives the user's credentials. The registry may have no authorization of its own, so the console also
 /// requires the Describe permission on a subject's topic or on the cluster.
 extension APICall {
-    func registry() throws(APIError) -> RegistryConnection {
+    func configuredRegistry() throws(APIError) -> RegistryConnection {
         guard let registry = identity.registry else {
             throw APIError(
                 .notConfigured,
@@ -18,7 +18,7 @@ extension APICall {
         return registry
     }
 
-    private static func isVisible(_ subject: String, _ topology: Topology) -> Bool {
+    private static func isSubjectVisible(_ subject: String, _ topology: Topology) -> Bool {
         topology.allowsOnCluster(.describe)
             || topicName(of: subject).flatMap { topology[$0] } != nil
     }
@@ -35,23 +35,24 @@ extension APICall {
         let subject = try parameters.text("subject")
         // A URL cannot contain these names as a path segment.
         guard !["", ".", ".."].contains(subject) else {
-            throw parameters.invalid("subject", "a subject's name")
+            throw parameters.invalidValueError("subject", "a subject's name")
         }
-        guard Self.isVisible(subject, try await view.topology.value()) else {
+        guard Self.isSubjectVisible(subject, try await view.topology.value()) else {
             throw APIError(
                 .forbidden,
-                "This requires the Describe permission on the subject's topic or the cluster.")
+                "The request requires the Describe permission on the subject's topic or the cluster."
+            )
         }
         return subject
     }
 
-    func schemas() async throws -> JSONValue {
-        let (registry, topology) = (try registry(), try await view.topology.value())
+    func listSubjects() async throws -> JSONValue {
+        let (registry, topology) = (try configuredRegistry(), try await view.topology.value())
         let subjects = try await registry.call { client throws(RegistryClientError) in
             try client.subjects()
         }
         return object([
-            "subjects": subjects.filter { Self.isVisible($0, topology) }.sorted(),
+            "subjects": subjects.filter { Self.isSubjectVisible($0, topology) }.sorted(),
             "compatibility": try await compatibilityLevel(of: nil),
         ])
     }
@@ -59,7 +60,7 @@ extension APICall {
     /// Returns a compatibility level, or nil if the user may not read the registry's configuration.
     private func compatibilityLevel(of subject: String?) async throws(APIError) -> String? {
         do {
-            return try await registry().call { client throws(RegistryClientError) in
+            return try await configuredRegistry().call { client throws(RegistryClientError) in
                 try client.compatibilityLevel(of: subject)
             }
         } catch {
@@ -68,9 +69,11 @@ extension APICall {
         }
     }
 
-    func schema() async throws -> JSONValue {
-        let (registry, subject) = (try registry(), try await visibleSubject(in: parameters))
-        func version(_ number: Int32) async throws -> RegisteredSchema {
+    func describeSchemaVersion() async throws -> JSONValue {
+        let (registry, subject) = (
+            try configuredRegistry(), try await visibleSubject(in: parameters)
+        )
+        func fetchSchemaVersion(_ number: Int32) async throws -> RegisteredSchema {
             try await registry.call { client throws(RegistryClientError) in
                 try client.version(number, of: subject)
             }
@@ -78,14 +81,16 @@ extension APICall {
         let versions = try await registry.call { client throws(RegistryClientError) in
             try client.versions(of: subject).sorted()
         }
-        let schema = try await version(try parameters.optionalIndex("version") ?? -1)
+        let schema = try await fetchSchemaVersion(
+            try parameters.optionalNonNegativeInt32("version") ?? -1)
         let against =
-            try parameters.optionalIndex("against") ?? versions.last { $0 < schema.version }
-        func indented(_ text: String) -> String { RecordFormat.indentedContainer(text) ?? text }
-        let text = indented(schema.definition.text)
+            try parameters.optionalNonNegativeInt32("against")
+            ?? versions.last { $0 < schema.version }
+        func indentedIfJSON(_ text: String) -> String { RecordFormat.indentedJSON(text) ?? text }
+        let text = indentedIfJSON(schema.definition.text)
         var diff: [JSONValue]?
         if let against {
-            let old = indented(try await version(against).definition.text)
+            let old = indentedIfJSON(try await fetchSchemaVersion(against).definition.text)
             diff = LineDiff.lines(from: old, to: text).map {
                 object(["op": $0.operation, "text": $0.text])
             }

@@ -32,8 +32,8 @@ extension APICall {
         ]
     }
 
-    func acls() async throws -> JSONValue {
-        func name<T: Equatable>(of value: T, in names: KeyValuePairs<String, T>) -> String {
+    func listAcls() async throws -> JSONValue {
+        func apiName<T: Equatable>(of value: T, in names: KeyValuePairs<String, T>) -> String {
             names.first { $0.value == value }?.key ?? "UNKNOWN"
         }
         let bindings: [AclBinding]
@@ -47,17 +47,17 @@ extension APICall {
         { acl in
             object([
                 "principal": acl.principal, "host": acl.host,
-                "resourceType": name(of: acl.kind, in: Self.resourceTypes),
+                "resourceType": apiName(of: acl.kind, in: Self.resourceTypes),
                 "resourceName": acl.name,
-                "patternType": name(of: acl.pattern, in: Self.patternTypes),
-                "operation": name(of: acl.operation, in: Self.operations),
-                "permission": name(of: acl.permission, in: Self.permissions),
+                "patternType": apiName(of: acl.pattern, in: Self.patternTypes),
+                "operation": apiName(of: acl.operation, in: Self.operations),
+                "permission": apiName(of: acl.permission, in: Self.permissions),
             ])
         }
         return object(["enabled": true, "acls": acls])
     }
 
-    private func binding() throws -> AclBinding {
+    private func requestedAclBinding() throws -> AclBinding {
         try AclBinding(
             parameters.choice("permission", Self.permissions), parameters.name("principal"),
             from: parameters.optionalName("host") ?? "*",
@@ -67,10 +67,10 @@ extension APICall {
             pattern: parameters.choice("patternType", Self.patternTypes, default: .literal))
     }
 
-    func createAcl() async throws { try await admin.createAcls([try binding()]) }
+    func createAcl() async throws { try await admin.createAcls([try requestedAclBinding()]) }
 
     func deleteAcl() async throws {
-        let acl = try binding()
+        let acl = try requestedAclBinding()
         let filter = AclBindingFilter(
             kind: acl.kind, name: acl.name, pattern: acl.pattern, principal: acl.principal,
             host: acl.host, operation: acl.operation, permission: acl.permission)
@@ -81,7 +81,7 @@ extension APICall {
 
     // MARK: Users
 
-    func users() async throws -> JSONValue {
+    func listScramUsers() async throws -> JSONValue {
         let users = try await admin.describeScramCredentials(of: nil).sorted { $0.user < $1.user }
         return object([
             "users": users.map { user, credentials in
@@ -96,28 +96,30 @@ extension APICall {
         ])
     }
 
-    private func mechanism() throws -> ScramMechanism {
+    private func requestedScramMechanism() throws -> ScramMechanism {
         try parameters.choice("mechanism", ["SCRAM-SHA-256": .sha256, "SCRAM-SHA-512": .sha512])
     }
 
-    func setUser() async throws {
+    func setScramCredential() async throws {
         let password = try parameters.text("password")
-        guard !password.isEmpty else { throw parameters.invalid("password", "a non-empty string") }
+        guard !password.isEmpty else {
+            throw parameters.invalidValueError("password", "a non-empty string")
+        }
         let salt = SharedBytes(utf8: UUID.random(view.runtime.entropy.next).description)
         let change = ScramCredentialChange.set(
-            try mechanism(), password: password, salt: salt,
+            try requestedScramMechanism(), password: password, salt: salt,
             iterations: ScramMechanism.iterations.lowerBound)
         try await admin.alterScramCredentials(of: try parameters.name("name"), [change])
     }
 
-    func deleteUser() async throws {
+    func deleteScramCredential() async throws {
         try await admin.alterScramCredentials(
-            of: try parameters.name("name"), [.delete(try mechanism())])
+            of: try parameters.name("name"), [.delete(try requestedScramMechanism())])
     }
 
     // MARK: Quotas
 
-    func quotas() async throws -> JSONValue {
+    func listQuotas() async throws -> JSONValue {
         // Without components, a filter that is not strict matches every entity.
         let quotas = try await admin.describeQuotas([], isStrict: false).map { entity, limits in
             object([
@@ -129,17 +131,17 @@ extension APICall {
     }
 
     func setQuotas() async throws {
-        let entity = try parameters.entries("entity").map { kind, name in
+        let entity = try parameters.objectMembers("entity").map { kind, name in
             guard let kind = QuotaEntityComponent.Kind(rawValue: kind) else {
-                throw parameters.invalid(
+                throw parameters.invalidValueError(
                     "entity", "an object with the members user, client-id or ip")
             }
             return QuotaEntityComponent(kind, name.map { Identifier($0) })
         }
-        let limits = try parameters.entries("limits").map { name, text -> (String, Double?) in
+        let limits = try parameters.objectMembers("limits").map { name, text -> (String, Double?) in
             guard let text else { return (name, nil) }
             guard let value = Double(text), value.isFinite else {
-                throw parameters.invalid(name, "a number")
+                throw parameters.invalidValueError(name, "a number")
             }
             return (name, value)
         }

@@ -3,9 +3,9 @@ internal import Model
 internal import TextFormats
 
 extension APICall {
-    func topics() async throws -> JSONValue {
+    func listTopics() async throws -> JSONValue {
         let topology = try await view.observedTopology().topology
-        let sample = await view.sampler.usage().sample
+        let sample = await view.sampler.latestUsage().sample
         let visible = await visibleGroups()
         let topics = topology.topics.map { topic in
             let (problems, rate) = (topic.problemCounts, sample?.throughput[topic.name])
@@ -23,16 +23,16 @@ extension APICall {
         return object(["topics": topics, "sampledAt": sample?.time])
     }
 
-    func topic() async throws -> JSONValue {
+    func describeTopic() async throws -> JSONValue {
         let listed = try await self.topic(named: try parameters.name("name"))
         let topic = try await view.observedTopology().topology[listed.name] ?? listed
         let name = topic.name
         let starts = await PartitionValues.offsets(.earliest, of: [topic], using: view.reader)
         let ends = await PartitionValues.offsets(.latest, of: [topic], using: view.reader)
-        let (sample, history) = await view.sampler.usage()
+        let (sample, history) = await view.sampler.latestUsage()
         var configs: [JSONValue]?
         do {
-            configs = try await self.configs(of: ConfigResource(.topic, name))
+            configs = try await self.describeConfigs(of: ConfigResource(.topic, name))
         } catch {
             guard case .rejected(.topicAuthorizationFailed, _) = error else { throw error }
         }
@@ -59,7 +59,7 @@ extension APICall {
             "records": ends.increase(of: name, since: starts),
             "recordsPerSecond": rate?.recordsPerSecond, "bytesPerSecond": rate?.bytesPerSecond,
             "partitions": partitions, "configs": configs, "groups": groups,
-            "history": Self.throughput(history) { $0.topics[name] },
+            "history": Self.throughputChart(history) { $0.topics[name] },
         ])
     }
 
@@ -74,14 +74,16 @@ extension APICall {
         let factor = try parameters.optionalInteger("replicationFactor", in: 1...Int64(Int16.max))
         let topic = NewTopic(
             name: try parameters.name("name"),
-            partitionCount: try parameters.optionalIndex("partitions"),
+            partitionCount: try parameters.optionalNonNegativeInt32("partitions"),
             replicationFactor: factor.map { Int16($0) },
-            configs: try parameters.entries("configs").map { ConfigSetting($0.name, $0.value) })
+            configs: try parameters.objectMembers("configs").map {
+                ConfigSetting($0.name, $0.value)
+            })
         try await admin.createTopics([topic])
     }
 
     func configureTopic() async throws {
-        let changes = try parameters.entries("configs").map { name, value in
+        let changes = try parameters.objectMembers("configs").map { name, value in
             value.map { ConfigChange.set(name, $0) } ?? .delete(name)
         }
         try await admin.alterConfigs(
@@ -90,7 +92,7 @@ extension APICall {
 
     func addPartitions() async throws {
         try await admin.createPartitions(
-            of: try parameters.name("name"), count: try parameters.index("count"))
+            of: try parameters.name("name"), count: try parameters.nonNegativeInt32("count"))
     }
 
     func deleteTopic() async throws { try await admin.deleteTopics([try parameters.name("name")]) }

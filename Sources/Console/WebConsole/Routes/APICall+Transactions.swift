@@ -7,12 +7,15 @@ internal import TextFormats
 extension APICall {
     private static let describedTransactionsMax = 200
 
-    func transactions() async throws -> JSONValue {
-        func rank(_ listing: TransactionListing) -> (Int, Identifier) {
+    func listTransactions() async throws -> JSONValue {
+        func openFirstSortKey(_ listing: TransactionListing) -> (Int, Identifier) {
             (listing.state == "Ongoing" || listing.state.hasPrefix("Prepare") ? 0 : 1, listing.id)
         }
         let (admin, listed) = (
-            admin, try await admin.listTransactions().sorted { rank($0) < rank($1) }
+            admin,
+            try await admin.listTransactions().sorted {
+                openFirstSortKey($0) < openFirstSortKey($1)
+            }
         )
         let details = await concurrently(Array(listed.prefix(Self.describedTransactionsMax))) {
             listing throws(ClientError) in try await admin.describeTransaction(listing.id)
@@ -36,7 +39,7 @@ extension APICall {
 
     // MARK: Reassignments
 
-    func reassignments() async throws -> JSONValue {
+    func listReassignments() async throws -> JSONValue {
         let ongoing = try await admin.listReassignments().sorted { $0.partition < $1.partition }
         let topology = try await view.topology.value()
         let added = ongoing.flatMap { move in
@@ -70,12 +73,13 @@ extension APICall {
     }
 
     func startReassignment() async throws {
-        try await reassign(to: try parameters.indexes("replicas").map { BrokerID($0) })
+        try await reassignPartition(
+            to: try parameters.nonNegativeInt32Array("replicas").map { BrokerID($0) })
     }
 
-    func cancelReassignment() async throws { try await reassign(to: nil) }
+    func cancelReassignment() async throws { try await reassignPartition(to: nil) }
 
-    private func reassign(to replicas: [BrokerID]?) async throws {
+    private func reassignPartition(to replicas: [BrokerID]?) async throws {
         let results = try await admin.alterReassignments([(try parameters.partition(), replicas)])
         if let failure = results.first?.failure { throw failure }
     }

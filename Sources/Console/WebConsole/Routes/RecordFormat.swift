@@ -15,31 +15,32 @@ enum RecordFormat {
     /// The limit on the shown names and values of all headers of one record.
     private static let shownHeaderBytesMax = 1 << 20
 
-    @ScanActor static func summaries(of records: [FoundRecord]) -> [JSONValue] {
+    @RecordScanActor static func summaries(of records: [FoundRecord]) -> [JSONValue] {
         records.map { found in
             let shown = found.record.headers.prefix(shownHeadersMax)
             let limit = min(shownBytesMax, shownHeaderBytesMax / max(1, 2 * shown.count))
             let headers = shown.map { header in
                 object([
-                    "name": name(of: header, bytesMax: limit),
-                    "value": header.value.map { summary(of: $0, nil, bytesMax: limit) },
+                    "name": headerName(of: header, bytesMax: limit),
+                    "value": header.value.map { dataSummary(of: $0, nil, bytesMax: limit) },
                 ])
             }
             return object([
                 "partition": found.partition, "offset": found.record.offset,
                 "timestamp": found.record.timestamp,
-                "key": found.record.key.map { summary(of: $0, found.decodedKey) },
-                "value": found.record.value.map { summary(of: $0, found.decodedValue) },
+                "key": found.record.key.map { dataSummary(of: $0, found.decodedKey) },
+                "value": found.record.value.map { dataSummary(of: $0, found.decodedValue) },
                 "headers": headers,
             ])
         }
     }
 
-    private static func name(of header: RecordHeader, bytesMax: Int = shownBytesMax) -> String {
+    private static func headerName(of header: RecordHeader, bytesMax: Int = shownBytesMax) -> String
+    {
         String(decoding: header.key[0..<min(header.key.count, bytesMax)].array, as: UTF8.self)
     }
 
-    private static func summary(
+    private static func dataSummary(
         of data: SharedBytes, _ decoded: DecodedData?, bytesMax: Int = shownBytesMax
     ) -> JSONValue {
         var count = min(data.count, bytesMax)
@@ -48,7 +49,7 @@ enum RecordFormat {
             count -= 1
         }
         let text = data[0..<count].utf8
-        var json = count == data.count ? text.flatMap(indentedContainer) : nil
+        var json = count == data.count ? text.flatMap(indentedJSON) : nil
         var (schema, schemaError) = (JSONValue?.none, String?.none)
         if case .json(_, let id, let type, let name) = decoded {
             schema = object(["id": id, "type": type, "name": name])
@@ -56,9 +57,10 @@ enum RecordFormat {
         switch decoded {
         case .json(let value, _, _, _), .withoutSchema(let value):
             if value.utf8.count <= 4 * shownBytesMax {
-                json = indentedContainer(value) ?? value
+                json = indentedJSON(value) ?? value
             } else {
-                schemaError = "The decoded value is too large to show. Export the record to see it."
+                schemaError =
+                    "The decoded value is too large to show. Export the record to see the value."
             }
         case .failure(let cause): schemaError = cause
         case nil: break
@@ -71,7 +73,7 @@ enum RecordFormat {
     }
 
     /// Returns the indented form of a JSON object or array, or nil for any other text. Numbers keep all their digits.
-    static func indentedContainer(_ text: String) -> String? {
+    static func indentedJSON(_ text: String) -> String? {
         guard let first = text.utf8.first(where: { $0 > 0x20 }), "{[".utf8.contains(first)
         else {
             return nil
@@ -87,8 +89,8 @@ enum RecordFormat {
         }
     }
 
-    /// Returns the file's contents and the number of records in it, which is less than all if they exceed a limit.
-    @ScanActor func export(_ records: [FoundRecord], limits: RecordLimits) -> (
+    /// Returns the text of the export file and its number of records. Records that exceed a size limit are omitted.
+    @RecordScanActor func exportFile(_ records: [FoundRecord], limits: RecordLimits) -> (
         text: String, count: Int
     ) {
         var text = self == .csv ? "partition,offset,timestamp,key,value,headers\r\n" : ""
@@ -98,31 +100,31 @@ enum RecordFormat {
             count += 1
             let record = found.record
             let headers = record.headers.map {
-                object(["name": Self.name(of: $0), "value": Self.exported($0.value, nil)])
+                object(["name": Self.headerName(of: $0), "value": Self.exportedJSON($0.value, nil)])
             }
             let row: [(String, JSONValue)] = [
                 ("partition", found.partition.browserValue),
                 ("offset", .number(JSONNumber(record.offset.rawValue))),
                 ("timestamp", .number(JSONNumber(record.timestamp.rawValue))),
-                ("key", Self.exported(record.key, found.decodedKey)),
-                ("value", Self.exported(record.value, found.decodedValue)),
+                ("key", Self.exportedJSON(record.key, found.decodedKey)),
+                ("value", Self.exportedJSON(record.value, found.decodedValue)),
                 ("headers", headers.browserValue),
             ]
             text +=
                 self == .csv
-                ? row.map { Self.cell($1) }.joined(separator: ",") + "\r\n"
+                ? row.map { Self.csvCell($1) }.joined(separator: ",") + "\r\n"
                 : object(entries: row).text() + "\n"
         }
         return (text, count)
     }
 
-    private static func exported(_ data: SharedBytes?, _ decoded: DecodedData?) -> JSONValue {
+    private static func exportedJSON(_ data: SharedBytes?, _ decoded: DecodedData?) -> JSONValue {
         guard let data else { return .null }
         if let text = decoded?.json { return .string(text) }
         return data.utf8?.browserValue ?? object(["base64": data.base64])
     }
 
-    private static func cell(_ value: JSONValue) -> String {
+    private static func csvCell(_ value: JSONValue) -> String {
         if value == .null { return "" }
         if let number = value.number { return number.text }
         let text = value.string ?? value["base64"]?.string.map { "base64:" + $0 } ?? value.text()

@@ -38,7 +38,7 @@ struct Route: Sendable {
         case scan
         /// A read of many records, which has the lowest concurrency limit.
         case export
-        /// A change. A read-only console rejects it, and the audit log records it.
+        /// A change to the cluster. A read-only console rejects the request, and the audit log records each change.
         case write
         /// A change that also needs confirmation. The function returns the text that the user must enter, or nil if no
         /// confirmation is needed.
@@ -57,48 +57,53 @@ struct Route: Sendable {
 
     static let all: HTTPRouter<Route> = {
         var router = HTTPRouter<Route>()
-        addReads(to: &router)
-        addWrites(to: &router)
+        addReadRoutes(to: &router)
+        addWriteRoutes(to: &router)
         return router
     }()
 
-    private static func addReads(to router: inout HTTPRouter<Route>) {
-        func get(_ path: String, _ run: @escaping JSONHandler) {
-            router.addJSON("GET", path, .read, run)
+    private static func addReadRoutes(to router: inout HTTPRouter<Route>) {
+        func addGetRoute(_ path: String, _ run: @escaping JSONHandler) {
+            router.addJSONRoute("GET", path, .read, run)
         }
-        router.add("GET", "/api/cluster", Route(effect: .read) { try await $0.cluster() })
-        get("health") { try await $0.health() }
-        get("timeline") { try await $0.timeline() }
-        get("doctor") { try await $0.doctor() }
-        get("set-aside") { try await $0.setAsideRecords() }
-        router.addJSON("GET", "explain", .scan) { try await $0.explain() }
-        get("broker") { try await $0.broker() }
-        get("catch-up") { try await $0.catchUp() }
-        get("topics") { try await $0.topics() }
-        get("deleted-topics") { try await $0.deletedTopics() }
-        get("topic") { try await $0.topic() }
-        router.add("GET", "/api/records", Route(effect: .scan) { try await $0.records() })
-        router.add("GET", "/api/records/export", Route(effect: .export) { try await $0.export() })
-        get("groups") { try await $0.groups() }
-        get("group") { try await $0.group() }
-        router.addJSON("POST", "groups/preview-reset", .read) { try await $0.previewReset() }
-        get("transactions") { try await $0.transactions() }
-        get("acls") { try await $0.acls() }
-        get("users") { try await $0.users() }
-        get("quotas") { try await $0.quotas() }
-        get("reassignments") { try await $0.reassignments() }
-        get("balancer") { try await $0.balancer() }
-        get("connectors") { try await $0.connectors() }
-        get("connector") { try await $0.connector() }
-        get("connector-plugins") { try await $0.connectorPlugins() }
-        get("connector-plugin") { try await $0.connectorPlugin() }
-        get("schemas") { try await $0.schemas() }
-        get("schema") { try await $0.schema() }
-        router.addJSON("POST", "schemas/check", .read) { try await $0.checkSchema() }
+        router.add("GET", "/api/cluster", Route(effect: .read) { try await $0.describeCluster() })
+        addGetRoute("health") { try await $0.describeClusterHealth() }
+        addGetRoute("timeline") { try await $0.listTimelineEvents() }
+        addGetRoute("doctor") { try await $0.runDoctorChecks() }
+        addGetRoute("set-aside") { try await $0.listSetAsideFindings() }
+        router.addJSONRoute("GET", "explain", .scan) { try await $0.explainRequestedSubject() }
+        addGetRoute("broker") { try await $0.describeBroker() }
+        addGetRoute("catch-up") { try await $0.listOutOfSyncReplicas() }
+        addGetRoute("topics") { try await $0.listTopics() }
+        addGetRoute("deleted-topics") { try await $0.listDeletedTopics() }
+        addGetRoute("topic") { try await $0.describeTopic() }
+        router.add("GET", "/api/records", Route(effect: .scan) { try await $0.readRecords() })
+        router.add(
+            "GET", "/api/records/export", Route(effect: .export) { try await $0.exportRecords() })
+        addGetRoute("groups") { try await $0.listGroups() }
+        addGetRoute("group") { try await $0.describeRequestedGroup() }
+        router.addJSONRoute("POST", "groups/preview-reset", .read) {
+            try await $0.previewOffsetReset()
+        }
+        addGetRoute("transactions") { try await $0.listTransactions() }
+        addGetRoute("acls") { try await $0.listAcls() }
+        addGetRoute("users") { try await $0.listScramUsers() }
+        addGetRoute("quotas") { try await $0.listQuotas() }
+        addGetRoute("reassignments") { try await $0.listReassignments() }
+        addGetRoute("balancer") { try await $0.describeBalancer() }
+        addGetRoute("connectors") { try await $0.listConnectors() }
+        addGetRoute("connector") { try await $0.describeConnector() }
+        addGetRoute("connector-plugins") { try await $0.listConnectorPlugins() }
+        addGetRoute("connector-plugin") { try await $0.describeConnectorPlugin() }
+        addGetRoute("schemas") { try await $0.listSubjects() }
+        addGetRoute("schema") { try await $0.describeSchemaVersion() }
+        router.addJSONRoute("POST", "schemas/check", .read) {
+            try await $0.checkSchemaCompatibility()
+        }
     }
 
-    private static func addWrites(to router: inout HTTPRouter<Route>) {
-        func post(
+    private static func addWriteRoutes(to router: inout HTTPRouter<Route>) {
+        func addPostRoute(
             _ path: String, _ effect: Effect,
             _ run: @escaping @Sendable (APICall) async throws -> Void
         ) {
@@ -109,42 +114,50 @@ struct Route: Sendable {
             }
             router.add("POST", "/api/\(path)", route)
         }
-        router.addJSON("POST", "cluster/elect-preferred", .destructive { _ in "elect" }) {
-            try await $0.electPreferred()
+        router.addJSONRoute("POST", "cluster/elect-preferred", .destructive { _ in "elect" }) {
+            try await $0.electPreferredLeaders()
         }
-        router.addJSON("POST", "records/produce", .write) { try await $0.produce() }
-        router.addJSON("POST", "records/resend", .write) { try await $0.resend() }
-        router.addJSON("POST", "schemas/register", .write) { try await $0.registerSchema() }
-        post("topics/create", .write) { try await $0.createTopic() }
-        post("topics/configure", .confirming("name")) { try await $0.configureTopic() }
-        post("topics/add-partitions", .confirming("name")) { try await $0.addPartitions() }
-        post("topics/delete", .confirming("name")) { try await $0.deleteTopic() }
-        post("topics/undelete", .write) { try await $0.undeleteTopic() }
-        post("topics/purge", .confirming("name")) { try await $0.purgeDeletedTopic() }
-        post("groups/reset", .confirming("id")) { try await $0.resetOffsets() }
-        post("groups/delete", .confirming("id")) { try await $0.deleteGroup() }
-        post("transactions/abort", .confirming("id")) { try await $0.abortTransaction() }
-        post("acls/create", .confirming("principal")) { try await $0.createAcl() }
-        post("acls/delete", .confirming("principal")) { try await $0.deleteAcl() }
-        post("users/set", .confirming("name")) { try await $0.setUser() }
-        post("users/delete", .confirming("name")) { try await $0.deleteUser() }
-        post("quotas/set", .destructive { _ in "quota" }) { try await $0.setQuotas() }
-        post("reassignments/start", .confirming("topic")) { try await $0.startReassignment() }
-        post("reassignments/cancel", .confirming("topic")) { try await $0.cancelReassignment() }
+        router.addJSONRoute("POST", "records/produce", .write) { try await $0.produceRecord() }
+        router.addJSONRoute("POST", "records/resend", .write) { try await $0.resendRecord() }
+        router.addJSONRoute("POST", "schemas/register", .write) { try await $0.registerSchema() }
+        addPostRoute("topics/create", .write) { try await $0.createTopic() }
+        addPostRoute("topics/configure", .confirming("name")) { try await $0.configureTopic() }
+        addPostRoute("topics/add-partitions", .confirming("name")) { try await $0.addPartitions() }
+        addPostRoute("topics/delete", .confirming("name")) { try await $0.deleteTopic() }
+        addPostRoute("topics/undelete", .write) { try await $0.undeleteTopic() }
+        addPostRoute("topics/purge", .confirming("name")) { try await $0.purgeDeletedTopic() }
+        addPostRoute("groups/reset", .confirming("id")) { try await $0.resetOffsets() }
+        addPostRoute("groups/delete", .confirming("id")) { try await $0.deleteGroup() }
+        addPostRoute("transactions/abort", .confirming("id")) { try await $0.abortTransaction() }
+        addPostRoute("acls/create", .confirming("principal")) { try await $0.createAcl() }
+        addPostRoute("acls/delete", .confirming("principal")) { try await $0.deleteAcl() }
+        addPostRoute("users/set", .confirming("name")) { try await $0.setScramCredential() }
+        addPostRoute("users/delete", .confirming("name")) { try await $0.deleteScramCredential() }
+        addPostRoute("quotas/set", .destructive { _ in "quota" }) { try await $0.setQuotas() }
+        addPostRoute("reassignments/start", .confirming("topic")) {
+            try await $0.startReassignment()
+        }
+        addPostRoute("reassignments/cancel", .confirming("topic")) {
+            try await $0.cancelReassignment()
+        }
         // A validation makes the worker connect to the systems that the configuration names, so it counts as a change.
-        router.addJSON("POST", "connectors/validate", .write) { try await $0.validateConnector() }
-        post("connectors/create", .confirming("name")) { try await $0.saveConnector(isNew: true) }
-        post("connectors/configure", .confirming("name")) {
+        router.addJSONRoute("POST", "connectors/validate", .write) {
+            try await $0.validateConnector()
+        }
+        addPostRoute("connectors/create", .confirming("name")) {
+            try await $0.saveConnector(isNew: true)
+        }
+        addPostRoute("connectors/configure", .confirming("name")) {
             try await $0.saveConnector(isNew: false)
         }
-        post("connectors/action", .destructive(APICall.connectorConfirmation)) {
-            try await $0.connectorAction()
+        addPostRoute("connectors/action", .destructive(APICall.connectorConfirmation)) {
+            try await $0.performConnectorAction()
         }
     }
 }
 
 extension HTTPRouter<Route> {
-    fileprivate mutating func addJSON(
+    fileprivate mutating func addJSONRoute(
         _ method: String, _ path: String, _ effect: Route.Effect, _ run: @escaping Route.JSONHandler
     ) {
         add(method, "/api/\(path)", Route(effect: effect) { .init(json: try await run($0)) })

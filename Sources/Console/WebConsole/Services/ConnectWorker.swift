@@ -9,7 +9,7 @@ struct ConnectWorker: Sendable {
     let url: String
     let http: any HTTPTransport
     let tls: TLSSettings
-    /// The user's credentials. The worker receives them only after it has responded with 401.
+    /// The user's credentials. The console sends the credentials only after the worker has responded with 401.
     let authorization: String?
 
     /// The URL without credentials, which identifies the Connect cluster in the console's API.
@@ -34,16 +34,16 @@ struct ConnectWorker: Sendable {
             request.body = SharedBytes(utf8: body.text())
             request.headers.append(HTTPHeaderField("Content-Type", "application/json"))
         }
-        var response = try await send(request)
+        var response = try await sendHTTPRequest(request)
         if response.status == 401, let authorization {
             request.headers.append(HTTPHeaderField("Authorization", authorization))
-            response = try await send(request)
+            response = try await sendHTTPRequest(request)
         }
-        return try Self.body(of: response)
+        return try Self.parseResponseBody(of: response)
     }
 
     /// Returns a connector's configuration, with its secrets.
-    func config(of connector: String) async throws(APIError) -> [String: String] {
+    func connectorConfig(of connector: String) async throws(APIError) -> [String: String] {
         let body = try await request("GET", ["connectors", connector, "config"])
         return Self.config(in: body)
     }
@@ -55,7 +55,7 @@ struct ConnectWorker: Sendable {
     }
 
     /// Returns the definitions of a plug-in's settings (KIP-769).
-    func definitions(of plugin: String) async throws(APIError) -> [JSONValue] {
+    func settingDefinitions(of plugin: String) async throws(APIError) -> [JSONValue] {
         try await request("GET", ["connector-plugins", plugin, "config"]).array ?? []
     }
 
@@ -63,7 +63,7 @@ struct ConnectWorker: Sendable {
     func secrets(of config: [String: String]) async throws(APIError) -> ConnectorSecrets {
         guard let plugin = config["connector.class"] else { return .withUnknownTypes(of: config) }
         do {
-            let passwords = try await definitions(of: plugin).filter {
+            let passwords = try await settingDefinitions(of: plugin).filter {
                 $0["type"]?.string == "PASSWORD"
             }
             return ConnectorSecrets(passwords: Set(passwords.compactMap { $0["name"]?.string }))
@@ -74,13 +74,15 @@ struct ConnectWorker: Sendable {
         }
     }
 
-    private static func body(of response: HTTPClientResponse) throws(APIError) -> JSONValue {
+    private static func parseResponseBody(of response: HTTPClientResponse) throws(APIError)
+        -> JSONValue
+    {
         var body = JSONValue.null
         do {
             if !response.body.isEmpty { body = try JSONValue(parsing: response.body.utf8 ?? "") }
         } catch {
             if response.isSuccess {
-                throw APIError(.unavailable, "The worker's response is \(error).")
+                throw APIError(.unavailable, "The Connect worker's response is \(error).")
             }
         }
         guard !response.isSuccess else { return body }
@@ -94,7 +96,9 @@ struct ConnectWorker: Sendable {
                 ?? "The Connect worker responded with status \(response.status).")
     }
 
-    private func send(_ request: HTTPClientRequest) async throws(APIError) -> HTTPClientResponse {
+    private func sendHTTPRequest(_ request: HTTPClientRequest) async throws(APIError)
+        -> HTTPClientResponse
+    {
         let result = await withCheckedContinuation { continuation in
             http.send(request) { continuation.resume(returning: $0) }
         }

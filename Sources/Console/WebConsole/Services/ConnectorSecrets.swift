@@ -1,4 +1,4 @@
-/// The rules that hide the secrets in a connector's configuration. A worker returns them in clear text.
+/// The rules that hide the secrets in a connector's configuration. Connect workers return secrets in clear text.
 struct ConnectorSecrets {
     static let mask = "[hidden]"
 

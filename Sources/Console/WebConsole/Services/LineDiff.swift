@@ -6,11 +6,11 @@ enum LineDiff {
 
     /// Returns all lines of both texts, each marked as common (a space), removed (`-`) or added (`+`).
     static func lines(from old: String, to new: String) -> [(operation: String, text: String)] {
-        func split(_ text: String) -> [String] {
+        func splitIntoLines(_ text: String) -> [String] {
             text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline).map(
                 String.init)
         }
-        let (old, new) = (split(old), split(new))
+        let (old, new) = (splitIntoLines(old), splitIntoLines(new))
         let head = zip(old, new).prefix { $0 == $1 }.count
         let tail = zip(old[head...].reversed(), new[head...].reversed()).prefix { $0 == $1 }.count
         let (before, after) = (old[head..<old.count - tail], new[head..<new.count - tail])

@@ -36,13 +36,13 @@ final class RegistryConnection: Sendable {
         }
         switch result {
         case .success(let output): return output
-        case .failure(let error): throw APIError(Self.code(of: error), error.description)
+        case .failure(let error): throw APIError(Self.apiErrorCode(of: error), error.description)
         case nil:
             throw APIError(.unavailable, "Too many requests are waiting for the schema registry.")
         }
     }
 
-    private static func code(of error: RegistryClientError) -> APIError.Code {
+    private static func apiErrorCode(of error: RegistryClientError) -> APIError.Code {
         guard let code = error.errorCode else { return .unavailable }
         // The registry's error codes start with the HTTP status, as in 40401.
         switch String(code).prefix(3) {
@@ -70,15 +70,15 @@ final class RegistryConnection: Sendable {
     }
 
     /// Returns the decoder for one read of a topic.
-    func decoding(topic: Identifier, for query: RecordQuery) -> SchemaDecoding {
-        let decoder = TopicDecoder(registry: self, topic: topic, query: query)
+    func schemaDecoder(topic: Identifier, for query: RecordQuery) -> SchemaDecoding {
+        let decoder = TopicSchemaDecoder(registry: self, topic: topic, query: query)
         return { await decoder.decode($0, isKey: $1, headers: $2) }
     }
 }
 
 /// A schema-aware decoder for the records of one read. Binary data can resemble a schema ID, so the number of registry
 /// look-ups is limited.
-@ScanActor private final class TopicDecoder {
+@RecordScanActor private final class TopicSchemaDecoder {
     private static let failuresMax = 10
     private static let lookUpsMax = 200
 
@@ -104,20 +104,21 @@ final class RegistryConnection: Sendable {
         let limits = query.limits
         guard data.count <= limits.encodedBytes else {
             return .failure(
-                "The data is too large to decode. The limit is \(RecordLimits.text(limits.encodedBytes))."
+                "The data is too large to decode. The limit is \(RecordLimits.sizeText(limits.encodedBytes))."
             )
         }
         do {
             let (identifier, payload) = try SchemaFraming.split(data.array, header: header?.array)
-            let schema = try await schema(
+            let schema = try await lookUpSchema(
                 identifier, subject: "\(topic)-\(isKey ? "key" : "value")"
             ).get()
             var id: Int32?
             if case .id(let number) = identifier { id = number }
-            guard let text = try json(of: payload, schema), text.utf8.count <= limits.decodedBytes
+            guard let text = try decodeToJSON(of: payload, schema),
+                text.utf8.count <= limits.decodedBytes
             else {
                 return .failure(
-                    "The decoded value is too large. The limit is \(RecordLimits.text(limits.decodedBytes))."
+                    "The decoded value is too large. The limit is \(RecordLimits.sizeText(limits.decodedBytes))."
                 )
             }
             return .json(
@@ -129,7 +130,8 @@ final class RegistryConnection: Sendable {
 
     /// Decodes a payload to JSON text. Returns nil if the value would use too much memory, which a payload of a few
     /// bytes can cause.
-    private func json(of payload: ArraySlice<UInt8>, _ schema: AnySchema) throws(PayloadError)
+    private func decodeToJSON(of payload: ArraySlice<UInt8>, _ schema: AnySchema)
+        throws(PayloadError)
         -> String?
     {
         let remainingChecks = Atomic(query.limits.decodingSteps / SchemaCancellation.stepsPerCheck)
@@ -152,14 +154,14 @@ final class RegistryConnection: Sendable {
         return value.array?.reduce(0) { $0 + stringBytes(in: $1) } ?? value.string?.utf8.count ?? 0
     }
 
-    private func schema(_ identifier: SchemaIdentifier, subject: String) async -> Result<
+    private func lookUpSchema(_ identifier: SchemaIdentifier, subject: String) async -> Result<
         AnySchema, APIError
     > {
         if let known = schemas[identifier] { return known }
         if let lastFailure, lastFailure.code == .unavailable { return .failure(lastFailure) }
         guard failureCount < Self.failuresMax, schemas.count < Self.lookUpsMax else {
             return .failure(
-                APIError(.rateLimited, "The records name too many schemas to look them all up."))
+                APIError(.rateLimited, "The records use too many schemas. Request fewer records."))
         }
         do {
             let schema = try await registry.call { client throws(RegistryClientError) in

@@ -35,7 +35,8 @@ extension ConsoleSettings {
         let registry = settings.text("console.schema.registry.url") ?? ""
         schemaRegistryURL =
             registry.isEmpty
-            ? settings.list("schema.registry.listeners").first.map(Self.local) : registry
+            ? settings.list("schema.registry.listeners").first.map(Self.locallyReachableURL)
+            : registry
         sessionTimeout = settings.duration("console.session.timeout.ms")
         sessionsMax = settings.int("console.max.sessions")
         self.node = Node(
@@ -51,7 +52,7 @@ extension ConsoleSettings {
     public static func stores(
         _ text: @escaping (String) -> String?
     ) throws(ConfigError) -> (https: TLSSettings?, trust: TLSSettings) {
-        func read(_ names: [String]) throws(ConfigError) -> TLSSettings {
+        func readTLSSettings(_ names: [String]) throws(ConfigError) -> TLSSettings {
             do {
                 return try TLSSettings {
                     names.contains("console.\($0)") ? text("console.\($0)") : nil
@@ -61,11 +62,11 @@ extension ConsoleSettings {
                     "console.\(error.name)", value: error.value, allowed: error.allowed)
             }
         }
-        let https = try read([
+        let https = try readTLSSettings([
             "console.ssl.keystore.location", "console.ssl.keystore.type",
             "console.ssl.keystore.password", "console.ssl.key.password",
         ])
-        let trust = try read([
+        let trust = try readTLSSettings([
             "console.ssl.truststore.location", "console.ssl.truststore.type",
             "console.ssl.truststore.password",
         ])
@@ -73,7 +74,7 @@ extension ConsoleSettings {
     }
 
     /// Replaces a wildcard host in a listener's URL with the loopback address.
-    private static func local(_ url: String) -> String {
+    private static func locallyReachableURL(_ url: String) -> String {
         ["://0.0.0.0:", "://[::]:", "://:"].reduce(url) { $0.replacing($1, with: "://127.0.0.1:") }
     }
 

@@ -79,7 +79,7 @@ public struct ConsoleSettings: Sendable {
 
 /// The way in which a console connects to its cluster.
 public enum ClusterAccess: Sendable {
-    /// All users share one identity.
+    /// All users share one client configuration, and no user logs in.
     case shared(ClientConfiguration)
     /// Each user logs in with one of the methods. The configuration contains no credentials.
     case login(ClientConfiguration, methods: [LoginMethod])

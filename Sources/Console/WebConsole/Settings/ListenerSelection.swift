@@ -20,7 +20,7 @@ struct ListenerSelection {
     var access: ClusterAccess {
         let name = node.settings.text("console.listener.name")?.uppercased() ?? ""
         guard name.isEmpty else {
-            return endpoints.first { $0.listener == name }.map(access)
+            return endpoints.first { $0.listener == name }.map(clusterAccess)
                 ?? .unavailable(
                     "No broker has the listener \(name). Correct console.listener.name.")
         }
@@ -28,22 +28,22 @@ struct ListenerSelection {
         let ordered = endpoints.filter { $0.listener == node.interBrokerListener } + endpoints
         let chosen =
             ordered.first { !saslMethods(of: $0).isEmpty } ?? ordered.first(
-                where: requestsCertificates)
-            ?? ordered.first(where: authenticates) ?? ordered.first
-        return chosen.map(access)
+                where: requestsClientCertificates)
+            ?? ordered.first(where: requiresAuthentication) ?? ordered.first
+        return chosen.map(clusterAccess)
             ?? .unavailable(
                 "This node is a controller, and no broker has registered yet. The console reads its "
                     + "data from the brokers.")
     }
 
-    private func isOwn(_ endpoint: Endpoint) -> Bool {
+    private func isEndpointOfThisNode(_ endpoint: Endpoint) -> Bool {
         node.brokerListeners.contains { $0.listener == endpoint.listener }
     }
 
     private func saslMethods(of endpoint: Endpoint) -> [LoginMethod] {
         guard endpoint.securityProtocol.usesSASL else { return [] }
         let enabled =
-            isOwn(endpoint)
+            isEndpointOfThisNode(endpoint)
             ? node.settings.mechanisms(of: endpoint.listener) : ClusterAccess.loginMechanisms
         let claim = node.settings.text(
             "sasl.oauthbearer.sub.claim.name", of: endpoint.listener, by: .oauthBearer)
@@ -58,15 +58,16 @@ struct ListenerSelection {
             ? [.delegationToken(scram)] + methods : methods + [.delegationToken(scram)]
     }
 
-    private func requestsCertificates(_ endpoint: Endpoint) -> Bool {
-        endpoint.securityProtocol == .ssl && isOwn(endpoint) && authenticates(endpoint)
+    private func requestsClientCertificates(_ endpoint: Endpoint) -> Bool {
+        endpoint.securityProtocol == .ssl && isEndpointOfThisNode(endpoint)
+            && requiresAuthentication(endpoint)
     }
 
     /// Returns true if a listener may authenticate its clients. Another node's TLS listener is assumed to do so,
     /// because its registration does not show whether it requires certificates.
-    private func authenticates(_ endpoint: Endpoint) -> Bool {
+    private func requiresAuthentication(_ endpoint: Endpoint) -> Bool {
         guard endpoint.securityProtocol == .ssl else { return endpoint.securityProtocol.usesSASL }
-        guard isOwn(endpoint) else { return true }
+        guard isEndpointOfThisNode(endpoint) else { return true }
         do {
             return try node.tlsSettings(of: endpoint.listener).clientCertificate != .none
         } catch {
@@ -74,7 +75,7 @@ struct ListenerSelection {
         }
     }
 
-    private func access(through endpoint: Endpoint) -> ClusterAccess {
+    private func clusterAccess(through endpoint: Endpoint) -> ClusterAccess {
         let servers = endpoints.filter { $0.listener == endpoint.listener && $0.port != 0 }
         guard !servers.isEmpty else { return .unavailable("The broker has not registered yet.") }
         var client = ClientConfiguration(
@@ -86,9 +87,9 @@ struct ListenerSelection {
         }
         let methods = saslMethods(of: endpoint)
         guard methods.isEmpty else { return .login(client, methods: methods) }
-        guard authenticates(endpoint) else { return .shared(client) }
-        guard requestsCertificates(endpoint), isConfidential else {
-            return .loginUnavailable(remedy(for: endpoint))
+        guard requiresAuthentication(endpoint) else { return .shared(client) }
+        guard requestsClientCertificates(endpoint), isConfidential else {
+            return .loginUnavailable(loginUnavailableMessage(for: endpoint))
         }
         do {
             let authorities = try node.tlsSettings(of: endpoint.listener).trustStore
@@ -101,14 +102,14 @@ struct ListenerSelection {
     }
 
     /// Returns the reason why no user can log in through a listener that authenticates, and what to do.
-    private func remedy(for endpoint: Endpoint) -> String {
+    private func loginUnavailableMessage(for endpoint: Endpoint) -> String {
         let (name, address) = (
             endpoint.listener, HostAndPort(host: endpoint.host, port: endpoint.port)
         )
         let cause =
-            if !isOwn(endpoint) {
+            if !isEndpointOfThisNode(endpoint) {
                 "This node does not have the listener \(name), so it cannot verify client certificates for it. "
-                    + "Open the console of a broker that has it."
+                    + "Open the console of a broker that has this listener."
             } else if endpoint.securityProtocol.usesSASL {
                 "The listener \(name) accepts only Kerberos. To log in here with a delegation token, add "
                     + "SCRAM-SHA-512 to its sasl.enabled.mechanisms and set delegation.token.secret.key on all nodes."

@@ -27,10 +27,10 @@ export function apiURL(path, parameters = {}) {
   return `api/${path}${queryString(parameters)}`;
 }
 
-const parse = ({ body }) => JSON.parse(body);
+const parseJSONBody = ({ body }) => JSON.parse(body);
 
 /** Returns the `headers` and the `body` of a successful response, or throws an `ApiError`. */
-async function send(url, { signal, isFile, ...options }) {
+async function sendRequest(url, { signal, isFile, ...options }) {
   const timeout = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
   let response, body;
   try {
@@ -56,18 +56,18 @@ async function send(url, { signal, isFile, ...options }) {
 
 /** Sends a GET request. Aborting `signal` cancels it. */
 export function get(path, parameters, signal) {
-  return send(apiURL(path, parameters), { signal }).then(parse);
+  return sendRequest(apiURL(path, parameters), { signal }).then(parse);
 }
 
 /** Sends a GET request, and returns the response's `headers` and its `body` as a Blob. */
 export function getFile(path, parameters) {
-  return send(apiURL(path, parameters), { isFile: true });
+  return sendRequest(apiURL(path, parameters), { isFile: true });
 }
 
 /** Sends a POST request with the session's CSRF token. */
 export async function post(path, body = {}) {
   const attempt = () =>
-    send(apiURL(path), {
+    sendRequest(apiURL(path), {
       method: 'POST',
       headers: { 'Content-Type': 'application/json', 'X-CSRF-Token': session.csrfToken },
       body: JSON.stringify(body),

@@ -52,7 +52,7 @@ export function createRenderer(root, afterEvent) {
 }
 
 /** Indexes siblings by selector and key. Siblings without a unique key are told apart by their order. */
-function byIdentity(descriptions) {
+function indexBySelectorAndKey(descriptions) {
   const counts = new Map();
   return new Map(
     descriptions.map((description) => {
@@ -65,11 +65,11 @@ function byIdentity(descriptions) {
 
 function updateChildren(parent, previous, next, update) {
   if (previous.length === 0 && next.length === 0) return;
-  const before = byIdentity(previous);
-  const after = byIdentity(next);
+  const before = indexBySelectorAndKey(previous);
+  const after = indexBySelectorAndKey(next);
   for (const [identity, description] of before) {
     if (after.has(identity)) continue;
-    cleanUp(description);
+    runRemovalCallbacks(description);
     description.node.remove();
   }
   let position = parent.firstChild;
@@ -82,7 +82,7 @@ function updateChildren(parent, previous, next, update) {
   }
 }
 
-function cleanUp(description) {
+function runRemovalCallbacks(description) {
   description.cleanUp?.();
   description.children.forEach(cleanUp);
 }
@@ -101,7 +101,7 @@ function updateNode(parent, old, description, update) {
   if (!old || old.attributes.class !== attributes.class) {
     setAttribute(element, 'class', [...classes, attributes.class].filter(Boolean).join(' ') || null);
   }
-  // The children come first, because the value of a <select> requires its options.
+  // The children are updated before the attributes, because a <select> accepts a value only after its options exist.
   updateChildren(element, old?.children ?? [], description.children, update);
   updateAttributes(element, old?.attributes ?? {}, attributes, update);
   if (!old && attributes.mounted)

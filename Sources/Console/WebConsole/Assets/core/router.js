@@ -7,7 +7,7 @@ import { redraw } from './view.js';
 /** The decoded path segments and the query parameters of the current location. */
 export const route = { path: [], query: new URLSearchParams() };
 
-function decode(segment) {
+function decodePathSegment(segment) {
   try {
     return decodeURIComponent(segment);
   } catch {

@@ -47,14 +47,14 @@ export function balancerStatus({ data, error }) {
     ]),
     detail && notice(tone ?? 'info', detail),
     !hasSizes && notice('warning', 'The balancer ignores disk use, because the controller cannot read the sizes.'),
-    operations(data.balancer),
+    operationsView(data.balancer),
   ];
 }
 
 function brokerOperation(id, isDecommission, brokers) {
   const broker = brokers?.find((candidate) => candidate.id === id);
   const finished = isDecommission
-    ? 'The broker is empty. The controller unregisters it once it has stopped.'
+    ? 'The broker is empty. The controller unregisters the broker after its shutdown.'
     : 'The broker is empty and receives no replicas.';
   let status = brokers && 'The broker is not registered.';
   if (broker) status = broker.replicas > 0 ? `Replicas left: ${count(broker.replicas)}` : finished;
@@ -62,7 +62,7 @@ function brokerOperation(id, isDecommission, brokers) {
   return { name: words(command), target: brokerLink(id), status, command: `cluster ${command} --id ${id}` };
 }
 
-function operations({ drained, decommissioned, isRebalancing, replicationFactors }) {
+function operationsView({ drained, decommissioned, isRebalancing, replicationFactors }) {
   const brokers = drained.length > 0 ? liveCluster().data?.brokers : null;
   const rows = [
     ...drained.map((id) => brokerOperation(id, decommissioned.includes(id), brokers)),

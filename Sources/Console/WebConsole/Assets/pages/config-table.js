@@ -8,7 +8,7 @@ import { badge } from '../ui/status.js';
 import { table } from '../ui/table.js';
 
 /** Restates a large duration or size in a readable unit. */
-function readable({ name, value }) {
+function valueInReadableUnit({ name, value }) {
   const number = Number(value);
   if (!Number.isSafeInteger(number) || number < 1000) return null;
   if (name.endsWith('.ms')) return duration(number);
@@ -21,7 +21,7 @@ function nameCell({ name, documentation }) {
 
 function valueCell(config) {
   if (config.isSensitive) return h('span.muted', 'Hidden');
-  const restated = readable(config);
+  const restated = valueInReadableUnit(config);
   return h('span.value', h('code', config.value || UNKNOWN), restated && h('span.muted.nowrap', ` (${restated})`));
 }
 

@@ -42,7 +42,7 @@ export default function reassignmentsPage() {
       whenLoaded(poll('reassignments', {}, 2), ({ reassignments }) =>
         table({
           label: 'reassignments',
-          rows: withReasons(reassignments, status.data?.balancer),
+          rows: withBalancerReasons(reassignments, status.data?.balancer),
           columns: COLUMNS,
           key: (row) => `${row.topic} ${row.partition}`,
           search: (row) => row.topic,
@@ -58,7 +58,7 @@ export default function reassignmentsPage() {
 }
 
 /** Adds the balancer's reason to each reassignment. Without the balancer's state, the reason is unknown. */
-function withReasons(reassignments, balancer) {
+function withBalancerReasons(reassignments, balancer) {
   const moves = new Map(balancer?.moves.map((move) => [`${move.topic} ${move.partition}`, move]));
   return reassignments.map((row) => {
     const move = moves.get(`${row.topic} ${row.partition}`);

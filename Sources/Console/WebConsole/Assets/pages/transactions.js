@@ -9,7 +9,7 @@ import { brokerLink, button, card, firstOf, pageHeader, topicLink, writes } from
 import { emptyState, stateBadge, whenLoaded } from '../ui/status.js';
 import { numberColumn, table } from '../ui/table.js';
 
-const isOpen = (row) => words(row.state) === 'Ongoing';
+const isOpenTransaction = (row) => words(row.state) === 'Ongoing';
 
 function partitionsCell({ partitions }) {
   return firstOf([...Map.groupBy(partitions, (row) => row.topic)], 2, ([topic, rows]) =>
@@ -30,11 +30,11 @@ const COLUMNS = [
   ),
   numberColumn(
     'Open for',
-    (row) => (isOpen(row) && row.startedAt ? Math.max(0, Date.now() - row.startedAt) : null),
+    (row) => (isOpenTransaction(row) && row.startedAt ? Math.max(0, Date.now() - row.startedAt) : null),
     duration,
   ),
   numberColumn('Timeout', (row) => row.timeoutMs, duration),
-  { cell: (row) => isOpen(row) && button('Abort', () => confirmAbort(row.id), writes()) },
+  { cell: (row) => isOpenTransaction(row) && button('Abort', () => confirmAbort(row.id), writes()) },
 ];
 
 export default function transactionsPage() {

@@ -7,7 +7,7 @@ import { closeDialog, submission } from '../ui/dialog.js';
 import { selectField, textField } from '../ui/fields.js';
 import { notice } from '../ui/status.js';
 
-function prepare(form) {
+function prepareLoginPage(form) {
   document.title = 'Log in · Martlet';
   closeDialog();
   form.querySelector('input')?.focus();
@@ -71,7 +71,7 @@ async function readCertificate() {
   return { key, certificate };
 }
 
-const submit = async ({ files, ...values }) => logIn(files ? { ...values, ...(await readCertificate()) } : values);
+const submitLogin = async ({ files, ...values }) => logIn(files ? { ...values, ...(await readCertificate()) } : values);
 
 export function loginPage() {
   const form = retain('login form', () => submission(submit));

@@ -9,7 +9,7 @@ import { SECTIONS } from './sections.js';
 
 const RESULTS_MAX = 14;
 
-function findTargets(text) {
+function findSearchResults(text) {
   const topics = poll('topics', {}, 5).data?.topics ?? [];
   const groups = poll('groups', {}, 5).data?.groups ?? [];
   const needle = text.trim().toLowerCase();
@@ -24,7 +24,7 @@ function findTargets(text) {
     .slice(0, RESULTS_MAX);
 }
 
-function open(target) {
+function openSearchResult(target) {
   closeDialog();
   navigate(target.path);
 }
@@ -34,13 +34,13 @@ export function openSearch() {
   openDialog(
     'Go to',
     () => {
-      const targets = findTargets(state.text);
+      const targets = findSearchResults(state.text);
       const onkeydown = (event) => {
         const step = { ArrowDown: 1, ArrowUp: -1, Enter: 0 }[event.key];
         if (step === undefined || targets.length === 0) return;
         event.preventDefault();
         state.index = (state.index + step + targets.length) % targets.length;
-        if (step === 0) open(targets[state.index]);
+        if (step === 0) openSearchResult(targets[state.index]);
       };
       return h(
         'div.dialog-body',
@@ -64,7 +64,7 @@ export function openSearch() {
                 id: `target-${index}`,
                 role: 'option',
                 'aria-selected': index === state.index,
-                onclick: () => open(target),
+                onclick: () => openSearchResult(target),
               },
               icon(target.symbol),
               h('span.name', target.label),
@@ -72,7 +72,7 @@ export function openSearch() {
             ),
           ),
         ),
-        targets.length === 0 && h('p.muted', { role: 'status' }, 'Nothing has this name.'),
+        targets.length === 0 && h('p.muted', { role: 'status' }, 'No page, topic or group has this name.'),
       );
     },
     'at-top',

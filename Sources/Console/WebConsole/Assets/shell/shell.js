@@ -34,7 +34,7 @@ export function shell() {
   const section = SECTIONS.find(({ id }) => id === (route.path[0] ?? 'cluster'));
   return [
     button('Skip to content', focusHeading, { kind: 'skip-link' }),
-    h('div.shell', sidebar(section), h('main', notices(), page(section))),
+    h('div.shell', sidebar(section), h('main', statusNotices(), currentPage(section))),
     dialog(),
     toasts(),
   ];
@@ -44,7 +44,7 @@ function focusHeading() {
   document.querySelector('h1')?.focus({ preventScroll: true });
 }
 
-function page(section) {
+function currentPage(section) {
   const name = route.path[1];
   const file = name === undefined ? section?.list : section?.detail;
   if (!file) {
@@ -64,11 +64,11 @@ function page(section) {
       button('Reload', () => location.reload()),
     );
   }
-  return whenLoaded(module, (loaded) => h('div.page', { key: href(route.path), mounted: enter }, render(loaded, name)));
+  return whenLoaded(module, (loaded) => h('div.page', { key: href(route.path), mounted: enter }, renderPageOrError(loaded, name)));
 }
 
-/** A bug in one page must leave the navigation usable. */
-function render(module, name) {
+/** Renders a page, or an error message if the page throws, so that a bug leaves the navigation usable. */
+function renderPageOrError(module, name) {
   try {
     return module.default(name);
   } catch (error) {
@@ -78,7 +78,7 @@ function render(module, name) {
 }
 
 /** Scrolls to the top and focuses the heading after a navigation, as a browser does for a new document. */
-function enter() {
+function resetScrollAndFocus() {
   if (!hasNavigated) return;
   scrollTo(0, 0);
   focusHeading();
@@ -104,7 +104,7 @@ function healthNotice() {
     return notice(
       'bad',
       h('strong', `The metadata is ${age}. `),
-      'No controller has confirmed it since then, so leaders and in-sync replicas may be out of date.',
+      'No controller has confirmed the metadata since then, so leaders and in-sync replicas may be out of date.',
     );
   }
   return (
@@ -117,7 +117,7 @@ function healthNotice() {
   );
 }
 
-function notices() {
+function statusNotices() {
   return [
     healthNotice(),
     session.notice && notice('info', session.notice),

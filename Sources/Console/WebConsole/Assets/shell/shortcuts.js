@@ -7,7 +7,7 @@ import { isDialogOpen, openDialog } from '../ui/dialog.js';
 import { openSearch } from './search.js';
 import { SECTIONS } from './sections.js';
 
-/** How long `g` waits for the second key. */
+/** The time within which the user must press the second key of a shortcut that starts with `g`. */
 const SEQUENCE_TIMEOUT_MS = 2000;
 
 export function openShortcutHelp() {

@@ -27,15 +27,15 @@ export function timeChart({ label, times, values, format, isSize }) {
       role: 'img',
       'aria-label': summary,
       mounted: (canvas) => {
-        charts.set(canvas, new Chart(canvas, configuration(format)));
+        charts.set(canvas, new Chart(canvas, chartConfiguration(format)));
         return () => charts.get(canvas).destroy();
       },
-      updated: (canvas) => show(charts.get(canvas), times, values, isSize),
+      updated: (canvas) => updateChartData(charts.get(canvas), times, values, isSize),
     }),
   );
 }
 
-function show(chart, times, values, isSize) {
+function updateChartData(chart, times, values, isSize) {
   const [dataset] = chart.data.datasets;
   if (dataset.source === values) return;
   dataset.source = values;
@@ -52,7 +52,7 @@ function placeTimeTicks(axis) {
   for (let value = Math.ceil(axis.min / step) * step; value <= axis.max; value += step) axis.ticks.push({ value });
 }
 
-function configuration(format) {
+function chartConfiguration(format) {
   const color = token('accent-fill');
   const ticks = { color: token('text-muted'), font: { family: token('sans'), size: 11 }, padding: 8 };
   const line = { borderColor: color, backgroundColor: `${color}22`, borderWidth: 2, fill: true, pointRadius: 0 };

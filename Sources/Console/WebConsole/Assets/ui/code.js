@@ -2,7 +2,7 @@
 
 import { h } from '../core/dom.js';
 
-/** Longer JSON is shown without colours, which would take one element per token. */
+/** JSON above this length is shown without colours, because colouring needs one element per token. */
 const HIGHLIGHTED_LENGTH_MAX = 20_000;
 const BYTES_PER_LINE = 16;
 const JSON_TOKEN = /("(?:[^"\\]|\\.)*"\s*:?|-?\d[\d.eE+-]*|\btrue\b|\bfalse\b|\bnull\b)/;

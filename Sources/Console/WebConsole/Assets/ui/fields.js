@@ -4,7 +4,7 @@ import { h } from '../core/dom.js';
 import { icon } from './icons.js';
 
 /** Returns a labelled control. `hint` explains the control, and `error` explains why its value was rejected. */
-function field(label, control, { hint, error }) {
+function labelledField(label, control, { hint, error }) {
   control.attributes['aria-invalid'] = error ? true : null;
   return h(
     'label.field',
@@ -17,7 +17,7 @@ function field(label, control, { hint, error }) {
 }
 
 export function textField(label, name, { hint, error, ...attributes } = {}) {
-  return field(label, h('input', { name, autocomplete: 'off', spellcheck: 'false', ...attributes }), { hint, error });
+  return labelledField(label, h('input', { name, autocomplete: 'off', spellcheck: 'false', ...attributes }), { hint, error });
 }
 
 export function numberField(label, name, attributes = {}) {
@@ -25,7 +25,7 @@ export function numberField(label, name, attributes = {}) {
 }
 
 export function textArea(label, name, { hint, error, ...attributes } = {}) {
-  return field(label, h('textarea.mono', { name, rows: 3, spellcheck: 'false', ...attributes }), { hint, error });
+  return labelledField(label, h('textarea.mono', { name, rows: 3, spellcheck: 'false', ...attributes }), { hint, error });
 }
 
 /** Returns a <select>. `options` is an array of values, or of `[value, label]` pairs. */
@@ -41,7 +41,7 @@ export function select(options, attributes) {
 }
 
 export function selectField(label, name, options, { hint, error, ...attributes } = {}) {
-  return field(label, select(options, { name, ...attributes }), { hint, error });
+  return labelledField(label, select(options, { name, ...attributes }), { hint, error });
 }
 
 export function checkbox(label, checked, change) {

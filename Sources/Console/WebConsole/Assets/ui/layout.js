@@ -135,7 +135,7 @@ export function copyButton(label, text) {
       await navigator.clipboard.writeText(text());
       toast('Copied to the clipboard.');
     } catch {
-      toast('The browser denied access to the clipboard. It requires HTTPS or localhost.', 'bad');
+      toast('The browser denied access to the clipboard. Copying requires HTTPS or localhost.', 'bad');
     }
   });
 }

@@ -26,7 +26,7 @@ const STATE_TONES = {
 };
 
 const ERROR_STATES = {
-  forbidden: ['lock', 'You do not have permission to see this'],
+  forbidden: ['lock', 'You do not have permission to see this data'],
   not_found: ['search', 'Not found'],
   not_configured: ['connector', 'Not configured'],
   unavailable: ['clock', 'The cluster is not responding'],

@@ -30,7 +30,7 @@ export function table({ label, rows, columns, key, search, controls, empty, pref
   const matching = search && needle ? rows.filter((row) => search(row).toLowerCase().includes(needle)) : rows;
   const pageCount = Math.ceil(matching.length / pageSize);
   const page = Math.max(1, Math.min(parseInt(param(`${prefix}page`), 10) || 1, pageCount));
-  const visible = sorted(matching, columns, state.sort).slice((page - 1) * pageSize, page * pageSize);
+  const visible = sortedRows(matching, columns, state.sort).slice((page - 1) * pageSize, page * pageSize);
   return [
     ((search && rows.length > 0) || controls) &&
       h(
@@ -66,13 +66,13 @@ export function table({ label, rows, columns, key, search, controls, empty, pref
               h(
                 'tr',
                 { key: key(row) },
-                columns.map((column) => h('td', { class: alignment(column) }, (column.cell ?? column.value)(row))),
+                columns.map((column) => h('td', { class: alignmentClass(column) }, (column.cell ?? column.value)(row))),
               ),
             ),
           ),
         ),
       ),
-    pageCount > 1 && pager({ page, pageCount, pageSize, total: matching.length }, (to) => state.update('page', to)),
+    pageCount > 1 && pagingControls({ page, pageCount, pageSize, total: matching.length }, (to) => state.update('page', to)),
   ];
 }
 
@@ -82,10 +82,10 @@ export function numberColumn(label, value, format = count) {
 }
 
 const sortName = (column) => column.label?.toLowerCase().replaceAll(' ', '-');
-const alignment = (column) => (column.isNumeric ? 'numeric' : !column.label && 'row-actions');
+const alignmentClass = (column) => (column.isNumeric ? 'numeric' : !column.label && 'row-actions');
 
 /** `sort` is a column's name, with a leading minus sign for descending order. Unknown values come last. */
-function sorted(rows, columns, sort) {
+function sortedRows(rows, columns, sort) {
   const column = columns.find((candidate) => candidate.value && sortName(candidate) === sort.replace(/^-/, ''));
   if (!column) return rows;
   const direction = sort.startsWith('-') ? -1 : 1;
@@ -97,7 +97,7 @@ function sorted(rows, columns, sort) {
 }
 
 function headerCell(column, { sort, update }) {
-  const attributes = { scope: 'col', class: alignment(column) };
+  const attributes = { scope: 'col', class: alignmentClass(column) };
   if (!column.value) return h('th', attributes, column.label ?? h('span.visually-hidden', 'Actions'));
   const [ascending, descending] = [sortName(column), `-${sortName(column)}`];
   const [first, second] = column.isNumeric ? [descending, ascending] : [ascending, descending];
@@ -115,7 +115,7 @@ function headerCell(column, { sort, update }) {
 }
 
 /** Returns the paging controls. The first and last buttons stay focusable, so the keyboard focus is not lost. */
-function pager({ page, pageCount, pageSize, total }, select) {
+function pagingControls({ page, pageCount, pageSize, total }, select) {
   const step = (label, symbol, target) => {
     const exists = target >= 1 && target <= pageCount;
     return iconButton(label, symbol, () => exists && select(target), { 'aria-disabled': !exists });

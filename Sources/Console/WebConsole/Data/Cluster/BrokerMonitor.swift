@@ -39,7 +39,7 @@ struct BrokerObservations: Sendable {
 ///
 /// The monitor sends requests only while the console is in use, and at most two per second to each broker.
 actor BrokerMonitor {
-    private struct Probe {
+    private struct BrokerProbe {
         let address: ServerAddress
         let admin: Admin
         /// The result of the latest DescribeCluster request.
@@ -53,7 +53,7 @@ actor BrokerMonitor {
 
     private let configuration: ClientConfiguration
     private let runtime: ClientRuntime
-    private var probes: [Int32: Probe] = [:]
+    private var probes: [Int32: BrokerProbe] = [:]
 
     init(_ configuration: ClientConfiguration, runtime: ClientRuntime) {
         (self.configuration, self.runtime) = (configuration, runtime)
@@ -61,7 +61,7 @@ actor BrokerMonitor {
 
     /// Returns the state of the unfenced brokers of `topology`, and the age of its metadata.
     func observe(_ topology: Topology) async -> BrokerObservations {
-        let responses = await responses(of: topology)
+        let responses = await probeBrokers(of: topology)
         var observations = BrokerObservations()
         var reports: [BrokerHealthReport] = []
         for (id, response) in responses {
@@ -72,7 +72,8 @@ actor BrokerMonitor {
             where cluster.clusterID != topology.clusterID
                 || cluster.healthReport?.brokerID.rawValue ?? id != id:
                 observations.states[id] = .unreachable
-                observations.problems[id] = "its advertised address leads to another server"
+                observations.problems[id] =
+                    "the broker's advertised address leads to another server"
             case .success(let cluster):
                 if let report = cluster.healthReport { reports.append(report) }
                 observations.problems[id] = cluster.healthReport?.problem
@@ -97,10 +98,10 @@ actor BrokerMonitor {
         return observations
     }
 
-    private func responses(of topology: Topology) async -> [(
+    private func probeBrokers(of topology: Topology) async -> [(
         Int32, Result<ClusterDescription, ClientError>
     )] {
-        var current: [Int32: Probe] = [:]
+        var current: [Int32: BrokerProbe] = [:]
         for broker in topology.brokers where broker.isUp {
             guard let address = broker.address else { continue }
             let known =
@@ -111,12 +112,12 @@ actor BrokerMonitor {
         probes = current
         for probe in obsolete { await probe.admin.close() }
         return await concurrently(Array(current)) { probe throws(ClientError) in
-            try await Self.response(probe.value.response)
+            try await Self.recentResponse(probe.value.response)
         }.map { ($0.key, $1) }
     }
 
-    /// Returns a recent response without much delay, or waits for a response if there is no recent response.
-    private static func response(_ cached: Cached<Result<ClusterDescription, ClientError>>)
+    /// Returns the broker's recent DescribeCluster response within 50 ms, or else waits for a new response.
+    private static func recentResponse(_ cached: Cached<Result<ClusterDescription, ClientError>>)
         async throws(ClientError) -> ClusterDescription
     {
         let recent = await cached.value(waitingAtMost: .milliseconds(50), staleMax: responseAgeMax)
@@ -124,7 +125,7 @@ actor BrokerMonitor {
         return try await cached.value().get()
     }
 
-    private func makeProbe(_ address: ServerAddress) -> Probe {
+    private func makeProbe(_ address: ServerAddress) -> BrokerProbe {
         var direct = configuration
         direct.bootstrapServers = [address]
         direct.isDirect = true
@@ -135,7 +136,7 @@ actor BrokerMonitor {
         let response = Cached<Result<ClusterDescription, ClientError>>(maxAge: .milliseconds(500)) {
             await Result(of: { () async throws(ClientError) in try await admin.describeCluster() })
         }
-        return Probe(address: address, admin: admin, response: response)
+        return BrokerProbe(address: address, admin: admin, response: response)
     }
 
     func close() async {

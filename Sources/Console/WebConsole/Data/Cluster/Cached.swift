@@ -47,7 +47,7 @@ actor Cached<Value: Sendable> {
         return value
     }
 
-    /// Discards the value, and the result of a load that is in flight.
+    /// Discards the cached value. The result of a load that is in flight is not cached either.
     func invalidate() {
         (latest, loading) = (nil, nil)
         generation += 1

@@ -24,7 +24,8 @@ enum FollowerLag {
             for node in [broker, leader] { requested[node, default: []].insert(partition) }
         }
         let responses = await concurrently(Array(requested)) { pair throws(ClientError) in
-            try await admin.send(request(for: pair.value), to: .node(BrokerID(pair.key))).message
+            try await admin.send(endOffsetsRequest(for: pair.value), to: .node(BrokerID(pair.key)))
+                .message
         }
         var ends: [Int32: [TopicPartition: Int64]] = [:]
         for case (let pair, .success(let response)) in responses {
@@ -43,7 +44,8 @@ enum FollowerLag {
         }
     }
 
-    private static func request(for partitions: Set<TopicPartition>) -> ListOffsetsRequest {
+    private static func endOffsetsRequest(for partitions: Set<TopicPartition>) -> ListOffsetsRequest
+    {
         var request = ListOffsetsRequest()
         request.replicaID = debuggingReplicaID
         request.topics = Dictionary(grouping: partitions, by: \.topic).map { name, partitions in

@@ -84,7 +84,7 @@ extension Topology {
         for (index, topic) in topics.enumerated() { indexes[topic.name] = index }
         return Topology(
             time: SystemClock.wall(), clusterID: cluster.clusterID,
-            brokers: brokers(of: cluster, metadata, topics), topics: topics,
+            brokers: mergedBrokers(of: cluster, metadata, topics), topics: topics,
             version: String(UInt(bitPattern: topics.hashValue), radix: 36), topicIndexes: indexes,
             clusterOperations: cluster.clusterAuthorizedOperations,
             source: BrokerHealthReport(in: cluster.unknownTaggedFields).map {
@@ -138,7 +138,7 @@ extension Topology {
 
     /// Merges the brokers of both responses. The Metadata response determines which brokers are up, because only that
     /// response is consistent with the partitions.
-    private static func brokers(
+    private static func mergedBrokers(
         of cluster: DescribeClusterResponse, _ metadata: MetadataResponse, _ topics: [Topic]
     ) -> [Broker] {
         var brokers: [Int32: Broker] = [:]
@@ -157,7 +157,7 @@ extension Topology {
         for topic in topics {
             for partition in topic.partitions {
                 for id in partition.replicas {
-                    brokers[id, default: Broker(id: id)].count(partition)
+                    brokers[id, default: Broker(id: id)].countReplica(partition)
                 }
             }
         }
@@ -167,7 +167,7 @@ extension Topology {
     /// Returns `topics` as the JSON array of `GET /api/cluster`.
     var topicsJSON: String {
         var writer = JSONWriter()
-        func write(_ ids: [Int32]) {
+        func writeBrokerIDs(_ ids: [Int32]) {
             writer.beginArray()
             for id in ids { writer.integer(id) }
             writer.endArray()
@@ -185,8 +185,8 @@ extension Topology {
                 writer.beginArray()
                 writer.integer(partition.leader)
                 writer.integer(partition.leaderEpoch)
-                write(partition.replicas)
-                write(partition.isr)
+                writeBrokerIDs(partition.replicas)
+                writeBrokerIDs(partition.isr)
                 writer.endArray()
             }
             writer.endArray()
@@ -225,7 +225,7 @@ extension Topology.Topic {
 }
 
 extension Topology.Broker {
-    fileprivate mutating func count(_ partition: Topology.Partition) {
+    fileprivate mutating func countReplica(_ partition: Topology.Partition) {
         replicaCount += 1
         if partition.leader == id { leaderCount += 1 }
         if !partition.isr.contains(id) { outOfSyncCount += 1 }

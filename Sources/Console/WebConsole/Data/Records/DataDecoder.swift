@@ -9,7 +9,7 @@ internal import TextFormats
 enum DataDecoder: Sendable {
     /// Decodes the records of Kafka's internal topics, and data that starts with the ID of a registered schema.
     case automatic
-    /// Leaves the bytes as they are.
+    /// Shows the key or value as raw bytes, without decoding.
     case raw
     /// A signed big-endian integer of 1, 2, 4 or 8 bytes, as Kafka's `IntegerSerializer` and the related serializers
     /// write it.
@@ -21,26 +21,27 @@ enum DataDecoder: Sendable {
 
     /// Decodes data that has a fixed size. Returns nil for `automatic` and `raw`.
     func decodeFixedSize(_ data: SharedBytes) -> DecodedData? {
-        func bits() -> UInt64 { data.array.reduce(0) { $0 << 8 | UInt64($1) } }
-        func number(_ text: String) -> DecodedData {
+        func bigEndianBits() -> UInt64 { data.array.reduce(0) { $0 << 8 | UInt64($1) } }
+        func decodedNumber(_ text: String) -> DecodedData {
             // JSON has no numbers for NaN and the infinities.
             .withoutSchema(JSONNumber(text: text)?.text ?? JSONValue.string(text).text())
         }
-        func wrongSize(_ expected: String) -> DecodedData {
+        func wrongSizeFailure(_ expected: String) -> DecodedData {
             .failure("The data has \(data.count) bytes, but \(expected).")
         }
         switch (self, data.count) {
         case (.automatic, _), (.raw, _): return nil
         case (.integer, 1), (.integer, 2), (.integer, 4), (.integer, 8):
             let unusedBits = 64 - 8 * data.count
-            return number(String(Int64(bitPattern: bits() << unusedBits) >> unusedBits))
-        case (.integer, _): return wrongSize("an integer has 1, 2, 4 or 8 bytes")
-        case (.float, 4): return number(Float(bitPattern: UInt32(bits())).javaText)
-        case (.float, 8): return number(Double(bitPattern: bits()).javaText)
-        case (.float, _): return wrongSize("a floating-point number has 4 or 8 bytes")
+            return decodedNumber(
+                String(Int64(bitPattern: bigEndianBits() << unusedBits) >> unusedBits))
+        case (.integer, _): return wrongSizeFailure("an integer has 1, 2, 4 or 8 bytes")
+        case (.float, 4): return decodedNumber(Float(bitPattern: UInt32(bigEndianBits())).javaText)
+        case (.float, 8): return decodedNumber(Double(bitPattern: bigEndianBits()).javaText)
+        case (.float, _): return wrongSizeFailure("a floating-point number has 4 or 8 bytes")
         case (.uuid, 16):
             return .withoutSchema(JSONValue.string(SchemaIdentifier.uuidText(data.array)).text())
-        case (.uuid, _): return wrongSize("a UUID has 16 bytes")
+        case (.uuid, _): return wrongSizeFailure("a UUID has 16 bytes")
         }
     }
 }
@@ -69,15 +70,17 @@ struct KeyValueDecoder: Sendable {
     }
 
     /// Decodes a record's key or value. Returns nil if the data is null or is shown without decoding.
-    @ScanActor func decode(_ record: Record, isKey: Bool) async -> DecodedData? {
+    @RecordScanActor func decode(_ record: Record, isKey: Bool) async -> DecodedData? {
         guard let data = isKey ? record.key : record.value else { return nil }
         let decoder = isKey ? query.keyDecoder : query.valueDecoder
         guard decoder == .automatic else { return decoder.decodeFixedSize(data) }
-        if let internalTopic { return decode(record, of: internalTopic, isKey: isKey) }
+        if let internalTopic {
+            return decodeInternalRecord(record, of: internalTopic, isKey: isKey)
+        }
         return await schemas?(data, isKey, record.headers)
     }
 
-    private func decode(
+    private func decodeInternalRecord(
         _ record: Record, of topic: CoordinatorRecord.InternalTopic, isKey: Bool
     ) -> DecodedData {
         guard let key = record.key else {
@@ -87,7 +90,7 @@ struct KeyValueDecoder: Sendable {
         let bytesMax = query.limits.documentBytes
         guard key.count + (value?.count ?? 0) <= bytesMax else {
             return .failure(
-                "The data is too large to decode. The limit is \(RecordLimits.text(bytesMax)).")
+                "The data is too large to decode. The limit is \(RecordLimits.sizeText(bytesMax)).")
         }
         do {
             let decoded = try CoordinatorRecord(

@@ -8,7 +8,7 @@ struct FieldFilter: Sendable {
         let message: String
     }
 
-    enum Root: String {
+    enum RecordPart: String {
         case key, value, headers
     }
 
@@ -25,7 +25,7 @@ struct FieldFilter: Sendable {
     }
 
     struct Condition {
-        let root: Root
+        let root: RecordPart
         /// The names of nested members. A name that is a number also selects an element of an array.
         let path: [String]
         let comparison: Comparison
@@ -40,35 +40,38 @@ struct FieldFilter: Sendable {
     let conditions: [Condition]
 
     init(parsing text: String) throws(SyntaxError) {
-        var parser = Parser(rest: text[...])
+        var parser = FilterParser(rest: text[...])
         var conditions: [Condition] = []
         repeat {
-            conditions.append(try parser.condition())
-        } while parser.take(word: "and")
-        guard parser.isAtEnd else { throw parser.expected("“and” or the end of the filter") }
+            conditions.append(try parser.parseCondition())
+        } while parser.consume(word: "and")
+        guard parser.isAtEnd else {
+            throw parser.syntaxError(expecting: "“and” or the end of the filter")
+        }
         guard conditions.count <= Self.conditionsMax else {
             throw SyntaxError(message: "A filter has at most \(Self.conditionsMax) conditions.")
         }
         self.conditions = conditions
     }
 
-    func reads(_ root: Root) -> Bool { conditions.contains { $0.root == root } }
+    func hasCondition(on root: RecordPart) -> Bool { conditions.contains { $0.root == root } }
 
     /// Returns true if all conditions on `root` hold for `document`.
     ///
     /// - Parameter hasUnionLabels: True for Avro's JSON encoding, in which an object with one member can be the label
     ///   of a union's branch. A path may omit such labels.
-    func matches(_ root: Root, _ document: JSONValue, hasUnionLabels: Bool = false) -> Bool {
+    func matches(_ root: RecordPart, _ document: JSONValue, hasUnionLabels: Bool = false) -> Bool {
         conditions.allSatisfy { condition in
             guard condition.root == root else { return true }
             var fields: [JSONValue] = []
-            Self.collect(document, at: condition.path[...], hasUnionLabels, into: &fields)
-            return condition.holds(for: fields)
+            Self.collectFieldValues(
+                document, at: condition.path[...], hasUnionLabels, into: &fields)
+            return condition.isSatisfied(by: fields)
         }
     }
 
     /// Appends the values at `path`. The path continues in every element of an array, unless it names one element.
-    private static func collect(
+    private static func collectFieldValues(
         _ value: JSONValue, at path: ArraySlice<String>, _ hasUnionLabels: Bool,
         into fields: inout [JSONValue]
     ) {
@@ -88,32 +91,32 @@ struct FieldFilter: Sendable {
             }
         }
         if path.isEmpty { fields.append(value) }
-        for child in children { collect(child, at: rest, hasUnionLabels, into: &fields) }
+        for child in children { collectFieldValues(child, at: rest, hasUnionLabels, into: &fields) }
     }
 }
 
 extension FieldFilter.Condition {
     /// Returns true if the values of a field satisfy the condition. `!=` holds if the field exists and no value equals
     /// the operand. Every other comparison needs one matching value.
-    fileprivate func holds(for fields: [JSONValue]) -> Bool {
+    fileprivate func isSatisfied(by fields: [JSONValue]) -> Bool {
         switch comparison {
         case .exists: return fields.contains { $0 != .null }
         case .contains:
             let pattern = BytePattern(operand)
             return fields.contains { $0.string.map { pattern.occurs(in: Array($0.utf8)) } ?? false }
-        case .notEqual: return !fields.isEmpty && !fields.contains { order(of: $0) == 0 }
-        case .equal: return fields.contains { order(of: $0) == 0 }
-        case .less: return fields.contains { order(of: $0) == -1 }
-        case .greater: return fields.contains { order(of: $0) == 1 }
-        case .lessOrEqual: return fields.contains { [-1, 0].contains(order(of: $0)) }
-        case .greaterOrEqual: return fields.contains { [0, 1].contains(order(of: $0)) }
+        case .notEqual: return !fields.isEmpty && !fields.contains { compareWithOperand($0) == 0 }
+        case .equal: return fields.contains { compareWithOperand($0) == 0 }
+        case .less: return fields.contains { compareWithOperand($0) == -1 }
+        case .greater: return fields.contains { compareWithOperand($0) == 1 }
+        case .lessOrEqual: return fields.contains { [-1, 0].contains(compareWithOperand($0)) }
+        case .greaterOrEqual: return fields.contains { [0, 1].contains(compareWithOperand($0)) }
         }
     }
 
     /// Returns -1, 0 or 1 if `field` is less than, equal to or greater than the operand, and nil if the two values have
     /// no order.
-    private func order(of field: JSONValue) -> Int? {
-        func compare<Value: Comparable>(_ left: Value?, _ right: Value?) -> Int? {
+    private func compareWithOperand(_ field: JSONValue) -> Int? {
+        func threeWayComparison<Value: Comparable>(_ left: Value?, _ right: Value?) -> Int? {
             guard let left, let right else { return nil }
             return left == right ? 0 : left < right ? -1 : 1
         }
@@ -122,7 +125,8 @@ extension FieldFilter.Condition {
             guard let left = field.number ?? field.string.flatMap(JSONNumber.init(text:)) else {
                 return nil
             }
-            return compare(left.int64, right.int64) ?? compare(left.double, right.double)
+            return threeWayComparison(left.int64, right.int64)
+                ?? threeWayComparison(left.double, right.double)
         }
         if let text = field.string {
             guard !text.utf8.elementsEqual(operand.utf8) else { return 0 }
@@ -134,40 +138,41 @@ extension FieldFilter.Condition {
 }
 
 extension FieldFilter {
-    private struct Parser {
+    private struct FilterParser {
         var rest: Substring
 
         var isAtEnd: Bool { rest.allSatisfy(\.isWhitespace) }
 
-        func expected(_ what: String) -> SyntaxError {
+        func syntaxError(expecting what: String) -> SyntaxError {
             let place =
                 isAtEnd ? "at its end" : "at “\(rest.drop(while: \.isWhitespace).prefix(20))”"
             return SyntaxError(message: "The filter needs \(what) \(place).")
         }
 
-        mutating func condition() throws(SyntaxError) -> Condition {
+        mutating func parseCondition() throws(SyntaxError) -> Condition {
             rest = rest.drop(while: \.isWhitespace)
             let word = rest.prefix(while: \.isLetter)
-            guard let root = Root(rawValue: String(word)) else {
-                throw expected("a field that starts with key, value or headers")
+            guard let root = RecordPart(rawValue: String(word)) else {
+                throw syntaxError(expecting: "a field that starts with key, value or headers")
             }
             rest = rest[word.endIndex...]
             var path: [String] = []
             while rest.first == "." {
                 rest.removeFirst()
-                path.append(try token("a field name", endingAt: ".=!<>").text)
+                path.append(try parseToken("a field name", endingAt: ".=!<>").text)
             }
-            guard let comparison = Comparison.allCases.first(where: { take(word: $0.rawValue) })
-            else { throw expected("one of =, !=, <, <=, >, >=, contains and exists") }
+            guard let comparison = Comparison.allCases.first(where: { consume(word: $0.rawValue) })
+            else { throw syntaxError(expecting: "one of =, !=, <, <=, >, >=, contains and exists") }
             rest = rest.drop(while: \.isWhitespace)
-            let operand = comparison == .exists ? ("", false) : try token("a value", endingAt: "=")
+            let operand =
+                comparison == .exists ? ("", false) : try parseToken("a value", endingAt: "=")
             return Condition(
                 root: root, path: path, comparison: comparison, operand: operand.0,
                 isQuoted: operand.1)
         }
 
         /// Consumes an operator or a keyword. A keyword must end at a space or at the end of the filter.
-        mutating func take(word: String) -> Bool {
+        mutating func consume(word: String) -> Bool {
             let start = rest.drop(while: \.isWhitespace)
             let after = start.dropFirst(word.count)
             guard start.hasPrefix(word),
@@ -178,12 +183,12 @@ extension FieldFilter {
         }
 
         /// Consumes a JSON string, or the characters before the next space or delimiter.
-        private mutating func token(_ what: String, endingAt delimiters: String)
+        private mutating func parseToken(_ what: String, endingAt delimiters: String)
             throws(SyntaxError) -> (text: String, isQuoted: Bool)
         {
             guard rest.first == "\"" else {
                 let word = rest.prefix { !$0.isWhitespace && !delimiters.contains($0) }
-                guard !word.isEmpty else { throw expected(what) }
+                guard !word.isEmpty else { throw syntaxError(expecting: what) }
                 rest = rest[word.endIndex...]
                 return (String(word), false)
             }
@@ -192,13 +197,13 @@ extension FieldFilter {
                 defer { isEscaped = !isEscaped && character == "\\" }
                 return !isEscaped && character == "\""
             }
-            guard let end else { throw expected("a closing quote for the text") }
+            guard let end else { throw syntaxError(expecting: "a closing quote for the text") }
             do {
                 let text = try JSONValue(parsing: String(rest[...end])).string ?? ""
                 rest = rest[end...].dropFirst()
                 return (text, true)
             } catch {
-                throw expected("a valid JSON string")
+                throw syntaxError(expecting: "a valid JSON string")
             }
         }
     }

@@ -12,38 +12,40 @@ struct RecordLimits: Sendable {
         self.memoryBytes = min(max(memoryBytes ?? .max, 16 << 20), Self.fullSizeMemoryBytes)
     }
 
-    private func scaled(_ fullSize: Int) -> Int {
+    private func scaledToMemoryLimit(_ fullSize: Int) -> Int {
         fullSize * memoryBytes / Self.fullSizeMemoryBytes
     }
 
-    /// The total size of the records of one page.
-    var pageBytes: Int { scaled(8 << 20) }
-    /// The total size of the Fetch responses of one round. Each leader returns at least one batch.
-    var fetchBytes: Int { scaled(2 << 20) }
-    /// The size of one batch, before and after decompression.
-    var batchBytes: Int { max(scaled(32 << 20), 2 << 20) }
-    /// The size of a key or value that is decoded with a schema. A decoder needs up to several hundred bytes of memory
-    /// for each byte of input.
-    var encodedBytes: Int { scaled(256 << 10) }
-    /// The steps of a schema's decoder for one key or value. Each step can create a value. At full size, the decoders'
+    /// The maximum total size of the records of one page.
+    var pageBytes: Int { scaledToMemoryLimit(8 << 20) }
+    /// The maximum total size of the Fetch responses of one scan round. Each leader returns at least one batch.
+    var fetchBytes: Int { scaledToMemoryLimit(2 << 20) }
+    /// The maximum size of one record batch, before and after decompression.
+    var batchBytes: Int { max(scaledToMemoryLimit(32 << 20), 2 << 20) }
+    /// The maximum size of a key or value that is decoded with a schema. A decoder needs up to several hundred bytes
+    /// of memory for each byte of input.
+    var encodedBytes: Int { scaledToMemoryLimit(256 << 10) }
+    /// The maximum number of decoding steps for one key or value. With 512 MiB of memory or more, the schema decoders'
     /// own limits are sufficient.
-    var decodingSteps: Int { memoryBytes < Self.fullSizeMemoryBytes ? scaled(1 << 20) : .max }
-    /// The size of the JSON text of a decoded key or value.
-    var decodedBytes: Int { scaled(4 << 20) }
+    var decodingSteps: Int {
+        memoryBytes < Self.fullSizeMemoryBytes ? scaledToMemoryLimit(1 << 20) : .max
+    }
+    /// The maximum size of the JSON text of a decoded key or value.
+    var decodedBytes: Int { scaledToMemoryLimit(4 << 20) }
     /// The maximum size of a key or value that a field filter parses, and of a decoded record of an internal topic. The
     /// parsed form needs many times as much memory.
-    var documentBytes: Int { scaled(1 << 20) }
-    /// The size of an exported file.
-    var exportBytes: Int { scaled(32 << 20) }
-    /// The number of records in an exported file. Even an empty record occupies several hundred bytes of memory.
-    var exportRecords: Int { scaled(100_000) }
+    var documentBytes: Int { scaledToMemoryLimit(1 << 20) }
+    /// The maximum size of an exported file.
+    var exportBytes: Int { scaledToMemoryLimit(32 << 20) }
+    /// The maximum number of records in an exported file. Even an empty record occupies hundreds of bytes of memory.
+    var exportRecords: Int { scaledToMemoryLimit(100_000) }
     /// The size above which an export omits a record. Escaping can make the record's text six times as large.
-    var exportedRecordBytes: Int { scaled(8 << 20) }
-    /// The number of pages that the console reads at the same time.
+    var exportedRecordBytes: Int { scaledToMemoryLimit(8 << 20) }
+    /// The maximum number of record pages that the console reads at the same time.
     var concurrentScans: Int { min(max(memoryBytes >> 23, 2), 8) }
 
-    /// Returns a limit in the unit in which a message shows it.
-    static func text(_ bytes: Int) -> String {
+    /// Formats a size limit in MiB or KiB for an error message.
+    static func sizeText(_ bytes: Int) -> String {
         bytes.isMultiple(of: 1 << 20) ? "\(bytes >> 20) MiB" : "\(bytes >> 10) KiB"
     }
 }

@@ -6,12 +6,12 @@ internal import Records
 internal import WireMessages
 
 /// The actor on which all reads of records run, so that together they use at most one processor.
-@globalActor actor ScanActor {
-    static let shared = ScanActor()
+@globalActor actor RecordScanActor {
+    static let shared = RecordScanActor()
 }
 
 /// The executor of one `RecordQuery`. Each round of the scan sends one Fetch request to each leader.
-@ScanActor final class RecordScanner {
+@RecordScanActor final class RecordScanner {
     /// The number of most recent offsets, summed over all partitions, that a search for the newest matches scans.
     private static let recentOffsets = 20_000
     private static let warningsMax = 10
@@ -21,7 +21,7 @@ internal import WireMessages
     /// The time for decoding the returned records with their schemas, in addition to the query's time limit.
     private static let decodingTime = Duration.seconds(8)
 
-    /// The matches of one partition in one round.
+    /// The records of one partition that matched the query in one scan round.
     private struct PartitionMatches {
         let index: Int
         var records: ArraySlice<FoundRecord> = []
@@ -62,7 +62,7 @@ internal import WireMessages
         _ query: RecordQuery, of topic: Topology.Topic, using admin: Admin, decode: SchemaDecoding?
     ) async throws(ClientError) -> RecordPage {
         let fetcher = PartitionFetcher(admin: admin, topic: topic, isolation: query.isolation)
-        return try await RecordScanner(query, fetcher, decode).run()
+        return try await RecordScanner(query, fetcher, decode).scanPage()
     }
 
     private var keepsNewest: Bool { if case .newest = query.start { true } else { false } }
@@ -81,15 +81,15 @@ internal import WireMessages
             && !query.isCancelled()
     }
 
-    private func run() async throws(ClientError) -> RecordPage {
-        await resolveStart()
+    private func scanPage() async throws(ClientError) -> RecordPage {
+        await resolveStartOffsets()
         // The first round always runs, so that a sequence of requests makes progress even on an overloaded machine.
         while try await scanRound(), !isFull, hasBudget {}
         for case (let position?, let end?) in zip(page.cursor, ends) {
             page.remaining = page.remaining.addingSaturating(max(0, end - position))
         }
         if hasOmittedOlderRecords, page.records.count < query.limit {
-            warn("Older records were omitted, because the records are too large.")
+            addWarning("Older records were omitted, because the records are too large.")
         }
         await decodePage()
         return page
@@ -104,30 +104,30 @@ internal import WireMessages
             guard decodedBytes < 2 * query.returnedBytesMax, SystemClock.monotonic() < deadline,
                 !query.isCancelled()
             else {
-                return warn(
-                    "Some records were not decoded, because that reached a size "
+                return addWarning(
+                    "Some records were not decoded, because decoding reached a size "
                         + "or time limit. Request fewer records.")
             }
-            page.records[index] = await decoding(page.records[index], key: true, value: true)
+            page.records[index] = await withDecodedData(page.records[index], key: true, value: true)
             decodedBytes += page.records[index].decodedSize
         }
     }
 
-    private func offsets(_ spec: OffsetSpec) async -> [Int64?] {
+    private func listOffsets(_ spec: OffsetSpec) async -> [Int64?] {
         let found = await PartitionValues.offsets(
             spec, of: [fetcher.topic], isolation: query.isolation, using: fetcher.admin)
         return partitions.map { found[fetcher.topic.name, $0] }
     }
 
-    private func resolveStart() async {
-        let starts = await offsets(.earliest)
-        ends = await offsets(.latest)
+    private func resolveStartOffsets() async {
+        let starts = await listOffsets(.earliest)
+        ends = await listOffsets(.latest)
         var requested = [Int64?](repeating: 0, count: partitions.count)
         switch query.start {
         case .earliest: break
         case .end: requested = ends
         case .offset(let offset): requested = partitions.map { _ in offset }
-        case .time(let time): requested = await offsets(.timestamp(time))
+        case .time(let time): requested = await listOffsets(.timestamp(time))
         case .cursor(let saved):
             // A partition that was added since the cursor was returned is read from its start.
             for (index, position) in zip(requested.indices, saved) { requested[index] = position }
@@ -141,7 +141,7 @@ internal import WireMessages
         }
         page.cursor = partitions.indices.map { index in
             guard let start = starts[index], let end = ends[index] else {
-                skip(index, "its leader is not available")
+                skipPartition(index, "the partition leader is not available")
                 if case .cursor = query.start { return requested[index] }
                 return nil
             }
@@ -150,16 +150,16 @@ internal import WireMessages
     }
 
     /// Excludes a partition from the rest of this read.
-    private func skip(_ index: Int, _ cause: String) {
+    private func skipPartition(_ index: Int, _ cause: String) {
         ends[index] = nil
-        warn("Partition \(partitions[index]) was not read: \(cause).")
+        addWarning("Partition \(partitions[index]) was not read: \(cause).")
     }
 
-    private func warn(_ warning: String) {
+    private func addWarning(_ warning: String) {
         if page.warnings.count < Self.warningsMax { page.warnings.append(warning) }
     }
 
-    /// Fetches and scans the next batches of the unfinished partitions. Returns false if that made no progress.
+    /// Fetches and scans the next batches of the unfinished partitions. Returns false if no cursor advanced.
     private func scanRound() async throws(ClientError) -> Bool {
         let pending = partitions.indices.compactMap { index -> (index: Int, offset: Int64)? in
             guard let position = page.cursor[index], position < ends[index] ?? 0 else { return nil }
@@ -172,20 +172,20 @@ internal import WireMessages
         let scannedBefore = page.scannedCount
         for (index, offset) in pending where hasBudget || page.scannedCount == scannedBefore {
             switch fetched[partitions[index]] {
-            case .success(let data): all.append(await scan(data, index, from: offset))
+            case .success(let data): all.append(await scanPartition(data, index, from: offset))
             case .failure(let error):
                 if case .rejected(.topicAuthorizationFailed, _) = error { throw error }
-                skip(index, error.description)
+                skipPartition(index, error.description)
             case nil: break
             }
         }
         let before = page.cursor
-        merge(all)
+        mergeIntoPage(all)
         candidateBytes = 0
         return page.cursor != before
     }
 
-    private func scan(
+    private func scanPartition(
         _ data: FetchResponse.PartitionData, _ index: Int, from offset: Int64
     ) async -> PartitionMatches {
         var found = PartitionMatches(index: index, next: offset)
@@ -194,26 +194,28 @@ internal import WireMessages
         do {
             while found.next == offset || hasBudget, let batch = try batches.next() {
                 if !aborted.isAborted(batch), !batch.isControl {
-                    guard await scan(batch, into: &found) else { break }
+                    guard await scanBatch(batch, into: &found) else { break }
                 }
                 found.next = max(found.next, batch.nextOffset.rawValue)
             }
         } catch {
-            skip(index, "the batch at offset \(found.next) is corrupt: \(error)")
+            skipPartition(index, "the batch at offset \(found.next) is corrupt: \(error)")
         }
         return found
     }
 
     /// Adds the matches in a batch to `found`. Returns false if a limit stopped the scan before the end of the batch.
-    private func scan(_ batch: RecordBatchView, into found: inout PartitionMatches) async -> Bool {
+    private func scanBatch(_ batch: RecordBatchView, into found: inout PartitionMatches) async
+        -> Bool
+    {
         func skipBatch(_ cause: String) {
             page.scannedBytes += query.limits.batchBytes
-            warn(
+            addWarning(
                 "The batch at offset \(batch.baseOffset.rawValue) of partition "
                     + "\(partitions[found.index]) was skipped: \(cause).")
         }
         guard batch.bytes.count <= query.limits.batchBytes else {
-            skipBatch("it is larger than \(RecordLimits.text(query.limits.batchBytes))")
+            skipBatch("the batch is larger than \(RecordLimits.sizeText(query.limits.batchBytes))")
             return true
         }
         do {
@@ -223,8 +225,8 @@ internal import WireMessages
                 page.scannedBytes += record.sizeInBytes
                 guard record.offset.rawValue >= found.next else { continue }
                 page.scannedCount += 1
-                if let match = await matching(record, in: partitions[found.index]) {
-                    add(match, to: &found)
+                if let match = await recordIfMatching(record, in: partitions[found.index]) {
+                    addMatch(match, to: &found)
                 }
                 found.next = record.offset.rawValue.addingSaturating(1)
                 let isEnough =
@@ -243,11 +245,11 @@ internal import WireMessages
 
     /// Adds a match. A query for the newest records then discards the partition's oldest matches that exceed its
     /// limits.
-    private func add(_ match: FoundRecord, to found: inout PartitionMatches) {
+    private func addMatch(_ match: FoundRecord, to found: inout PartitionMatches) {
         found.records.append(match)
         found.bytes += match.size
         candidateBytes += match.memorySize
-        while keepsNewest, exceedsLimits(count: found.records.count, bytes: found.bytes) {
+        while keepsNewest, exceedsPageLimits(count: found.records.count, bytes: found.bytes) {
             let oldest = found.records.removeFirst()
             found.bytes -= oldest.size
             candidateBytes -= oldest.memorySize
@@ -255,14 +257,14 @@ internal import WireMessages
         }
     }
 
-    private func exceedsLimits(count: Int, bytes: Int) -> Bool {
+    private func exceedsPageLimits(count: Int, bytes: Int) -> Bool {
         count > query.limit || (count > 1 && bytes > query.returnedBytesMax)
     }
 
-    private func matching(_ record: Record, in partition: Int32) async -> FoundRecord? {
+    private func recordIfMatching(_ record: Record, in partition: Int32) async -> FoundRecord? {
         guard record.headerCount <= Self.headersMax else {
             let place = "offset \(record.offset.rawValue) of partition \(partition)"
-            warn("The record at \(place) was skipped: it has \(record.headerCount) headers.")
+            addWarning("The record at \(place) was skipped: it has \(record.headerCount) headers.")
             return nil
         }
         var found = FoundRecord(partition: partition, record: record)
@@ -272,21 +274,22 @@ internal import WireMessages
             }
             guard texts.contains(where: pattern.occurs) else { return nil }
         }
-        let readsKey = query.key != nil || query.filter?.reads(.key) == true
-        let readsValue = query.value != nil || query.filter?.reads(.value) == true
+        let readsKey = query.key != nil || query.filter?.hasCondition(on: .key) == true
+        let readsValue = query.value != nil || query.filter?.hasCondition(on: .value) == true
         if decoder != nil, readsKey || readsValue {
-            found = await decoding(found, key: readsKey, value: readsValue)
+            found = await withDecodedData(found, key: readsKey, value: readsValue)
             page.scannedBytes += found.decodedSize
         }
-        func matches(_ pattern: BytePattern?, _ data: SharedBytes?, _ decoded: DecodedData?) -> Bool
+        func containsPattern(_ pattern: BytePattern?, _ data: SharedBytes?, _ decoded: DecodedData?)
+            -> Bool
         {
             guard let pattern else { return true }
             if let text = decoded?.json { return pattern.occurs(in: Array(text.utf8)) }
             return data.map { pattern.occurs(in: $0.array) } ?? false
         }
         let isMatch =
-            matches(query.key, record.key, found.decodedKey)
-            && matches(query.value, record.value, found.decodedValue)
+            containsPattern(query.key, record.key, found.decodedKey)
+            && containsPattern(query.value, record.value, found.decodedValue)
         guard isMatch, passesFilter(found) else { return nil }
         // The copy keeps a small match from retaining a large decompressed batch.
         found.record = Record(
@@ -300,14 +303,15 @@ internal import WireMessages
         let bytesMax = query.limits.documentBytes
         if let isMatch = filter.matches(found, bytesMax: bytesMax) { return isMatch }
         let place = "offset \(found.record.offset.rawValue) of partition \(found.partition)"
-        warn(
+        addWarning(
             "The record at \(place) was skipped: a field filter reads at most "
-                + "\(RecordLimits.text(bytesMax)) of a key or value."
+                + "\(RecordLimits.sizeText(bytesMax)) of a key or value."
         )
         return false
     }
 
-    private func decoding(_ found: FoundRecord, key: Bool, value: Bool) async -> FoundRecord {
+    private func withDecodedData(_ found: FoundRecord, key: Bool, value: Bool) async -> FoundRecord
+    {
         guard let decoder else { return found }
         var result = found
         if key, result.decodedKey == nil {
@@ -321,13 +325,15 @@ internal import WireMessages
 
     /// Moves matches to the page in timestamp order, and sets each partition's cursor to its first match that did not
     /// fit.
-    private func merge(_ candidates: [PartitionMatches]) {
+    private func mergeIntoPage(_ candidates: [PartitionMatches]) {
         var waiting = candidates.filter { !$0.records.isEmpty }
         for found in candidates { page.cursor[found.index] = found.next }
-        func time(_ index: Int) -> Int64 {
+        func firstTimestamp(_ index: Int) -> Int64 {
             waiting[index].records.first?.record.timestamp.rawValue ?? 0
         }
-        while !isFull, let oldest = waiting.indices.min(by: { time($0) < time($1) }) {
+        while !isFull,
+            let oldest = waiting.indices.min(by: { firstTimestamp($0) < firstTimestamp($1) })
+        {
             let found = waiting[oldest].records.removeFirst()
             page.records.append(found)
             returnedBytes += found.size
@@ -339,7 +345,7 @@ internal import WireMessages
         guard keepsNewest else { return }
         if partitions.count > 1 { page.records.sort { $0.record.timestamp < $1.record.timestamp } }
         var omitted = 0
-        while exceedsLimits(count: page.records.count - omitted, bytes: returnedBytes) {
+        while exceedsPageLimits(count: page.records.count - omitted, bytes: returnedBytes) {
             returnedBytes -= page.records[omitted].size
             (omitted, hasOmittedOlderRecords) = (omitted + 1, true)
         }

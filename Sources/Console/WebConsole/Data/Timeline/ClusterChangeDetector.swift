@@ -41,14 +41,19 @@ actor ClusterChangeDetector {
             for (number, (before, after)) in zip(Int32(0)..., zip(old.partitions, topic.partitions))
             where before != after {
                 changed.append(
-                    (TopicPartition(topic.name, number), Self.state(before), Self.state(after)))
+                    (
+                        TopicPartition(topic.name, number), Self.partitionState(before),
+                        Self.partitionState(after)
+                    ))
             }
         }
         change.setTransitions(changed)
         log.append(change)
     }
 
-    private static func state(_ partition: Topology.Partition) -> ClusterChange.PartitionState {
+    private static func partitionState(_ partition: Topology.Partition)
+        -> ClusterChange.PartitionState
+    {
         ClusterChange.PartitionState(
             leader: BrokerID(partition.leader), replicas: partition.replicas.map { BrokerID($0) },
             isr: partition.isr.map { BrokerID($0) })

@@ -20,7 +20,9 @@ actor DeletedTopicAccessCache {
     init(_ admin: Admin) { self.admin = admin }
 
     /// Returns the most recently deleted topics in `log` that the user may describe.
-    func describable(in log: ClusterChangeLog) async throws(ClientError) -> Set<Identifier> {
+    func describableDeletedTopics(in log: ClusterChangeLog) async throws(ClientError) -> Set<
+        Identifier
+    > {
         if SystemClock.monotonic() >= expiry {
             (isDescribable, expiry) = ([:], SystemClock.monotonic() + Self.maxAge)
         }

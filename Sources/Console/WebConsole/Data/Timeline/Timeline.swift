@@ -28,7 +28,7 @@ struct Timeline {
     /// Adds the events of `log`. Call this method at most once, before `addRebalances`.
     mutating func add(_ log: ClusterChangeLog, showsBrokers: Bool, showsController: Bool) {
         for (index, change) in log.changes.enumerated().reversed() where events.count < limit {
-            var found = change.transitions.compactMap { event(for: $0, in: change) }
+            var found = change.transitions.compactMap { visibleEvent(for: $0, in: change) }
             found += topicEvents(change.createdTopics, "created")
             found += topicEvents(change.deletedTopics, "deleted")
             if showsBrokers {
@@ -44,7 +44,7 @@ struct Timeline {
             }
             for (number, var event) in found.enumerated() {
                 (event.id, event.time) = ("\(log.discardedCount + index).\(number)", change.time)
-                append(event)
+                appendOrMerge(event)
             }
         }
     }
@@ -69,7 +69,7 @@ struct Timeline {
         }
     }
 
-    private func event(
+    private func visibleEvent(
         for transition: ClusterChange.Transition, in change: ClusterChange
     ) -> TimelineEvent? {
         let visible = transition.partitions.filter { showsTopic($0.topic) }
@@ -87,12 +87,14 @@ struct Timeline {
         let visible = names.filter(showsTopic)
         guard let first = visible.first else { return [] }
         let subject = visible.count == 1 ? "Topic \(first) was" : "\(visible.count) topics were"
-        return [TimelineEvent(.topic, .info, "\(subject) \(verb)", cause: "A client requested it.")]
+        return [
+            TimelineEvent(.topic, .info, "\(subject) \(verb)", cause: "A client sent the request.")
+        ]
     }
 
     /// Appends an event, or merges it into an event with the same action and cause. Events must be appended newest
     /// first.
-    private mutating func append(_ event: TimelineEvent) {
+    private mutating func appendOrMerge(_ event: TimelineEvent) {
         guard event.partitionCount > 0 else {
             // Partition events before and after a broker event belong to different outages, so they are never merged.
             if event.kind == .broker { mergeTargets = [:] }

@@ -85,7 +85,7 @@ extension TimelineEvent {
         {
             self.init(
                 .isr, .warning, "removed broker \(broker.rawValue) from the ISR",
-                cause: Self.outage(of: broker, in: change)
+                cause: Self.outageDescription(of: broker, in: change)
                     ?? "The follower did not catch up within replica.lag.time.max.ms, or it restarted.",
                 broker: broker)
         } else if let broker = after.isr.first(where: { !before.isr.contains($0) }) {
@@ -115,7 +115,7 @@ extension TimelineEvent {
         let (before, after) = (transition.before, transition.after)
         let (old, new) = (before.leader, after.leader)
         let departure =
-            Self.outage(of: old, in: change)
+            Self.outageDescription(of: old, in: change)
             ?? "The replica on broker \(old.rawValue) became unavailable."
         if new == .none {
             self.init(
@@ -143,7 +143,8 @@ extension TimelineEvent {
     }
 
     /// Returns a sentence about the outage of a broker, or nil if the broker is running normally.
-    private static func outage(of broker: BrokerID, in change: ClusterChange) -> String? {
+    private static func outageDescription(of broker: BrokerID, in change: ClusterChange) -> String?
+    {
         let events = change.brokerEvents.filter { $0.broker == broker }.map(\.event)
         let name = "Broker \(broker.rawValue)"
         if events.contains(.registered) { return "\(name) restarted." }

@@ -71,13 +71,16 @@ struct GroupSample: Sendable {
         do {
             for first in stride(from: 0, to: groups.count, by: batchSize) {
                 let batch = groups[first...].prefix(batchSize)
-                func ids(_ isIncluded: (String) -> Bool) -> [Identifier] {
+                func groupIDs(_ isIncluded: (String) -> Bool) -> [Identifier] {
                     batch.filter { isIncluded($0.type) }.map(\.id)
                 }
-                try await addOffsets(ids { $0 != "Share" }, at: broker, admin, to: &samples)
+                try await addCommittedOffsets(
+                    groupIDs { $0 != "Share" }, at: broker, admin, to: &samples)
                 for type in ["Classic", "Consumer", "Share", "Streams"] {
-                    let selected = ids { ($0.isEmpty ? "Classic" : $0) == type }
-                    for group in try await describe(selected, ofType: type, at: broker, admin) {
+                    let selected = groupIDs { ($0.isEmpty ? "Classic" : $0) == type }
+                    for group in try await describeMembership(
+                        selected, ofType: type, at: broker, admin)
+                    {
                         samples[group.id, default: GroupSample()].memberCount = group.memberCount
                         samples[group.id]?.rebalances = group.rebalances
                     }
@@ -109,7 +112,7 @@ struct GroupSample: Sendable {
         if !lags.isEmpty { lag = lags.reduce(0) { $0.addingSaturating($1) } }
     }
 
-    private static func addOffsets(
+    private static func addCommittedOffsets(
         _ ids: [Identifier], at broker: BrokerID, _ admin: Admin,
         to samples: inout [Identifier: GroupSample]
     ) async throws(ClientError) {
@@ -133,7 +136,7 @@ struct GroupSample: Sendable {
     }
 
     /// Returns the member count and the rebalances of groups of one type. A group with an error is omitted.
-    static func describe(
+    static func describeMembership(
         _ ids: [Identifier], ofType type: String, at coordinator: BrokerID, _ admin: Admin
     ) async throws(ClientError) -> [(
         id: Identifier, memberCount: Int, rebalances: [GroupHistory.Rebalance]

@@ -8,7 +8,7 @@ internal import Platform
 /// fetch.
 actor RecordTimestampCache {
     /// A record's position. The topic ID distinguishes a topic from an earlier topic with the same name.
-    private struct Position: Hashable {
+    private struct RecordPosition: Hashable {
         let topic: TopicID
         let partition: Int32
         let offset: Int64
@@ -20,7 +20,7 @@ actor RecordTimestampCache {
 
     private let admin: Admin
     private let limits: RecordLimits
-    private var timestamps: [Position: Timestamp] = [:]
+    private var timestamps: [RecordPosition: Timestamp] = [:]
     private var deniedUntil: [Identifier: Instant] = [:]
     /// The number of look-ups so far that were not served from the cache.
     private(set) var fetchCount = 0
@@ -31,7 +31,7 @@ actor RecordTimestampCache {
     /// look-up failed or exceeded a limit.
     ///
     /// - Parameter fetchesMax: The maximum number of look-ups that are not served from the cache.
-    func ages(
+    func recordAges(
         at offsets: [(partition: TopicPartition, offset: Int64)], in topology: Topology,
         fetchesMax: Int, until deadline: Instant
     ) async -> [TopicPartition: Double] {
@@ -41,7 +41,8 @@ actor RecordTimestampCache {
             guard let topic = topology[partition.topic], topology[partition] != nil else {
                 continue
             }
-            let position = Position(topic: topic.id, partition: partition.partition, offset: offset)
+            let position = RecordPosition(
+                topic: topic.id, partition: partition.partition, offset: offset)
             let now = SystemClock.monotonic()
             if timestamps[position] == nil {
                 guard fetchesLeft > 0, now < deadline, deniedUntil[topic.name] ?? now <= now else {
@@ -49,7 +50,9 @@ actor RecordTimestampCache {
                 }
                 fetchesLeft -= 1
                 fetchCount += 1
-                if await lookUp(position, of: topic) == .onlyMarkers { ages[partition] = 0 }
+                if await fetchAndCacheTimestamp(position, of: topic) == .onlyMarkers {
+                    ages[partition] = 0
+                }
             }
             guard let time = timestamps[position], time.rawValue >= 0 else { continue }
             ages[partition] = Double(max(0, SystemClock.wall().rawValue - time.rawValue)) / 1000
@@ -57,9 +60,11 @@ actor RecordTimestampCache {
         return ages
     }
 
-    private enum Outcome { case found, onlyMarkers, failed }
+    private enum TimestampLookUpOutcome { case found, onlyMarkers, failed }
 
-    private func lookUp(_ position: Position, of topic: Topology.Topic) async -> Outcome {
+    private func fetchAndCacheTimestamp(_ position: RecordPosition, of topic: Topology.Topic) async
+        -> TimestampLookUpOutcome
+    {
         do {
             let time = try await PartitionFetcher(admin: admin, topic: topic)
                 .timestamp(at: position.offset, of: position.partition, limits: limits)

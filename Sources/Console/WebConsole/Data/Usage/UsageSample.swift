@@ -55,7 +55,7 @@ struct UsageSample: Sendable {
     }
 
     /// The number of partitions and committed offsets that the sample covers.
-    func entryCount(_ topology: Topology) -> Int {
+    func partitionAndOffsetCount(_ topology: Topology) -> Int {
         groups.values.reduce(topology.partitionCount) { $0 + 1 + $1.committed.count }
     }
 
@@ -113,7 +113,7 @@ struct UsageSample: Sendable {
             if group.lag == 0 {
                 group.lagSeconds = 0
             } else {
-                let found = await ages.ages(
+                let found = await ages.recordAges(
                     at: lag.behind, in: topology, fetchesMax: mayFetchTimestamps ? share : 0,
                     until: deadline)
                 let carried = mayFetchTimestamps ? nil : previous?.groups[ids[index]]?.lagSeconds

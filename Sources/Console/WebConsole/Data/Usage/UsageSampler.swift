@@ -34,10 +34,10 @@ actor UsageSampler {
 
     /// Returns the latest sample and the history, and starts sampling. The sample is nil until the first sample is
     /// ready.
-    func usage(waits: Bool = true) async -> (sample: UsageSample?, history: UsageHistory) {
+    func latestUsage(waits: Bool = true) async -> (sample: UsageSample?, history: UsageHistory) {
         let start = SystemClock.monotonic()
         lastRequest = start
-        if task == nil, !isClosed { task = Task(priority: .utility) { await run() } }
+        if task == nil, !isClosed { task = Task(priority: .utility) { await sampleUntilIdle() } }
         while waits, latest == nil, SystemClock.monotonic() - start < Self.waitMax {
             do { try await Task.sleep(for: .milliseconds(10)) } catch { break }
         }
@@ -49,7 +49,7 @@ actor UsageSampler {
         task?.cancel()
     }
 
-    private func run() async {
+    private func sampleUntilIdle() async {
         while SystemClock.monotonic() - lastRequest < UsageHistory.span {
             let interval = await takeSample()
             let finished = SystemClock.monotonic()
@@ -77,10 +77,11 @@ actor UsageSampler {
             let sample = await UsageSample.load(topology, listed, after: latest, using: admin, ages)
             latest = sample
             history.append(sample)
-            return Self.intervalMin + Self.intervalPerEntry * sample.entryCount(topology)
+            return Self.intervalMin + Self.intervalPerEntry
+                * sample.partitionAndOffsetCount(topology)
         } catch {
             // The error is not logged here, because the routes load the same topology and groups and report the error.
-            // The old sample would be misleading.
+            // The previous sample is discarded, because the pages would show its values as current.
             latest = nil
             return Self.intervalMin
         }

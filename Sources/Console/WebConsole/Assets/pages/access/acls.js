@@ -21,12 +21,12 @@ const OPERATIONS = {
 };
 const CLUSTER_NAME = 'kafka-cluster';
 
-const label = (constant) => words(constant).replace(/ id$/, ' ID');
-const options = (constants) => constants.map((constant) => [constant, label(constant)]);
+const constantLabel = (constant) => words(constant).replace(/ id$/, ' ID');
+const constantOptions = (constants) => constants.map((constant) => [constant, constantLabel(constant)]);
 
-function sentence({ permission, principal, operation, resourceType, resourceName, patternType, host }) {
+function aclSentence({ permission, principal, operation, resourceType, resourceName, patternType, host }) {
   return (
-    `${words(permission)} ${principal} the operation ${words(operation)} on ${label(resourceType)} ` +
+    `${words(permission)} ${principal} the operation ${words(operation)} on ${constantLabel(resourceType)} ` +
     `${patternType === 'PREFIXED' ? 'prefix ' : ''}${resourceName} from ${host === '*' ? 'any host' : host}`
   );
 }
@@ -39,14 +39,14 @@ const COLUMNS = [
     cell: (acl) => badge(acl.permission === 'ALLOW' ? 'good' : 'bad', words(acl.permission)),
   },
   { label: 'Operation', value: (acl) => words(acl.operation) },
-  { label: 'Resource type', value: (acl) => label(acl.resourceType) },
+  { label: 'Resource type', value: (acl) => constantLabel(acl.resourceType) },
   {
     label: 'Resource',
     value: (acl) => acl.resourceName,
     cell: (acl) => [h('code.name', acl.resourceName), acl.patternType === 'PREFIXED' && [' ', tag('Prefix')]],
   },
   { label: 'Host', value: (acl) => (acl.host === '*' ? 'Any' : acl.host) },
-  { cell: (acl) => iconButton(`Delete the ACL: ${sentence(acl)}`, 'trash', () => confirmDeletion(acl), writes()) },
+  { cell: (acl) => iconButton(`Delete the ACL: ${aclSentence(acl)}`, 'trash', () => confirmDeletion(acl), writes()) },
 ];
 
 export default function aclsPage() {
@@ -79,7 +79,7 @@ export default function aclsPage() {
   ];
 }
 
-function openCreation() {
+function openCreateAclDialog() {
   openForm({
     title: 'Add ACL',
     action: 'Add',
@@ -89,9 +89,9 @@ function openCreation() {
         textField('Host', 'host', { required: true, value: '*' }),
       ),
       fieldRow(
-        selectField('Resource type', 'resourceType', options(Object.keys(OPERATIONS))),
-        selectField('Operation', 'operation', options([...OPERATIONS[resourceType], 'ALL'])),
-        selectField('Permission', 'permission', options(['ALLOW', 'DENY'])),
+        selectField('Resource type', 'resourceType', constantOptions(Object.keys(OPERATIONS))),
+        selectField('Operation', 'operation', constantOptions([...OPERATIONS[resourceType], 'ALL'])),
+        selectField('Permission', 'permission', constantOptions(['ALLOW', 'DENY'])),
       ),
       resourceType !== 'CLUSTER' &&
         fieldRow(
@@ -113,7 +113,7 @@ function openCreation() {
 function confirmDeletion(acl) {
   confirmAction({
     title: 'Delete ACL',
-    text: `This entry will be deleted with immediate effect: ${sentence(acl)}.`,
+    text: `This entry will be deleted with immediate effect: ${aclSentence(acl)}.`,
     action: 'Delete ACL',
     submit: async () => {
       await post('acls/delete', { ...acl, confirm: acl.principal });

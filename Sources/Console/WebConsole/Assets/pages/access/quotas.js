@@ -21,7 +21,7 @@ const LIMITS = [
   { name: 'connection_creation_rate', label: 'New connections', unit: 'Per second', format: rate, isForIP: true },
 ];
 
-function describe({ entity }) {
+function quotaEntityText({ entity }) {
   return Object.entries(entity)
     .map(([type, name]) => `${ENTITY_LABELS[type]} ${name ?? '(default)'}`)
     .join(', ');
@@ -48,8 +48,8 @@ const COLUMNS = [
   ),
   {
     cell: (quota) => [
-      iconButton(`Edit the quota of ${describe(quota)}`, 'edit', () => openQuota(quota), writes()),
-      iconButton(`Delete the quota of ${describe(quota)}`, 'trash', () => confirmDeletion(quota), writes()),
+      iconButton(`Edit the quota of ${quotaEntityText(quota)}`, 'edit', () => openQuotaDialog(quota), writes()),
+      iconButton(`Delete the quota of ${quotaEntityText(quota)}`, 'trash', () => confirmDeletion(quota), writes()),
     ],
   },
 ];
@@ -59,7 +59,7 @@ export default function quotasPage() {
     pageHeader({
       title: 'Quotas',
       description: 'Each broker enforces these limits separately, by delaying its responses.',
-      actions: button('Add quota', () => openQuota(null), writes({ symbol: 'plus', kind: 'primary' })),
+      actions: button('Add quota', () => openQuotaDialog(null), writes({ symbol: 'plus', kind: 'primary' })),
     }),
     card(
       {},
@@ -78,21 +78,21 @@ export default function quotasPage() {
 }
 
 /** The changes that remove every limit of `quota`. */
-const removalOf = (quota) => Object.fromEntries(Object.keys(quota?.limits ?? {}).map((name) => [name, null]));
+const limitRemovals = (quota) => Object.fromEntries(Object.keys(quota?.limits ?? {}).map((name) => [name, null]));
 
 /** Opens the dialog that edits `quota`, or that adds a quota if `quota` is null. */
-function openQuota(quota) {
+function openQuotaDialog(quota) {
   const entityTypes = ({ scope = 'user' }) => (quota ? Object.keys(quota.entity) : scope.split(' '));
   const limitsFor = (values) => LIMITS.filter(({ isForIP = false }) => isForIP === entityTypes(values).includes('ip'));
   openForm({
-    title: quota ? `Quota of ${describe(quota)}` : 'Add quota',
+    title: quota ? `Quota of ${quotaEntityText(quota)}` : 'Add quota',
     action: 'Save',
     fields: (values) => [
       !quota && selectField('Applies to', 'scope', SCOPES),
       !quota &&
         fieldRow(
           entityTypes(values).map((type) =>
-            textField(ENTITY_LABELS[type], type, { hint: 'Leave it empty to set the default.' }),
+            textField(ENTITY_LABELS[type], type, { hint: 'Leave the name empty to set the default quota.' }),
           ),
         ),
       h(
@@ -109,7 +109,7 @@ function openQuota(quota) {
         .filter(({ name }) => values[name])
         .map(({ name }) => [name, Number(values[name])]);
       if (entered.length === 0) throw new Error('Enter at least one limit.');
-      const limits = { ...removalOf(quota), ...Object.fromEntries(entered) };
+      const limits = { ...limitRemovals(quota), ...Object.fromEntries(entered) };
       await post('quotas/set', { entity, limits, confirm: 'quota' });
       return 'The quota was saved.';
     },
@@ -119,10 +119,10 @@ function openQuota(quota) {
 function confirmDeletion(quota) {
   confirmAction({
     title: 'Delete quota',
-    text: `The limits of ${describe(quota)} will be removed. A less specific quota then applies, if there is one.`,
+    text: `The limits of ${quotaEntityText(quota)} will be removed. A less specific quota then applies, if there is one.`,
     action: 'Delete quota',
     submit: async () => {
-      await post('quotas/set', { entity: quota.entity, limits: removalOf(quota), confirm: 'quota' });
+      await post('quotas/set', { entity: quota.entity, limits: limitRemovals(quota), confirm: 'quota' });
       return 'The quota was deleted.';
     },
   });

@@ -19,7 +19,7 @@ const COLUMNS = [
   { label: 'Access', cell: (row) => h('a', { href: href(['acls'], { q: `User:${row.name} ` }) }, 'Show ACLs') },
   {
     cell: (row) => [
-      iconButton(`Change the ${row.mechanism} password of ${row.name}`, 'edit', () => openPassword(row), writes()),
+      iconButton(`Change the ${row.mechanism} password of ${row.name}`, 'edit', () => openPasswordDialog(row), writes()),
       iconButton(
         `Delete the ${row.mechanism} credential of ${row.name}`,
         'trash',
@@ -35,7 +35,7 @@ export default function usersPage() {
     pageHeader({
       title: 'Users',
       description: 'SCRAM credentials. Users of PLAIN, OAuth, Kerberos and TLS certificates are managed elsewhere.',
-      actions: button('Add user', () => openPassword(null), writes({ symbol: 'plus', kind: 'primary' })),
+      actions: button('Add user', () => openPasswordDialog(null), writes({ symbol: 'plus', kind: 'primary' })),
     }),
     card(
       {},
@@ -54,7 +54,7 @@ export default function usersPage() {
 }
 
 /** Opens the dialog that changes the password of `credential`, or that adds a user if `credential` is null. */
-function openPassword(credential) {
+function openPasswordDialog(credential) {
   openForm({
     title: credential ? `Change the password of ${credential.name}` : 'Add user',
     action: 'Save',

@@ -21,12 +21,12 @@ export default function brokerPage(id) {
       description: broker && [brokerAddress(broker), broker.problem].filter(Boolean).join(' · '),
     }),
     whenLoaded(resource, () =>
-      broker ? content(broker) : emptyState('search', 'Not found', 'The cluster has no broker with this ID.'),
+      broker ? brokerPageContent(broker) : emptyState('search', 'Not found', 'The cluster has no broker with this ID.'),
     ),
   ];
 }
 
-function content(broker) {
+function brokerPageContent(broker) {
   const details = !isUnavailable(broker) && poll('broker', { id: broker.id }, 10);
   return [
     figures([
@@ -40,7 +40,7 @@ function content(broker) {
           card({ title: 'Log directories' }, directoryTable(logDirs)),
           card({ title: 'Configuration' }, configTable(configs)),
         ])
-      : card({}, emptyState('bad', 'The broker is down', 'Its disks and configuration appear when it is up again.')),
+      : card({}, emptyState('bad', 'The broker is down', 'The disks and the configuration appear when the broker is up again.')),
   ];
 }
 

@@ -26,7 +26,7 @@ export function labelWidth(text) {
 
 /** Draws a layout of map-layout.js. `stateOf(partition)` returns a key of `REPLICA_STYLES`, or `absent`. */
 export function drawMap(canvas, layout, stateOf) {
-  const context = prepare(canvas, layout.width, layout.height);
+  const context = prepareCanvas(canvas, layout.width, layout.height);
   context.font = labelFont();
   for (const label of layout.labels) drawLabel(context, label, layout.size);
   context.font = `600 9.5px ${token('sans')}`;
@@ -40,11 +40,11 @@ export function drawMap(canvas, layout, stateOf) {
 
 /** Draws one tile for the legend. */
 export function drawSample(canvas, style) {
-  drawTile(prepare(canvas, 14, 14), style, { x: 0, y: 0, size: 14, number: '' });
+  drawTile(prepareCanvas(canvas, 14, 14), style, { x: 0, y: 0, size: 14, number: '' });
 }
 
 /** Clears the canvas, and gives it one pixel per device pixel. */
-function prepare(canvas, width, height) {
+function prepareCanvas(canvas, width, height) {
   canvas.width = Math.round(width * devicePixelRatio);
   canvas.height = Math.round(height * devicePixelRatio);
   canvas.style.height = `${height}px`;

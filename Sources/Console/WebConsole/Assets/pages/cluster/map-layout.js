@@ -34,7 +34,7 @@ function labelledLayout(topics, { columns, left, width }) {
   const layout = { width, size, tiles: [], labels: [], height: 0 };
   for (const { name, partitions } of topics) {
     layout.labels.push({ text: name, y: layout.height, width: left - LABEL.gap });
-    layout.tiles.push(...grid(partitions, { columns, pitch, left, top: layout.height }));
+    layout.tiles.push(...tileGrid(partitions, { columns, pitch, left, top: layout.height }));
     layout.height += Math.ceil(partitions.length / columns) * pitch + topicGap;
   }
   return layout;
@@ -53,12 +53,12 @@ function denseLayouts(topics, brokers, width) {
   return new Map(
     [...hosted].map(([id, partitions]) => [
       id,
-      { ...shared, tiles: grid(partitions, { columns, pitch, left: 0, top: 0 }) },
+      { ...shared, tiles: tileGrid(partitions, { columns, pitch, left: 0, top: 0 }) },
     ]),
   );
 }
 
-function grid(partitions, { columns, pitch, left, top }) {
+function tileGrid(partitions, { columns, pitch, left, top }) {
   return partitions.map((partition, index) => ({
     partition,
     x: left + (index % columns) * pitch,

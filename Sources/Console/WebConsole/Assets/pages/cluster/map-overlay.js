@@ -9,7 +9,7 @@ import { replicaList } from '../topics/replicas.js';
 const PATHS_MAX = 36;
 
 /** Returns the centre of a replica's tile relative to the map, or undefined if the map does not show the replica. */
-function centre({ layouts, canvases }, brokerID, name) {
+function tileCentre({ layouts, canvases }, brokerID, name) {
   const [layout, canvas] = [layouts.get(brokerID), canvases.get(brokerID)];
   const tile = canvas && layout?.tiles.find(({ partition }) => partition.name === name);
   return tile && { x: canvas.offsetLeft + tile.x + layout.size / 2, y: canvas.offsetTop + tile.y + layout.size / 2 };
@@ -23,7 +23,7 @@ export function movePaths(map, moves) {
   return visible
     .filter((_, index) => index % stride === 0)
     .map(([name, move]) => {
-      const [from, to] = [centre(map, move.from, name), centre(map, move.to, name)];
+      const [from, to] = [tileCentre(map, move.from, name), tileCentre(map, move.to, name)];
       if (!from || !to) return null;
       const rise = Math.min(60, Math.abs(to.x - from.x) / 8);
       const d = `M${from.x} ${from.y}Q${(from.x + to.x) / 2} ${Math.min(from.y, to.y) - rise} ${to.x} ${to.y}`;
@@ -32,10 +32,10 @@ export function movePaths(map, moves) {
     .filter(Boolean);
 }
 
-/** The paths pass below the tiles, and the outlines of the selected partition's replicas lie above them. */
+/** The paths of leader moves pass below the tiles. The outlines of the selected replicas lie above the tiles. */
 export function overlay(map, paths, selected) {
   const outlines = selected?.replicas.map((id) => {
-    const point = centre(map, id, selected.name);
+    const point = tileCentre(map, id, selected.name);
     const size = point && map.layouts.get(id).size + 5;
     return point && h('rect', { x: point.x - size / 2, y: point.y - size / 2, width: size, height: size, rx: 5 });
   });
@@ -53,7 +53,7 @@ export function overlay(map, paths, selected) {
 
 /** Describes the selected partition. Screen readers announce it when the arrow keys change the selection. */
 export function tooltip(map, brokerID, partition, lags) {
-  const point = partition && centre(map, brokerID, partition.name);
+  const point = partition && tileCentre(map, brokerID, partition.name);
   const place = (element) => {
     const leftMax = element.offsetParent.offsetWidth - element.offsetWidth;
     element.style.left = `${Math.max(0, Math.min(point.x - element.offsetWidth / 2, leftMax))}px`;

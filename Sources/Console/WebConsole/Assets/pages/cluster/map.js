@@ -18,9 +18,9 @@ import { isUnavailable, replicaState } from './model.js';
 const NAVIGATION_KEYS = ['ArrowLeft', 'ArrowRight', 'ArrowUp', 'ArrowDown', 'Home', 'End'];
 
 /** Creates the state of the map. `cursor` is the `{ brokerID, name }` of the selected replica. */
-function createState() {
+function createMapState() {
   const state = { width: 0, canvases: new Map(), cursor: null };
-  // All cards have the same width. The redraw changes their height, which must not happen inside the callback.
+  // All cards have the same width. A redraw changes their height, so it must run outside the resize callback.
   state.observer = new ResizeObserver(([entry]) =>
     requestAnimationFrame(() => {
       state.width = Math.floor(entry.contentRect.width);
@@ -54,12 +54,12 @@ export function partitionMap(cluster, lags) {
     { title: 'Partition map', actions },
     h(
       'div.map',
-      cluster.brokers.map((broker) => brokerCard(cluster, broker, lags, tiles(state, cluster, broker, layouts))),
+      cluster.brokers.map((broker) => brokerCard(cluster, broker, lags, replicaTiles(state, cluster, broker, layouts))),
       overlay(map, paths, selected),
       tooltip(map, state.cursor?.brokerID, selected, lags),
     ),
     topics.length > 0
-      ? legend()
+      ? mapLegend()
       : h(
           'p.map-legend',
           filter
@@ -106,7 +106,7 @@ function brokerCard(cluster, broker, lags, canvas) {
   );
 }
 
-function tiles(state, cluster, broker, layouts) {
+function replicaTiles(state, cluster, broker, layouts) {
   const layout = layouts.get(broker.id);
   const select = (tile) => {
     state.cursor = tile ? { brokerID: broker.id, name: tile.partition.name } : null;
@@ -149,7 +149,7 @@ function tiles(state, cluster, broker, layouts) {
   });
 }
 
-function legend() {
+function mapLegend() {
   return h(
     'ul.map-legend',
     { key: currentTheme(), 'aria-label': 'Legend' },

@@ -19,7 +19,7 @@ export function liveCluster() {
   return live('cluster', 1, async (signal, previous) => {
     const cluster = await get('cluster', { since: previous?.version }, signal);
     const topics = cluster.topics?.map(expand) ?? previous.topics;
-    const moves = previous ? recentMoves(previous, topics, cluster.time) : new Map();
+    const moves = previous ? recentLeaderMoves(previous, topics, cluster.time) : new Map();
     return { ...cluster, topics, moves, underMinIsr: underMinIsr(topics, cluster.minInSync) };
   });
 }
@@ -37,7 +37,7 @@ function underMinIsr(topics, minInSync) {
   );
 }
 
-function expand(topic) {
+function withPartitionObjects(topic) {
   const partitions = topic.partitions.map(([leader, epoch, replicas, isr], index) => ({
     name: partitionName(topic.name, index),
     topic: topic.name,
@@ -50,7 +50,7 @@ function expand(topic) {
   return { ...topic, partitions };
 }
 
-function recentMoves(previous, topics, time) {
+function recentLeaderMoves(previous, topics, time) {
   const kept = [...previous.moves].filter(([, move]) => time - move.time < RECENT_MS);
   if (topics === previous.topics && kept.length === previous.moves.size) return previous.moves;
   const moves = new Map(kept);

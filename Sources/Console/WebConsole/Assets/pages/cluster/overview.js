@@ -31,9 +31,9 @@ export default function overviewPage() {
       const lags = (cluster.totals.underReplicated > 0 && poll('catch-up', {}, 1).data?.replicas) || [];
       return [
         setAsideNotices(),
-        summary(cluster),
+        clusterFigures(cluster),
         partitionMap(cluster, lags),
-        h('div.columns', latestEvents(), throughput(cluster)),
+        h('div.columns', latestEvents(), throughputChart(cluster)),
         unhealthyPartitions(cluster, lags),
       ];
     }),
@@ -61,7 +61,7 @@ function healthBadge({ data: cluster, error }) {
   return isOutOfDate() ? badge('neutral', 'Health unknown') : badge('good', 'Healthy');
 }
 
-function summary(cluster) {
+function clusterFigures(cluster) {
   const { brokers, totals, controllerId, quorum, history } = cluster;
   const up = brokers.filter((broker) => broker.state === 'up').length;
   // A count of zero implies that the cluster is healthy, so it is shown only with current metadata and a response from
@@ -88,7 +88,7 @@ function summary(cluster) {
   ]);
 }
 
-/** The map and the list of topics omit internal topics by default, so their share of the total is stated. */
+/** The map and the topic list omit internal topics by default, so this note counts the internal partitions. */
 function partitionsNote({ topics }) {
   const internal = sum(topics.filter(isInternal), ({ partitions }) => partitions.length);
   return internal > 0 ? `${count(internal)} internal` : `in ${plural(topics.length, 'topic')}`;
@@ -101,7 +101,7 @@ function latestEvents() {
   );
 }
 
-function throughput({ history: { times, recordsPerSecond } }) {
+function throughputChart({ history: { times, recordsPerSecond } }) {
   return card(
     { title: 'Records per second' },
     timeChart({ label: 'Records per second', times, values: recordsPerSecond, format: rate }),

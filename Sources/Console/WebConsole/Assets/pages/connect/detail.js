@@ -24,16 +24,16 @@ export default function connectorPage(name) {
       parent: { label: 'Connectors', path: ['connectors'] },
       badges: connector && [connectorBadge(connector), tag(words(connector.type))],
       description: connector?.class,
-      actions: connector && actions(target, connector.state),
+      actions: connector && connectorActionButtons(target, connector.state),
     }),
-    whenLoaded(resource, () => content(target.cluster, connector)),
+    whenLoaded(resource, () => connectorPageContent(target.cluster, connector)),
   ];
 }
 
 function progressCell({ progress }) {
   if (!progress) return UNKNOWN;
   const { activity, completed, total } = progress;
-  // The total is an estimate, which the operation can exceed.
+  // The task's total is an estimate, so the completed count can exceed the total.
   return `${activity}: ${count(completed)}${total > completed ? ` of about ${count(total)}` : ''}`;
 }
 
@@ -44,7 +44,7 @@ function taskNotices({ id, retrying, warnings }) {
   ];
 }
 
-function content(cluster, connector) {
+function connectorPageContent(cluster, connector) {
   const { trace, tasks, config, topics } = connector;
   const edit = button('Edit', () => openConnectorEditor(cluster, connector), writes({ symbol: 'edit' }));
   const failure = (title, text) => text && card({ title }, h('div.card-body', codeBlock(title, text)));
@@ -80,7 +80,7 @@ function content(cluster, connector) {
   ];
 }
 
-function actions(target, state) {
+function connectorActionButtons(target, state) {
   const request = async (action) => {
     await post('connectors/action', { ...target, action, confirm: target.name });
     return `The request to ${action} ${target.name} was accepted.`;

@@ -18,10 +18,10 @@ export const shortClassName = (name) => name?.split('.').at(-1) ?? UNKNOWN;
 
 /** Opens the editor. `connector` is the response of `GET /api/connector`, or absent for a new connector. */
 export function openConnectorEditor(cluster, connector) {
-  openSettings(new Draft(cluster, connector));
+  openSettingsDialog(new Draft(cluster, connector));
 }
 
-function openSettings(draft) {
+function openSettingsDialog(draft) {
   openForm({
     title: draft.isNew ? 'Create connector' : `Edit ${draft.name}`,
     action: 'Validate',
@@ -36,7 +36,7 @@ function openSettings(draft) {
         setTimeout(() => document.querySelector('dialog [aria-invalid="true"]')?.focus());
         throw new Error(`The configuration has ${plural(errors.length, 'error')}.`);
       }
-      openConfirmation(draft, request, changes);
+      openConfirmationDialog(draft, request, changes);
     },
   });
 }
@@ -93,7 +93,7 @@ function formView(draft) {
 }
 
 /** Returns the attributes that bind a form control to a setting of the draft. */
-function bound(draft, name) {
+function settingBinding(draft, name) {
   const change = (event) => draft.set(name, event.target.value);
   return { value: draft.values.get(name) ?? '', error: draft.error(name), oninput: change, onchange: change };
 }
@@ -120,21 +120,21 @@ function identityFields(draft) {
   const alias = selected && !plugins.some(([name]) => name === selected) ? [selected] : [];
   return [
     fieldRow(
-      textField('Name', 'name', { required: true, ...bound(draft, 'name') }),
+      textField('Name', 'name', { required: true, ...settingBinding(draft, 'name') }),
       selectField('Connector class', 'connector.class', [['', 'Select…'], ...plugins, ...alias], {
         required: true,
-        ...bound(draft, 'connector.class'),
+        ...settingBinding(draft, 'connector.class'),
         error: null,
       }),
     ),
-    // A worker reports the failure to reach an external system as an error of the class.
+    // A worker reports the failure to reach an external system as an error of `connector.class`.
     errorNotices(draft, ['connector.class']),
     error && notice('warning', error.message),
   ];
 }
 
 /** Returns true if the form shows a setting by default. Credentials count, because most connectors need them. */
-function isMain({ name, isRequired, importance, type }) {
+function isShownByDefault({ name, isRequired, importance, type }) {
   return isRequired || importance === 'HIGH' || type === 'PASSWORD' || /\.(user|username|key\.id)$/.test(name);
 }
 
@@ -146,7 +146,7 @@ function settingFields(draft, definitions) {
     const { name } = setting;
     if (draft.error(name)) return true;
     if (needle) return name.toLowerCase().includes(needle);
-    return draft.showsAll || draft.used.has(name) || isMain(setting);
+    return draft.showsAll || draft.used.has(name) || isShownByDefault(setting);
   };
   return [
     [...settings.values()]
@@ -159,25 +159,25 @@ function settingFields(draft, definitions) {
 function settingField(draft, { name, type, isRequired, documentation, default: fallback }) {
   const isSecret = type === 'PASSWORD' || draft.isHidden(name);
   const attributes = {
-    ...bound(draft, name),
+    ...settingBinding(draft, name),
     hint: [draft.isHidden(name) && 'The stored value is kept unless you replace it.', documentation]
       .filter(Boolean)
       .join(' '),
     placeholder: isRequired ? 'Required' : fallback || (type === 'LIST' ? 'Separated by commas' : null),
   };
-  // An <input> would remove the line breaks.
+  // A value with line breaks needs a <textarea>, because an <input> would remove the line breaks.
   if (draft.multiline.has(name)) return textArea(name, name, attributes);
   return textField(name, name, { ...attributes, ...(isSecret && { type: 'password', autocomplete: 'new-password' }) });
 }
 
-function openConfirmation(draft, request, changes) {
+function openConfirmationDialog(draft, request, changes) {
   const value = (text) => (text === null ? h('span.muted', 'Not set') : h('code.value', text));
   openForm({
     title: draft.isNew ? `Create ${request.name}` : `Change ${request.name}`,
     action: draft.isNew ? 'Create connector' : 'Save and restart',
     kind: 'wide at-top',
     obstacle: changes.length === 0 && 'No setting has changed.',
-    back: () => openSettings(draft),
+    back: () => openSettingsDialog(draft),
     fields: () =>
       changes.length > 0 && [
         notice(

@@ -35,7 +35,7 @@ function tasksCell({ tasks }) {
   return `${tasks.filter((task) => task.state === 'RUNNING').length} of ${tasks.length} running`;
 }
 
-function unavailable(error) {
+function workerUnavailableView(error) {
   return h(
     'div',
     { role: 'alert' },
@@ -64,7 +64,7 @@ function clusterCard({ url, error, connectors }, index) {
   return card(
     { title: url, actions },
     error
-      ? unavailable(error)
+      ? workerUnavailableView(error)
       : table({
           label: 'connectors',
           rows: connectors,

@@ -143,7 +143,7 @@ function confirmDeleteGroup({ id, type }) {
   confirmAction({
     title: 'Delete group',
     text:
-      'The group and its offsets will be deleted. Consumers that join it later start according to ' +
+      'The group and its offsets will be deleted. Consumers that join the group later start according to ' +
       `${type === 'Share' ? 'share.' : ''}auto.offset.reset.`,
     action: 'Delete group',
     typeToConfirm: id,

@@ -13,7 +13,7 @@ export default function groupsPage() {
   return [pageHeader({ title: 'Groups' }), whenLoaded(poll('groups', {}, 3), content)];
 }
 
-function content({ groups, sampledAt }) {
+function groupListContent({ groups, sampledAt }) {
   const filter = (name, label) =>
     select(
       [
@@ -32,7 +32,7 @@ function content({ groups, sampledAt }) {
       { label: 'Groups', value: count(groups.length) },
       { label: 'Rebalancing', value: count(rebalancing), tone: rebalancing > 0 && 'warning' },
       { label: 'Total lag', value: sampledAt && count(sum(groups, (group) => group.lag)), note: 'records' },
-      { label: 'Longest lag', value: sampledAt && seconds(highest(groups, 'lagSeconds')) },
+      { label: 'Longest lag', value: sampledAt && seconds(highestValue(groups, 'lagSeconds')) },
     ]),
     card(
       {},
@@ -44,11 +44,11 @@ function content({ groups, sampledAt }) {
   ];
 }
 
-const highest = (rows, name) => rows.reduce((most, row) => Math.max(most, row[name] ?? 0), 0);
+const highestValue = (rows, name) => rows.reduce((most, row) => Math.max(most, row[name] ?? 0), 0);
 
 /** The columns for lag in records, with a bar relative to the other rows, and for lag in seconds. */
 export function lagColumns(rows) {
-  const most = highest(rows, 'lag');
+  const most = highestValue(rows, 'lag');
   return [
     { ...numberColumn('Lag', (row) => row.lag), cell: (row) => h('span.with-bar', count(row.lag), bar(row.lag, most)) },
     numberColumn('Time behind', (row) => row.lagSeconds, seconds),

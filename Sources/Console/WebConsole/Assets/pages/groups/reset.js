@@ -43,18 +43,18 @@ export function openOffsetReset({ id, offsets }) {
         ...(topic && { topic }),
         ...(partitions && { partitions: parseIntegers(partitions) }),
       };
-      openPreview(id, await post('groups/preview-reset', request));
+      openPreviewDialog(id, await post('groups/preview-reset', request));
     },
   });
 }
 
-function obstacle({ active, offsets }) {
+function resetBlockedReason({ active, offsets }) {
   if (session.readOnly) return session.readOnlyReason;
   if (active) return 'The group has active members. Stop its consumers before you reset its offsets.';
   return offsets.length === 0 && 'The group has no offsets to reset.';
 }
 
-function openPreview(id, preview) {
+function openPreviewDialog(id, preview) {
   const { offsets } = preview;
   const distances = offsets.map(({ target, current }) => target - (current ?? target));
   const moved = (direction) => sum(distances, (distance) => Math.max(0, direction * distance));
@@ -63,7 +63,7 @@ function openPreview(id, preview) {
     action: 'Reset offsets',
     kind: 'wide',
     isDestructive: true,
-    obstacle: obstacle(preview),
+    obstacle: resetBlockedReason(preview),
     fields: () => [
       figures([
         { label: 'Read again', value: count(moved(-1)), note: 'records' },

@@ -18,8 +18,8 @@ export function topologyTab({ id, streams }) {
     card(
       { title: 'Topology', description },
       streams.subtopologies.length > 0
-        ? drawing(buildGraph(id, streams))
-        : emptyState('streams', 'No topology', 'No member has sent its topology yet.'),
+        ? topologyDrawing(buildGraph(id, streams))
+        : emptyState('streams', 'No topology', 'No member has sent the application’s topology yet.'),
     ),
     card({ title: 'Tasks' }, taskTable(streams.members)),
   ];
@@ -54,7 +54,7 @@ function buildGraph(application, { subtopologies, members }) {
 }
 
 /** Places every node in a row below its inputs. The number of passes is limited, so a cycle cannot loop forever. */
-function place(nodes, edges) {
+function assignNodePositions(nodes, edges) {
   for (let pass = 0; pass < nodes.length; pass += 1) {
     const upward = edges.filter(([from, to]) => to.rank <= from.rank);
     if (upward.length === 0) break;
@@ -75,12 +75,12 @@ function place(nodes, edges) {
   return { width, height: (rows.length - 1) * NODE.pitchY + NODE.height + 4 };
 }
 
-function drawing({ nodes, edges }) {
+function topologyDrawing({ nodes, edges }) {
   return h(
     'div.topology',
     h(
       'svg',
-      { ...place(nodes, edges), role: 'group', 'aria-label': 'Topology graph' },
+      { ...assignNodePositions(nodes, edges), role: 'group', 'aria-label': 'Topology graph' },
       edges.map(([from, to]) => {
         const [top, bottom] = [from.y + NODE.height, to.y - 2];
         const middle = (top + bottom) / 2;

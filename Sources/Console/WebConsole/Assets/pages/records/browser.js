@@ -70,7 +70,7 @@ export function recordBrowser(topic) {
     statusBar(reader),
     reader.error && notice('bad', reader.error.message),
     reader.warnings.map((warning) => notice('warning', warning)),
-    results(reader),
+    recordResults(reader),
   );
 }
 
@@ -157,12 +157,12 @@ function statusBar(reader) {
   );
 }
 
-function results(reader) {
+function recordResults(reader) {
   const { query, activity, records } = reader;
   const isNewestFirst = query.from === 'newest' || activity === 'following';
   const canContinue = activity !== 'following' && !reader.isAtEnd && (!isNewestFirst || Boolean(reader.error));
   return [
-    records.length > 0 ? recordTable(query.topic, isNewestFirst ? records.toReversed() : records) : placeholder(reader),
+    records.length > 0 ? recordTable(query.topic, isNewestFirst ? records.toReversed() : records) : emptyResultsPlaceholder(reader),
     activity === 'idle' &&
       query.from === 'newest' &&
       isSearch(query) &&
@@ -181,7 +181,7 @@ function results(reader) {
   ];
 }
 
-function placeholder({ activity, error, query, isAtEnd }) {
+function emptyResultsPlaceholder({ activity, error, query, isAtEnd }) {
   if (error) return null;
   if (activity === 'reading') return loading();
   if (activity === 'following') return emptyState('pulse', 'Waiting for records', 'New records appear here.');

@@ -40,7 +40,7 @@ export function openExport(query) {
       setTimeout(() => URL.revokeObjectURL(url), FILE_LIFETIME_MS);
       return headers.get('X-Export-Complete') === 'true'
         ? 'The records were exported.'
-        : 'The export is incomplete. It reached a limit, or a partition was unavailable.';
+        : 'The export is incomplete, because it reached a limit or a partition was unavailable.';
     },
   });
 }

@@ -37,7 +37,7 @@ export function recordTable(topic, records) {
             h(
               'tr.record-details',
               { key: position(record) },
-              h('td', { colspan: HEADINGS.length }, details(topic, record)),
+              h('td', { colspan: HEADINGS.length }, recordDetails(topic, record)),
             ),
         ]),
       ),
@@ -64,8 +64,8 @@ function summaryRow(record) {
     ),
     h('td', record.partition),
     h('td', record.offset),
-    h('td.mono', preview(record.key)),
-    h('td.mono', preview(record.value)),
+    h('td.mono', dataPreview(record.key)),
+    h('td.mono', dataPreview(record.value)),
   );
 }
 
@@ -77,7 +77,7 @@ function rawBytes({ text, base64 }) {
 const isPrintable = ({ text }) => typeof text === 'string' && !CONTROL_CHARACTER.test(text.slice(0, PREVIEW_LENGTH));
 
 /** One line that shows the start of a key, value or header. */
-function preview(data) {
+function dataPreview(data) {
   if (!data) return h('span.muted', 'null');
   if (data.size === 0) return h('span.muted', 'empty');
   if (data.json) {
@@ -92,7 +92,7 @@ function preview(data) {
   return [tag('Binary'), ' ', hex(rawBytes({ text: data.text?.slice(0, 48), base64: data.base64?.slice(0, 64) }))];
 }
 
-function details(topic, record) {
+function recordDetails(topic, record) {
   const { partition, offset, headers } = record;
   const link = href(['topics', topic], { tab: 'records', partition, from: 'offset', offset });
   return h(
@@ -107,7 +107,7 @@ function details(topic, record) {
         properties(
           headers.map(({ name, value }) => [
             h('span.name', name),
-            h('span.mono', value && isPrintable(value) ? value.text : preview(value)),
+            h('span.mono', value && isPrintable(value) ? value.text : dataPreview(value)),
           ]),
         ),
       ),

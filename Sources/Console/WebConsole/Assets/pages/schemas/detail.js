@@ -31,7 +31,7 @@ export default function subjectPage(subject) {
       actions: schema && button('New version', () => openRegister(schema), { symbol: 'plus', kind: 'primary' }),
     }),
     schema
-      ? h('div.schema-layout', versionList(schema), h('div.stack', versionCard(schema), references(schema)))
+      ? h('div.schema-layout', versionList(schema), h('div.stack', versionCard(schema), referencesView(schema)))
       : whenLoaded(resource),
   ];
 }
@@ -88,7 +88,7 @@ function versionCard({ versions, version, id, type, text, against, diff }) {
   );
 }
 
-function references(schema) {
+function referencesView(schema) {
   return (
     schema.references.length > 0 &&
     card(

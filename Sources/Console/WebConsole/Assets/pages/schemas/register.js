@@ -19,7 +19,7 @@ export function openRegister(base) {
     const started = { values: JSON.stringify(values) };
     check = started;
     try {
-      started.result = await post('schemas/check', request(values));
+      started.result = await post('schemas/check', schemaRequestBody(values));
     } catch (error) {
       started.error = error;
     }
@@ -48,17 +48,17 @@ export function openRegister(base) {
         hint: 'Optional. One name=subject:version per line.',
       }),
       h('div.actions', button('Check compatibility', runCheck)),
-      check && (!('schema' in values) || JSON.stringify(values) === check.values) && verdict(check),
+      check && (!('schema' in values) || JSON.stringify(values) === check.values) && compatibilityNotice(check),
     ],
     submit: async (values) => {
-      const { id, version } = await post('schemas/register', request(values));
+      const { id, version } = await post('schemas/register', schemaRequestBody(values));
       navigate(['schemas', values.subject], { version });
       return `The schema is version ${version} of ${values.subject}, and has the ID ${id}.`;
     },
   });
 }
 
-function request({ references, ...values }) {
+function schemaRequestBody({ references, ...values }) {
   return {
     ...values,
     references: parsePairs(references).map(([name, target]) => {
@@ -69,7 +69,7 @@ function request({ references, ...values }) {
   };
 }
 
-function verdict({ result, error }) {
+function compatibilityNotice({ result, error }) {
   if (error) return notice('bad', error.message);
   if (!result) return notice('info', 'Checking…');
   if (result.compatible) return notice('good', 'The schema is compatible.');

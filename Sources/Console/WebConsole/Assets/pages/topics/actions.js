@@ -65,7 +65,7 @@ export function openAddPartitions({ name, partitions }) {
 /** Returns true if changing this setting can delete records. */
 const deletesRecords = (setting) => /retention|cleanup\.policy/.test(setting);
 
-async function configure(name, setting, value) {
+async function changeTopicSetting(name, setting, value) {
   await post('topics/configure', { name, configs: { [setting]: value }, confirm: name });
   return `${setting} was changed.`;
 }
@@ -78,7 +78,7 @@ export function openEditSetting(topic, config) {
       textField(h('code', config.name), 'value', { value: config.value ?? '' }),
       deletesRecords(config.name) && notice('warning', 'This change can make the brokers delete records.'),
     ],
-    submit: ({ value }) => configure(topic, config.name, value),
+    submit: ({ value }) => changeTopicSetting(topic, config.name, value),
   });
 }
 
@@ -92,7 +92,7 @@ export function confirmRestoreDefault(topic, config) {
       deletesRecords(config.name) && 'This change can make the brokers delete records.',
     ],
     action: 'Restore',
-    submit: () => configure(topic, config.name, null),
+    submit: () => changeTopicSetting(topic, config.name, null),
   });
 }
 
@@ -111,7 +111,7 @@ export function confirmProtection(topic) {
       : 'Users with the permission will again be able to delete this topic and its records.',
     action: protects ? 'Protect topic' : 'Remove protection',
     isDestructive: !protects,
-    submit: () => configure(topic.name, PROTECTION, protects ? 'true' : null),
+    submit: () => changeTopicSetting(topic.name, PROTECTION, protects ? 'true' : null),
   });
 }
 

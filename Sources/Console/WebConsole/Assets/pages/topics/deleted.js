@@ -30,7 +30,7 @@ const COLUMNS = [
       !topic.restoring &&
       h(
         'span.nowrap',
-        button('Undelete', () => openUndelete(topic), writes()),
+        button('Undelete', () => openUndeleteDialog(topic), writes()),
         ' ',
         button('Purge', () => confirmPurge(topic), writes()),
       ),
@@ -60,7 +60,7 @@ export function deletedTopicsPage() {
   ];
 }
 
-function openUndelete(topic) {
+function openUndeleteDialog(topic) {
   const { name, id } = topic;
   openForm({
     title: 'Undelete topic',

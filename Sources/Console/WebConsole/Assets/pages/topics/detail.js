@@ -45,10 +45,10 @@ export default function topicPage(name) {
     }),
     whenLoaded(resource, () =>
       tabs([
-        { id: 'overview', label: 'Overview', view: () => overview(topic) },
+        { id: 'overview', label: 'Overview', view: () => overviewTab(topic) },
         { id: 'records', label: 'Records', view: () => recordBrowser(topic) },
         { id: 'groups', label: 'Groups', count: topic.groups.length, view: () => card({}, groupTable(topic)) },
-        { id: 'configuration', label: 'Configuration', view: () => card({}, configuration(topic)) },
+        { id: 'configuration', label: 'Configuration', view: () => card({}, configurationTab(topic)) },
         { id: 'timeline', label: 'Timeline', view: () => timeline({ topic: name }) },
         { id: 'diagnosis', label: 'Diagnosis', view: () => diagnosis('topic', name) },
       ]),
@@ -63,7 +63,7 @@ function healthBadge(partitions) {
   });
 }
 
-function overview(topic) {
+function overviewTab(topic) {
   const { times } = topic.history;
   const chart = (label, name, format) =>
     card(
@@ -130,11 +130,11 @@ function groupTable({ groups }) {
   });
 }
 
-function configuration({ name, configs }) {
+function configurationTab({ name, configs }) {
   if (!configs) {
     return emptyState(
       'lock',
-      'You do not have permission to see this',
+      'You do not have permission to see this data',
       'The configuration requires the DescribeConfigs operation on the topic.',
     );
   }

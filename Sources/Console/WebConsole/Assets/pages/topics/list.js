@@ -43,7 +43,7 @@ export default function topicsPage() {
   ];
 }
 
-function content({ topics, sampledAt }) {
+function topicListContent({ topics, sampledAt }) {
   const showsInternal = param('internal') === 'true';
   const rows = topics.filter((topic) => showsInternal || !isInternal(topic));
   const sampled = (name) => (sampledAt ? sum(rows, (topic) => topic[name]) : null);
