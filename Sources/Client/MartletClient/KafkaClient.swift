@@ -32,7 +32,7 @@ public struct KafkaClient: Sendable {
 
     /// Runs `body` with a producer, and then waits until all its records are delivered.
     ///
-    /// If the task is cancelled, that wait lasts at most ``KafkaConfiguration/shutdownTimeout``.
+    /// If the task is cancelled, the method waits for delivery for at most ``KafkaConfiguration/shutdownTimeout``.
     ///
     /// - Parameters:
     ///   - transactionalID: The ID that enables transactions, or nil to use the `transactional.id` property. Before

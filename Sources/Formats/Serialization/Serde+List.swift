@@ -30,8 +30,9 @@ extension Serde {
 
 /// The two layouts of a list. All counts, indexes and lengths are big-endian 32-bit integers.
 ///
-/// - Fixed-size elements: the byte 0, the number of nulls, their indexes, the size, and the other elements.
-/// - Variable-size elements: the byte 1, the size, and each element after its length, which is -1 for null.
+/// - Fixed-size elements: the byte 0, the number of nulls, their indexes, the list's length, and the non-null elements.
+/// - Variable-size elements: the byte 1, the list's length, and each element preceded by its size, which is -1 for
+///   null.
 private struct ListFormat<Element>: Sendable {
     let element: Serde<Element>
 
@@ -58,7 +59,7 @@ private struct ListFormat<Element>: Sendable {
         return bytes
     }
 
-    /// Every element consumes input, so a corrupt size cannot cause a large allocation or a long loop.
+    /// Decodes a list. Every element consumes input, so a corrupt count cannot cause a large allocation or a long loop.
     func deserialize(_ bytes: [UInt8], context: SerializationContext) throws -> [Element?] {
         var rest = bytes[...]
         func take(_ count: Int) throws -> ArraySlice<UInt8> {

@@ -84,7 +84,7 @@ public struct SerializationError: Error, Hashable, Sendable, CustomStringConvert
     public init(_ description: String) { self.description = description }
 }
 
-/// A type with a default serde, which APIs use when the caller does not pass one.
+/// A type with a default serde, which APIs use when the caller does not pass a serde.
 ///
 /// ```swift
 /// extension Order: DefaultSerdeProviding {

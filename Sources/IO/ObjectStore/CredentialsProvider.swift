@@ -8,7 +8,8 @@ internal import TextFormats
 /// environment variables, a web identity token, the shared credentials file, the container's role and the role of the
 /// EC2 instance.
 struct CredentialsProvider {
-    /// How long credentials are reused. AWS publishes new temporary ones at least five minutes before the old expire.
+    /// How long credentials are cached. AWS issues new temporary credentials at least five minutes before the old
+    /// credentials expire.
     private static let lifetime = Duration.seconds(120)
 
     private let http: any ObjectStoreEnvironment
@@ -21,10 +22,10 @@ struct CredentialsProvider {
         self.http = http
     }
 
-    /// The credentials that were used last, without a request for new ones.
+    /// The configured or cached credentials. Reading this property never requests new credentials.
     var latest: AWSCredentials? { configuration.credentials ?? cached?.credentials }
 
-    /// - Parameter now: the time of a monotonic clock.
+    /// Returns the credentials, and reloads them if the cached credentials have expired. `now` is a monotonic time.
     mutating func credentials(at now: Duration) throws(ObjectStoreError) -> AWSCredentials {
         if let configured = configuration.credentials { return configured }
         if let cached, now < cached.expiry { return cached.credentials }
@@ -102,7 +103,7 @@ struct CredentialsProvider {
             accessKey: key, secretKey: secret, sessionToken: response.element("SessionToken"))
     }
 
-    /// Uses version 2 of the instance metadata service.
+    /// Fetches the credentials of the EC2 instance's role from the instance metadata service (IMDSv2).
     private func instanceCredentials() throws(ObjectStoreError) -> AWSCredentials {
         let base = environment["AWS_EC2_METADATA_SERVICE_ENDPOINT"] ?? "http://169.254.169.254"
         let server = "the EC2 metadata service (the last source of AWS credentials)"

@@ -15,7 +15,7 @@ package protocol ObjectStoreEnvironment {
 }
 
 extension ObjectStoreEnvironment {
-    /// - Parameter server: the name of the server in error messages. A URL may contain secrets.
+    /// Performs a request. Error messages use the name `server` instead of the URL, which may contain secrets.
     func perform(_ request: HTTPClientRequest, to server: String, isCancellable: Bool = true)
         throws(ObjectStoreError) -> HTTPClientResponse
     {

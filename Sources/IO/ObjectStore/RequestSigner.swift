@@ -18,7 +18,7 @@ package struct AWSCredentials: Sendable {
     }
 }
 
-/// AWS Signature Version 4 for S3, with the signature in the Authorization header.
+/// A signer that adds an AWS Signature Version 4 to the Authorization header of S3 requests.
 struct RequestSigner {
     let region: String
     /// The value of the Host header.
@@ -55,7 +55,7 @@ struct RequestSigner {
             try SHA256.hash(SharedBytes(utf8: canonical.joined(separator: "\n"))))
         let scopeParts = [String(time.prefix(8)), region, "s3", "aws4_request"]
         let scope = scopeParts.joined(separator: "/")
-        // The signing key is derived by a chain of HMACs, and the signature is one more link of that chain.
+        // A chain of HMACs derives the signing key, and the last HMAC in this loop computes the signature.
         var signature = SharedBytes(utf8: "AWS4" + credentials.secretKey)
         for text in scopeParts + ["AWS4-HMAC-SHA256\n\(time)\n\(scope)\n\(requestHash)"] {
             signature = try SHA256.hmac(SharedBytes(utf8: text), key: signature)
@@ -71,7 +71,7 @@ struct RequestSigner {
 }
 
 extension HTTPClientResponse {
-    /// Returns the text of the first XML element with this name. AWS's responses need no more parsing than that.
+    /// Returns the text of the first XML element with this name. AWS's responses do not need a full XML parser.
     func element(_ name: String) -> String? {
         let pieces = body.array.split(separator: UInt8(ascii: "<"))
         guard let piece = pieces.first(where: { $0.starts(with: "\(name)>".utf8) }) else {

@@ -4,7 +4,7 @@ internal import HTTP
 internal import Model
 internal import Ports
 
-/// A client of one S3 bucket. Each method blocks and makes one attempt.
+/// A client of one S3 bucket. Each method blocks, and does not retry a failed request.
 package final class S3Client {
     private struct Operation {
         var method: String
@@ -54,7 +54,7 @@ package final class S3Client {
         ].filter { !$0.value.isEmpty }
     }
 
-    /// Throws if the bucket is missing or the credentials are wrong. A policy that only allows writing passes.
+    /// Throws if the bucket is missing or the credentials are wrong. Credentials that may only write pass this check.
     package func checkAccess() throws(ObjectStoreError) {
         let operation = Operation(
             method: "GET", key: "", query: ["list-type": "2", "max-keys": "1"],
@@ -71,7 +71,7 @@ package final class S3Client {
 
     package func putObject(_ key: String, _ body: SharedBytes) throws(ObjectStoreError) {
         let operation = Operation(method: "PUT", key: key, headers: objectHeaders, body: body)
-        // A web server that is not S3 may also return the status 200, and the data would then be lost.
+        // The entity tag is required, because a web server other than S3 may return 200 without storing the data.
         _ = try perform(operation) { $0.header("ETag") }
     }
 
@@ -82,7 +82,7 @@ package final class S3Client {
         return try perform(operation) { $0.element("UploadId") }
     }
 
-    /// Uploads a part, whose numbers start at 1, and returns its entity tag.
+    /// Uploads one part of a multipart upload, and returns the part's entity tag. Part numbers start at 1.
     package func uploadPart(_ key: String, upload: String, number: Int, _ body: SharedBytes)
         throws(ObjectStoreError) -> String
     {
@@ -101,7 +101,7 @@ package final class S3Client {
         let body = SharedBytes(
             utf8: "<CompleteMultipartUpload>\(parts.joined())</CompleteMultipartUpload>")
         let operation = Operation(method: "POST", key: key, query: ["uploadId": upload], body: body)
-        // S3 sends the status 200 before it knows the outcome, so only the body shows success.
+        // S3 sends the status 200 before the upload is complete, so only the response body shows success.
         _ = try perform(operation) { $0.element("ETag") }
     }
 
@@ -117,7 +117,7 @@ package final class S3Client {
         guard response.isSuccess else { throw failure(of: operation, response) }
     }
 
-    /// Performs an operation that has succeeded only if its response has the value that `read` returns.
+    /// Performs an operation and returns the value that `read` finds in the response. Throws if the value is missing.
     private func perform(_ operation: Operation, reading read: (HTTPClientResponse) -> String?)
         throws(ObjectStoreError) -> String
     {

@@ -6,7 +6,7 @@ package struct S3Configuration: Sendable {
     package var endpoint: String?
     /// Whether the bucket is in the URL's path rather than in its host.
     package var usesPathStyle = true
-    /// If nil, the client searches for credentials as the AWS SDKs do.
+    /// The credentials that sign requests. If they are nil, the client searches for credentials as the AWS SDKs do.
     package var credentials: AWSCredentials?
     /// The session name for a web identity role, unless `AWS_ROLE_SESSION_NAME` is set.
     package var roleSessionName = "martlet"

@@ -15,7 +15,8 @@ extension DateFormat {
             case .text(let literal): guard rest.take(literal) else { return nil }
             case .field(let letter, let width):
                 rest = rest.drop { $0 == UInt8(ascii: " ") || $0 == UInt8(ascii: "\t") }
-                // The width limits a number only if another number follows without a separator.
+                // The pattern's field width limits the digits only if another numeric field follows without a
+                // separator.
                 let isLimited = index + 1 < tokens.count && tokens[index + 1].isNumeric
                 let isValid =
                     token.isNumeric
@@ -38,7 +39,8 @@ extension DateFormat.Token {
 
 /// The calendar fields that a text has supplied so far.
 private struct ParsedFields {
-    /// The most digits of a field. It keeps the arithmetic within 128 bits and `CivilDate` within its range.
+    /// The maximum number of digits in a field. The limit keeps the arithmetic within 128 bits and `CivilDate` within
+    /// its range.
     private static let digitsMax = 10
     private static let zoneHours: KeyValuePairs<String, Int64> = [
         "UTC": 0, "Coordinated Universal Time": 0, "EST": -5, "EDT": -4, "CST": -6, "CDT": -5,
@@ -59,7 +61,8 @@ private struct ParsedFields {
         var days = CivilDate(year: fullYear, month: (month - 1).floorModulo(12) + 1, day: day)
             .daysSince1970
         if hasWeekYear {
-            // `SimpleDateFormat` ignores the month and the day, and selects the Sunday that starts the first week.
+            // Given a week-based year, `SimpleDateFormat` ignores the month and the day, and selects the Sunday that
+            // starts the first week.
             guard !hasWeek else { return nil }
             let first = CivilDate(year: year, month: 1, day: 1)
             days = first.daysSince1970 - first.weekday % 7

@@ -5,9 +5,9 @@ internal import TextFormats
 public struct DateFormat: Sendable {
     /// The library whose pattern letters apply.
     public enum Dialect: Sendable {
-        /// `SimpleDateFormat`, which Kafka's transforms use. Weeks start on Sunday, and `Y` is the week's year.
+        /// `SimpleDateFormat`, which Kafka's transforms use. Weeks start on Sunday, and `Y` is the week-based year.
         case simpleDateFormat
-        /// Joda-Time, which `path.format` uses. Weeks follow ISO 8601, `Y` is the year and `x` is the week's year.
+        /// Joda-Time, which `path.format` uses. Weeks follow ISO 8601, `Y` is the year and `x` is the week-based year.
         case joda
 
         fileprivate var letters: String {
@@ -47,7 +47,7 @@ public struct DateFormat: Sendable {
             if letter == "'", rest.first != "'" {
                 isQuoted.toggle()
             } else if isQuoted || !(letter.isASCII && letter.properties.isAlphabetic) {
-                // Two consecutive quotes stand for one.
+                // Two consecutive single quotes represent one literal quote.
                 if letter == "'" { rest.removeFirst() }
                 tokens.append(.text(String(letter)))
             } else {
@@ -68,7 +68,7 @@ public struct DateFormat: Sendable {
         }
     }
 
-    /// Creates a format from a pattern that is part of the program.
+    /// Creates a format from a string literal. An invalid pattern is a programming error and stops the process.
     public init(constant pattern: StaticString, dialect: Dialect = .simpleDateFormat) {
         do { try self.init(pattern.description, dialect: dialect) } catch {
             preconditionFailure(error.reason)

@@ -20,7 +20,7 @@ public struct TimeZone: Sendable {
             self.init(id: id, rules: ZoneRules(fixedOffset: offset / 1_000))
             return
         }
-        // A name cannot leave the directory, because it cannot contain a dot.
+        // A zone name must not contain a dot, so that it cannot refer to a file outside the zone directory.
         let isName = id.allSatisfy {
             $0.isASCII && ($0.isLetter || $0.isNumber || "/_+-".contains($0))
         }

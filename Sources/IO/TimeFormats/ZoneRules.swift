@@ -27,7 +27,7 @@ struct ZoneRules: Sendable {
             let end = zip(counts, sizes).reduce(start + Self.headerSize) { $0 + $1.0 * $1.1 }
             return end <= file.count && counts[4] > 0 ? (counts[3], counts[4], end) : nil
         }
-        // The first block repeats the data with 32-bit times.
+        // The parser skips the first data block, which holds the same data with 32-bit times.
         guard let first = block(at: 0, timeSize: 4), let data = block(at: first.end, timeSize: 8)
         else { return nil }
         let times = first.end + Self.headerSize
@@ -86,7 +86,7 @@ private struct RecurringRule {
     private let start: Change
     private let end: Change
 
-    /// Returns nil if the text has no daylight saving rule.
+    /// Parses the footer of a TZif file. Returns nil if the footer has no daylight saving rule.
     init?(_ footer: ArraySlice<UInt8>) {
         var text = footer
         Self.skipName(&text)

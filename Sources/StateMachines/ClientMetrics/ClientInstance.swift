@@ -3,10 +3,10 @@ internal import Model
 
 /// The union of all subscriptions that match one client instance.
 public struct MergedSubscription: Equatable, Sendable {
-    /// A checksum of the other fields and the instance ID. All brokers compute the same value, so a client can push to
-    /// any of them.
+    /// A checksum of the other fields and the instance ID. All brokers compute the same value, so a client can push its
+    /// metrics to any broker.
     public let id: Int32
-    /// The sorted name prefixes of the requested metrics. `["*"]` requests all metrics, and an empty list none.
+    /// The sorted name prefixes of the requested metrics. `["*"]` requests all metrics, and `[]` requests no metrics.
     public let metrics: [String]
     public let pushIntervalMs: Int32
 
@@ -14,7 +14,7 @@ public struct MergedSubscription: Equatable, Sendable {
         let all = ClientMetricsSubscription.allMetrics
         let prefixes = Set(matching.flatMap(\.metrics))
         metrics = prefixes.contains(all) ? [all] : prefixes.sorted()
-        // As in Kafka, the default interval is also the longest.
+        // As in Kafka, the push interval never exceeds the default interval.
         pushIntervalMs = matching.reduce(ClientMetricsSubscription.defaultIntervalMs) {
             min($0, $1.intervalMs)
         }
@@ -37,7 +37,7 @@ public struct MergedSubscription: Equatable, Sendable {
 
 /// The state of one client instance, like Kafka's `ClientMetricsInstance`.
 struct ClientInstance: Sendable {
-    /// The protocol state. It starts again when the subscriptions change or the client uses a new connection.
+    /// The instance's protocol state, which is reset when the subscriptions change or the client uses a new connection.
     struct Session: Sendable {
         let subscription: MergedSubscription
         let subscriptionsVersion: Int
@@ -55,7 +55,8 @@ struct ClientInstance: Sendable {
             self.connection = connection
         }
 
-        /// Returns true, and records the time, unless the request follows the previous one within the push interval.
+        /// Returns false if the subscription request follows the previous request within the push interval. Otherwise,
+        /// records the time and returns true.
         mutating func admitSubscriptionRequest(at now: Instant) -> Bool {
             // After these two errors, a client must request its subscription again immediately.
             let isRetry =
@@ -65,8 +66,8 @@ struct ClientInstance: Sendable {
             return true
         }
 
-        /// Returns true, and records the time, unless the push follows the previous one within the push interval. The
-        /// first push after a subscription request may be early, because clients add jitter.
+        /// Returns false if the push follows the previous push within the push interval. Otherwise, records the time
+        /// and returns true. The first push after a subscription request may be early, because clients add jitter.
         mutating func admitPush(at now: Instant) -> Bool {
             guard !hasPushed || hasIntervalElapsed(at: now) else { return false }
             (lastRequestAt, hasPushed) = (now, true)

@@ -32,9 +32,9 @@ public struct ClientMetricsManager: Sendable {
 
     /// The codecs that clients may use, in order of preference.
     public static let acceptedCodecs: [CompressionCodec] = [.zstd, .lz4, .gzip, .snappy]
-    /// The maximum number of client instances. At the limit, the least recently used ones are evicted.
+    /// The maximum number of client instances. At the limit, the least recently used instances are evicted.
     static let instancesMax = 16_384
-    /// An instance expires after three push intervals without a request, but not before this time.
+    /// The minimum time for which an idle instance is kept. Otherwise, an instance expires after three push intervals.
     static let expiryMin = Duration.seconds(60)
     private static let expiryCheckInterval = Duration.seconds(1)
 
@@ -79,7 +79,7 @@ public struct ClientMetricsManager: Sendable {
         return session.subscription
     }
 
-    /// Validates a PushTelemetry request, and returns what is needed to decode its payload.
+    /// Validates a PushTelemetry request, and returns the parameters for decoding its payload.
     public mutating func admit(
         _ push: TelemetryPush, _ client: ClientAttributes, now: Instant
     ) throws(Rejection) -> (subscription: MergedSubscription, codec: CompressionCodec) {
@@ -110,7 +110,7 @@ public struct ClientMetricsManager: Sendable {
         return (session.subscription, codec)
     }
 
-    /// Replaces an instance's series with those of an admitted push. Returns the number of data points that were
+    /// Replaces an instance's series with the series of an admitted push. Returns the number of data points that were
     /// dropped because of a limit.
     public mutating func store(_ metrics: PushedMetrics, of id: UUID, _ client: ClientAttributes)
         -> Int

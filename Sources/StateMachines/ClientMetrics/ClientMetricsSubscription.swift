@@ -77,7 +77,7 @@ public struct ClientMetricsSubscription: Sendable {
                 code: .invalidConfig,
                 message: "Illegal client matching pattern: \(entry). \(reason)")
         }
-        // The entry has no comma, so parsing a part as a list only trims it.
+        // The entry contains no comma, so the list parser only trims the whitespace around each part.
         let parts = entry.split(separator: "=").map { SettingKind.entries(String($0)).first ?? "" }
         guard parts.count == 2, let selector = Selector(rawValue: parts[0]) else {
             let names = Selector.allCases.map(\.rawValue).joined(separator: ", ")

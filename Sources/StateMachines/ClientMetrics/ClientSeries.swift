@@ -21,7 +21,8 @@ public struct ClientSeries: Hashable, Sendable {
     public let isCounter: Bool
 
     /// Converts an OpenTelemetry name and attributes. For example, `org.apache.kafka.producer.record.queue.time.avg`
-    /// becomes `kafka_client_producer_record_queue_time_avg`. Of two attributes with one name, the later is used.
+    /// becomes `kafka_client_producer_record_queue_time_avg`. If two attributes have the same name, the later attribute
+    /// is used.
     ///
     /// Returns nil if the series exceeds a size limit.
     init?(metric: String, attributes: [Label], isCounter: Bool) {
@@ -37,7 +38,7 @@ public struct ClientSeries: Hashable, Sendable {
         for attribute in attributes {
             // A label name must start with a letter.
             let name = Self.sanitized(attribute.name.utf8.drop { !Self.isLetter($0) })
-            // Prometheus treats an empty value as a missing label, so keeping one could duplicate a series.
+            // Prometheus treats an empty value as a missing label, so an empty label could cause a duplicate series.
             guard !name.isEmpty, !attribute.value.isEmpty, !Self.reservedLabels.contains(name)
             else { continue }
             values[name] = attribute.value

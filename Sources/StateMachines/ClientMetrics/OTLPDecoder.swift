@@ -58,7 +58,8 @@ private struct OTLPDecoder {
     /// The attributes of the current `Resource`, such as the client's group ID.
     var resourceAttributes: [ClientSeries.Label] = []
 
-    /// Reads a `ResourceMetrics`: 1 is the `Resource`, and 2 is a `ScopeMetrics`, whose field 2 is a `Metric`.
+    /// Reads a `ResourceMetrics` message. Field 1 is the `Resource`. Field 2 is a `ScopeMetrics` message, whose field 2
+    /// is a `Metric`.
     mutating func readResourceMetrics(_ message: Message) throws {
         var attributes: [ClientSeries.Label] = []
         try Self.forEach(field: 1, in: message) { resource in
@@ -74,8 +75,9 @@ private struct OTLPDecoder {
         }
     }
 
-    /// Reads a `Metric`: 1 is the name, 5 a `Gauge` and 7 a `Sum`. Field 1 of both is a data point. In a `Sum`, 2 is
-    /// the aggregation temporality and 3 is the monotonic flag.
+    /// Reads a `Metric` message. Field 1 is the name, field 5 is a `Gauge` and field 7 is a `Sum`. In a `Gauge` or a
+    /// `Sum`, field 1 is a data point. In a `Sum`, field 2 is the aggregation temporality and field 3 is the monotonic
+    /// flag.
     private mutating func readMetric(_ message: Message) throws {
         var metric = Metric()
         var data = Message()
@@ -101,7 +103,7 @@ private struct OTLPDecoder {
         }
     }
 
-    /// Reads a `NumberDataPoint`: 4 is a double, 6 is an integer, and 7 is an attribute.
+    /// Reads a `NumberDataPoint` message. Field 4 is a double, field 6 is an integer, and field 7 is an attribute.
     private mutating func readPoint(_ message: Message, of metric: Metric) throws {
         guard points.count < PushedMetrics.pointsMax else { return droppedCount += 1 }
         var attributes = resourceAttributes
@@ -122,8 +124,8 @@ private struct OTLPDecoder {
         points.append(.init(series: series, value: value, isDelta: metric.isDelta))
     }
 
-    /// Reads a `KeyValue`: 1 is the key, and 2 is an `AnyValue`. Arrays, maps and bytes have an empty value. The list
-    /// grows to at most one entry above the limit, which is enough to reject the series.
+    /// Reads a `KeyValue` message. Field 1 is the key, and field 2 is an `AnyValue`. Arrays, maps and bytes become an
+    /// empty value. `list` grows to at most one entry above the label limit, which is enough to reject the series.
     private static func readAttribute(_ message: Message, into list: inout [ClientSeries.Label])
         throws
     {

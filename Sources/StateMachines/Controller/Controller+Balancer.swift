@@ -13,7 +13,7 @@ public struct BalancerRoundReport: Sendable {
     public let unregisteredBrokers: [BrokerID]
     /// A plan that the driver must compute and pass to `acceptPlan`.
     public let planningJob: BalancerPlanningJob?
-    /// The time until the next round, or nil if none is needed until a broker config changes.
+    /// The time until the next round, or nil if no round is needed until a broker config changes.
     public let nextRoundDelay: Duration?
 }
 
@@ -33,12 +33,12 @@ extension Controller {
 
     /// Runs one round of the balancer. Its cost is bounded, and does not grow with the number of partitions.
     ///
-    /// - Parameter isPlanning: True while the driver computes a plan. The round then requests no other.
+    /// - Parameter isPlanning: True while the driver computes a plan. The round then requests no further plan.
     /// - Throws: NOT_CONTROLLER on a standby controller.
     public mutating func runBalancerRound(
         now: Instant, isPlanning: Bool
     ) throws(ControllerError) -> ControllerResult<BalancerRoundReport> {
-        // The session is moved out and back, so that its queue is not copied.
+        // The session is moved into the round and back afterwards, to avoid a copy of its queue.
         guard let session = active?.balancer.take(now: now) else { throw notControllerError }
         var round = makeRound(session, now: now)
         defer { active?.balancer = round.session }
@@ -120,7 +120,7 @@ extension BrokerRegistration {
 }
 
 extension BalancerSession {
-    /// Returns this session and leaves an empty one in its place.
+    /// Returns this session and replaces it with an empty session.
     fileprivate mutating func take(now: Instant) -> BalancerSession {
         defer { self = BalancerSession(now: now) }
         return self

@@ -19,7 +19,7 @@ extension KafkaAdmin {
         }
     }
 
-    /// Deletes exactly these ACLs, and returns those that existed.
+    /// Deletes exactly these ACLs, and returns the ACLs that existed.
     @discardableResult
     public func deleteACLs(_ acls: [ACL]) async throws -> [ACL] {
         let filters = acls.map(\.binding).map {
@@ -66,7 +66,8 @@ extension KafkaAdmin {
 
     /// Cancels a partition's reassignment, and restores its previous replicas.
     ///
-    /// - Throws: ``KafkaError`` with the protocol error `NO_REASSIGNMENT_IN_PROGRESS` if it has none.
+    /// - Throws: ``KafkaError`` with the protocol error `NO_REASSIGNMENT_IN_PROGRESS` if the partition is not being
+    ///   reassigned.
     public func cancelReassignment(of partition: TopicPartition) async throws {
         try await alterReassignment(of: partition, replicas: nil)
     }

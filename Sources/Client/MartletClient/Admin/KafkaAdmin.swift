@@ -4,10 +4,10 @@ internal import Model
 
 /// A client that manages topics, consumer groups, ACLs, quotas and reassignments.
 ///
-/// Obtain one from ``KafkaClient/withAdmin(_:)``. Any number of tasks may share it. Each method retries transient
-/// failures until ``KafkaConfiguration/operationTimeout``, and throws ``KafkaError`` or `CancellationError`. A
-/// cancelled change may still take effect. Brokers learn of a change asynchronously, so a read that follows it may be
-/// stale.
+/// Obtain an admin client from ``KafkaClient/withAdmin(_:)``. Any number of tasks may share the client. Each method
+/// retries transient failures until ``KafkaConfiguration/operationTimeout``, and throws ``KafkaError`` or
+/// `CancellationError`. A cancelled change may still take effect. Brokers receive changes asynchronously, so a read
+/// that follows a change may return stale data.
 public final class KafkaAdmin: Sendable {
     let base: Admin
     private let thread: ClientThread
@@ -121,7 +121,7 @@ public final class KafkaAdmin: Sendable {
             try await translatingErrors { try await base.describeGroup(Identifier(id)) })
     }
 
-    /// Deletes a group that has no members, with its offsets.
+    /// Deletes a group that has no members, together with its committed offsets.
     public func deleteGroup(_ id: String) async throws {
         if let failure = try Self.only(await base.deleteGroups([Identifier(id)])).failure {
             throw failure.publicError

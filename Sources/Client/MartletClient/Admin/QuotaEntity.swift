@@ -3,7 +3,7 @@ internal import Model
 
 /// The clients to which a quota applies: a user, a client ID, both, or an IP address (KIP-546).
 public struct QuotaEntity: Hashable, Sendable {
-    /// One user, client ID or address, or the default for those that have no quota of their own.
+    /// A specific user, client ID or address, or the default entity, whose quota applies if no specific quota exists.
     public enum Name: Hashable, Sendable {
         case named(String)
         case `default`

@@ -28,14 +28,14 @@ public struct KafkaConfiguration: Sendable {
     /// How long a consumer may take to commit and leave its group at the end of its scope, and how long a cancelled
     /// producer may take to deliver its buffered records.
     public var shutdownTimeout = Duration.seconds(30)
-    /// The receiver of warnings, which any thread can call. By default, warnings go to standard error.
+    /// The handler for warnings, which the client may call on any thread. By default, warnings go to standard error.
     ///
     /// A warning reports that a consumer has skipped records, has found its topic deleted or recreated, or has lost its
     /// group membership, or that a Kerberos ticket or an OAuth token that is still valid cannot be renewed.
     public var onWarning: @Sendable (String) -> Void = {
         HostProcess.writeError("warning: \($0)\n")
     }
-    /// Settings under Kafka's property names.
+    /// Additional settings, keyed by Kafka's property names.
     public var properties: [String: String] = [:]
 
     public init(bootstrapServers: [String]) { self.bootstrapServers = bootstrapServers }
@@ -48,7 +48,8 @@ public struct KafkaConfiguration: Sendable {
 }
 
 extension KafkaConfiguration {
-    /// The settings of producers. Nil selects the property or, if that is unset, the default.
+    /// The settings of producers. A nil field uses its Kafka property or, if the property is unset, the default. Each
+    /// field's comment gives the property and the default in parentheses.
     public struct ProducerOptions: Hashable, Sendable {
         /// The replicas that must have a record before it counts as written (`acks`, all).
         public var acks: Acks?
@@ -64,7 +65,7 @@ extension KafkaConfiguration {
         public var transactionTimeout: Duration?
     }
 
-    /// The settings of consumers. Nil selects the property or, if that is unset, the default.
+    /// The settings of consumers. A nil field uses its Kafka property or, if the property is unset, the default.
     public struct ConsumerOptions: Hashable, Sendable {
         /// Where to start in a partition without a committed offset (`auto.offset.reset`, latest).
         public var offsetReset: OffsetReset?
@@ -115,7 +116,7 @@ extension KafkaConfiguration {
 
     /// TLS settings with PEM files. For other formats, use the `ssl.*` properties.
     public struct TLS: Sendable {
-        /// A file with the certificate authorities to trust, or nil for those of the system.
+        /// A file with the certificate authorities to trust, or nil to use the system's trust store.
         public var trustedCertificatesFile: String?
         /// A file with the client's private key and certificate chain for mutual TLS, or nil.
         public var identityFile: String?
@@ -145,7 +146,7 @@ extension KafkaConfiguration {
             SASL(mechanism: "SCRAM-SHA-512", username: username, password: password)
         }
 
-        /// A mirror without the password, which keeps it out of logs.
+        /// A mirror that omits the password, so that the password does not appear in logs.
         public var customMirror: Mirror {
             Mirror(self, children: ["mechanism": mechanism, "username": username])
         }

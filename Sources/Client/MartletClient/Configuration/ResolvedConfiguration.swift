@@ -5,10 +5,11 @@ internal import SASL
 internal import Settings
 public import TextFormats
 
-/// A validated `KafkaConfiguration`. Typed fields become properties first, so both forms share the tools' parsers.
+/// A validated `KafkaConfiguration`. The typed fields are first converted to properties, so that the property parsers
+/// of the command-line tools validate both forms.
 @usableFromInline
 package struct ResolvedConfiguration: Sendable {
-    // The attributes permit the public imports, which specialization needs (decision 0112).
+    // `@usableFromInline` permits this file's public imports, which generic specialization needs (decision 0112).
     @usableFromInline package let properties: Properties
     let shutdownTimeout: Duration
     let onWarning: @Sendable (String) -> Void
@@ -94,7 +95,7 @@ package struct ResolvedConfiguration: Sendable {
     func shareConsumer(group id: String) throws(KafkaError) -> ShareConfiguration {
         var share = ShareConfiguration(groupID: Identifier(id))
         do { try share.update(from: properties) } catch { throw KafkaError(error) }
-        // `KafkaShareConsumer` acknowledges each record, so that it can release those that it has not yielded.
+        // `KafkaShareConsumer` acknowledges explicitly, so that it can release the records that it has not yielded.
         share.acknowledgementMode = .explicit
         share.closeTimeout = shutdownTimeout
         return share
@@ -137,8 +138,9 @@ extension KafkaConfiguration {
         return merged
     }
 
-    /// The security protocol for the property parser, or nil to keep the property. `tls` adds encryption. `sasl`
-    /// removes SASL, because its credentials are applied afterwards. An invalid property is kept, and then rejected.
+    /// The value of `security.protocol` for the property parser. Setting `tls` adds encryption to the protocol. Setting
+    /// `sasl` removes SASL from the protocol, because the typed credentials are applied after parsing. The value is nil
+    /// if the property is invalid, so that the parser receives the property and rejects it.
     private var securityProtocol: String? {
         let name = properties["security.protocol"]?.uppercased() ?? "PLAINTEXT"
         guard let given = SecurityProtocol.allCases.first(where: { $0.name == name }) else {

@@ -6,7 +6,7 @@ internal import Synchronization
 /// A client that reads records as a member of a consumer group, or from partitions that the application assigns.
 ///
 /// Obtain a consumer from ``KafkaClient/withConsumer(of:group:_:)``. One task at a time iterates over ``records``, and
-/// any task may call the other methods. A record counts as processed when the application requests the next one, or
+/// any task may call the other methods. A record counts as processed when the application requests the next record, or
 /// when the consumer's scope returns normally. Automatic commits cover only processed records, so delivery is at least
 /// once.
 ///
@@ -18,7 +18,7 @@ public final class KafkaConsumer<Key: Sendable, Value: Sendable>: Sendable {
     private let deserializer: RecordDeserializer<Key, Value>
     private let operationTimeout: Duration
     private let isStopped = Atomic(false)
-    /// True once `close` has begun. An interrupt would then abandon the final commit and the leave request.
+    /// True once `close` has begun. Interrupting the consumer then would abort its final commit and its leave request.
     private let isClosing = Mutex(false)
 
     init(
@@ -100,7 +100,7 @@ public final class KafkaConsumer<Key: Sendable, Value: Sendable>: Sendable {
 
     // MARK: Offsets
 
-    /// Commits `offsets`. If it is nil, commits all records that ``records`` has yielded, including the latest.
+    /// Commits `offsets`. If `offsets` is nil, commits all records that ``records`` has yielded, including the latest.
     ///
     /// - Throws: ``KafkaError/Code/rejected`` if the group has rebalanced without this consumer.
     public func commit(_ offsets: [TopicPartition: Int64]? = nil) async throws {
@@ -109,7 +109,7 @@ public final class KafkaConsumer<Key: Sendable, Value: Sendable>: Sendable {
         if offsets == nil { base.finishLastRecord(isProcessed: true) }
     }
 
-    /// Returns the group's committed offsets. Partitions without one are omitted.
+    /// Returns the group's committed offsets. Partitions without a committed offset are omitted.
     public func committedOffsets(of partitions: [TopicPartition]) async throws -> [TopicPartition:
         Int64]
     {
@@ -129,13 +129,13 @@ public final class KafkaConsumer<Key: Sendable, Value: Sendable>: Sendable {
 
     // MARK: Shutdown
 
-    /// Makes ``records`` end after the record in process. Call this method from any thread for a graceful shutdown.
+    /// Ends ``records`` after the current record. Call this method from any thread for a graceful shutdown.
     public func stop() {
         isStopped.store(true, ordering: .relaxed)
         isClosing.withLock { if !$0 { base.interrupt() } }
     }
 
-    /// Ends the consumer's scope. If the scope threw an error, the record in process is not committed.
+    /// Ends the consumer's scope. If the scope threw an error, the record that was being processed is not committed.
     func close(isLastRecordProcessed: Bool) async {
         isClosing.withLock { $0 = true }
         base.finishLastRecord(isProcessed: isLastRecordProcessed)
@@ -147,7 +147,7 @@ extension KafkaConsumer {
     /// The consumed records, in offset order within each partition. The sequence ends after ``stop()``.
     ///
     /// Iteration throws `CancellationError` or ``KafkaError``. A new iteration continues where the previous one ended.
-    /// After ``KafkaError/Code/serialization``, that is after the record that could not be deserialized.
+    /// After ``KafkaError/Code/serialization``, a new iteration skips the record that could not be deserialized.
     public var records: Records { Records(consumer: self) }
 
     /// The sequence of a consumer's records.
@@ -185,11 +185,12 @@ extension KafkaConsumer {
         }
     }
 
-    /// The changes to the consumer's assignment, for one listener in a task beside the one that iterates over
-    /// ``records``.
+    /// The changes to the consumer's assignment. Only one listener may iterate over this sequence, and the listener
+    /// must run in a different task from the loop over ``records``.
     ///
-    /// The consumer waits until the listener requests the next event before it releases revoked partitions or fetches
-    /// from assigned ones, so the listener can commit or seek first. The sequence ends when the task is cancelled.
+    /// Before the consumer releases revoked partitions or fetches from assigned partitions, it waits until the listener
+    /// requests the next event. The listener can therefore commit or seek first. The sequence ends when the listener's
+    /// task is cancelled.
     public var rebalances: Rebalances { Rebalances(consumer: self) }
 
     /// The sequence of a consumer's rebalance events.

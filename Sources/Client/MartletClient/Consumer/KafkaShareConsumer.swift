@@ -6,10 +6,11 @@ internal import Synchronization
 /// A client that reads records from a queue as a member of a share group (KIP-932). Members share partitions, and each
 /// record is acknowledged individually.
 ///
-/// Obtain one from ``KafkaClient/withShareConsumer(of:group:_:)``. One task at a time iterates over ``records``. A
-/// record is accepted when the application requests the next one or the scope returns normally, and released if the
-/// scope throws. ``acknowledge(as:)`` overrides both. The broker redelivers records whose acquisition lock expires, so
-/// set `max.poll.records` to a number that the application processes within `share.record.lock.duration.ms`.
+/// Obtain a share consumer from ``KafkaClient/withShareConsumer(of:group:_:)``. One task at a time iterates over
+/// ``records``. The consumer accepts a record when the application requests the next record or the scope returns
+/// normally, and releases the record if the scope throws. Call ``acknowledge(as:)`` to choose another outcome. The
+/// broker redelivers records whose acquisition lock expires, so set `max.poll.records` to a number of records that the
+/// application processes within `share.record.lock.duration.ms`.
 public final class KafkaShareConsumer<Key: Sendable, Value: Sendable>: Sendable {
     /// The outcome of processing a record.
     public enum Acknowledgement: Hashable, Sendable {
@@ -23,7 +24,7 @@ public final class KafkaShareConsumer<Key: Sendable, Value: Sendable>: Sendable 
 
     private struct State {
         var unread: ArraySlice<ShareRecord> = []
-        /// The record in process, with the acknowledgement that the application chose.
+        /// The record that is being processed, with the acknowledgement that the application chose.
         var current: (record: ShareRecord, type: AcknowledgeType?)?
         var finished: [(record: ShareRecord, type: AcknowledgeType)] = []
         var isStopped = false
@@ -56,10 +57,10 @@ public final class KafkaShareConsumer<Key: Sendable, Value: Sendable>: Sendable 
         try await translatingErrors { try await base.subscribe(names) }
     }
 
-    /// Sets the acknowledgement of the record that ``records`` yielded or failed to deserialize last. The consumer
-    /// sends it with the next fetch or commit.
+    /// Sets the acknowledgement of the latest record that ``records`` yielded or failed to deserialize. The consumer
+    /// sends the acknowledgement with the next fetch or commit.
     ///
-    /// - Throws: ``KafkaError/Code/invalidState`` if no record is in process.
+    /// - Throws: ``KafkaError/Code/invalidState`` if no record is being processed.
     public func acknowledge(as acknowledgement: Acknowledgement) throws {
         let type: AcknowledgeType =
             switch acknowledgement {
@@ -84,7 +85,7 @@ public final class KafkaShareConsumer<Key: Sendable, Value: Sendable>: Sendable 
         }
     }
 
-    /// Makes ``records`` end after the record in process. Call this method from any thread for a graceful shutdown.
+    /// Ends ``records`` after the current record. Call this method from any thread for a graceful shutdown.
     public func stop() {
         state.withLock { $0.isStopped = true }
         base.interrupt()

@@ -5,8 +5,8 @@ extension KafkaProducer {
     /// Runs `body` in a transaction. The transaction commits if `body` returns, and aborts if `body` throws, a record
     /// fails or the task is cancelled.
     ///
-    /// A producer has one transaction at a time. It includes the records of all tasks that share the producer. Once the
-    /// commit has started, cancellation ends the wait for it only after ``KafkaConfiguration/shutdownTimeout``.
+    /// A producer has one transaction at a time, which includes the records of all tasks that share the producer. If
+    /// the task is cancelled during the commit, the method still waits up to ``KafkaConfiguration/shutdownTimeout``.
     ///
     /// - Throws: The error of `body`, or ``KafkaError``. After ``KafkaError/Code/transactionAbortable``, the
     ///   transaction has been aborted and may be retried. See <doc:Transactions> for the other codes.
@@ -36,7 +36,7 @@ extension KafkaProducer {
     /// - Throws: ``KafkaError/Code/invalidState`` if the producer has no transactional ID or a transaction is open.
     public func beginTransaction() async throws {
         try Task.checkCancellation()
-        // The operation needs no request, and abandoning it would leave a transaction open.
+        // The wait is graceful, because abandoning it would leave a transaction open. The operation sends no request.
         try await run(isGraceful: true) { producer, complete in
             producer.whenBuffered {
                 complete(Result { () throws(ClientError) in try producer.beginTransaction() }.error)

@@ -46,7 +46,8 @@ public final class KafkaProducer: Sendable {
     ///   - partition: The partition, or nil to select it by the key.
     ///   - timestamp: Milliseconds since the Unix epoch, or nil for the current time.
     ///   - headers: The record's headers.
-    /// - Throws: ``KafkaError``, or `CancellationError`. After a timeout or a cancellation, the record may be written.
+    /// - Throws: ``KafkaError``, or `CancellationError`. After a timeout or a cancellation, the broker may still have
+    ///   written the record.
     @discardableResult
     public func send<Key, Value>(
         _ value: Value?, key: Key? = nil, to topic: KafkaTopic<Key, Value>, partition: Int32? = nil,
@@ -64,9 +65,9 @@ public final class KafkaProducer: Sendable {
 
     /// Adds a record to the producer's buffer, and waits only if the buffer is full.
     ///
-    /// The parameters are those of ``send(_:key:to:partition:timestamp:headers:)``. `onDelivery` receives the result on
-    /// the producer's thread and must not block. Without it, a failure is thrown once: by a later `enqueue`, `send` or
-    /// ``flush()``, or at the end of the producer's scope.
+    /// The parameters are the same as for ``send(_:key:to:partition:timestamp:headers:)``. `onDelivery` receives the
+    /// result on the producer's thread and must not block. If `onDelivery` is nil, a delivery failure is thrown once:
+    /// by a later `enqueue`, `send` or ``flush()``, or at the end of the producer's scope.
     ///
     /// - Throws: ``KafkaError``, or `CancellationError`. If this method throws, the record was not added.
     public func enqueue<Key, Value>(
@@ -119,7 +120,7 @@ public final class KafkaProducer: Sendable {
             timestamp: timestamp.map { Timestamp($0) }, extras: extras)
     }
 
-    /// Adds a record and returns nil, or returns a result that resolves when the full inbox has been emptied.
+    /// Adds a record and returns nil. If the inbox is full, returns a result that resolves when the inbox is empty.
     private func tryAdd(
         _ record: RecordInbox.Record, key: [UInt8]?, value: [UInt8]?, isUrgent: Bool
     ) throws -> OperationResult<Void>? {

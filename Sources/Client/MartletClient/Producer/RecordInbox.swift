@@ -6,8 +6,8 @@ internal import Synchronization
 
 /// The queue that carries records and operations from the application's tasks to the producer's event loop, in order.
 ///
-/// A record costs one lock, one copy and no allocation. The loop takes all entries at once. While records keep
-/// arriving, it does so on a timer, so that the tasks need no system call to wake it.
+/// Adding a record costs one lock acquisition, one copy and no allocation. The event loop takes all entries at once.
+/// While records keep arriving, the loop drains the inbox on a timer, so that tasks need no system call to wake it.
 final class RecordInbox: Sendable {
     typealias DeliveryHandler = @Sendable (Result<ClientModel.RecordMetadata, ClientError>) -> Void
 
@@ -52,7 +52,7 @@ final class RecordInbox: Sendable {
         case failed(ClientError)
     }
 
-    /// When the loop next drains the inbox.
+    /// The time at which the event loop next drains the inbox.
     private enum Schedule {
         case never, onTimer, immediately
     }
@@ -107,12 +107,12 @@ final class RecordInbox: Sendable {
         }
     }
 
-    /// Adds an operation, even if the inbox is full. Each operation has a caller that waits for it.
+    /// Adds an operation, even if the inbox is full. The number of operations is bounded because each caller waits.
     func add(operation: @escaping @Sendable (LoopProducer) -> Void) -> Admission {
         state.withLock { $0.isClosed ? .closed : $0.add(.operation(operation), isUrgent: true) }
     }
 
-    /// Removes all entries. If there were any, the caller must call this method again soon.
+    /// Removes and returns all entries. If the result is not empty, the caller must call this method again soon.
     func take() -> Batch {
         let (batch, waiters) = state.withLock { state -> (Batch, [OperationResult<Void>]) in
             state.schedule = state.entries.isEmpty ? .never : .onTimer

@@ -16,7 +16,8 @@ public struct ConsumerRecord<Key: Sendable, Value: Sendable>: Sendable {
     /// The value, or nil for a tombstone.
     public var value: Value?
     public var headers: [Serialization.RecordHeader]
-    /// The number of times that a share group has delivered the record, including this one. Nil for other consumers.
+    /// The number of times that a share group has delivered the record, including this delivery. The count is nil
+    /// unless a share consumer read the record.
     public var deliveryCount: Int?
 
     /// Creates a record, for example to test the code that processes records.

@@ -13,7 +13,7 @@ public struct KafkaError: Error, Sendable, CustomStringConvertible {
         public static let invalidArgument = Code(description: "invalidArgument")
         /// The operation is not allowed now, such as a commit without a transaction.
         public static let invalidState = Code(description: "invalidState")
-        /// A serde failed. ``KafkaError/underlyingError`` is its error.
+        /// A serde failed. ``KafkaError/underlyingError`` holds the error that the serde threw.
         public static let serialization = Code(description: "serialization")
         /// The operation did not complete in time, or the cluster was unreachable. It may still take effect.
         public static let timedOut = Code(description: "timedOut")

@@ -70,7 +70,8 @@ public protocol SinkTaskContext: TaskContext {
 
 /// The destination of records that a sink task cannot write (KIP-610).
 public protocol ErrantRecordReporter: AnyObject {
-    /// Reports a record of the current `put`. The worker commits its offset only after the dead-letter topic has it.
+    /// Reports a record of the current `put` call. The worker commits the record's offset only after the record has
+    /// been written to the dead-letter topic.
     ///
     /// - Throws: an error that the task must propagate, if `errors.tolerance` is `none`.
     func report(_ record: SinkRecord, error: ConnectError) throws(ConnectError)

@@ -78,7 +78,7 @@ public enum Value: Hashable, Sendable {
         }
     }
 
-    /// The name of the value's type, for error messages, which must not reveal the value itself.
+    /// The name of the value's type. Error messages use this name, because they must not reveal the value itself.
     public var typeName: String { logicalType?.schemaName ?? kind?.rawValue ?? "null" }
 }
 

@@ -1,4 +1,4 @@
-/// A validation error of one setting, which a plug-in returns instead of throwing it.
+/// A validation error of one setting. A plug-in returns these errors from `validate` instead of throwing them.
 public typealias ConfigProblem = ConfigError
 
 extension ConnectError {

@@ -44,7 +44,8 @@ public struct SourceRecord: Hashable, Sendable {
     /// The position from which a restarted task continues once Kafka has this record and all earlier records.
     ///
     /// Nil leaves the position unchanged. The worker commits transactions only between polls, unless the connector
-    /// defines the boundaries, so a task can save allocations by setting the offset only on the last record of a poll.
+    /// defines the transaction boundaries. A task can therefore save allocations by setting the offset only on the last
+    /// record of a poll.
     public var sourceOffset: SourceOffset?
     /// The record to write. If it is nil, the worker only stores the offset, as it does for a filtered record.
     public var record: ConnectRecord?

@@ -24,7 +24,7 @@ public struct CooperativeAssignor: Sendable {
         var results = members.map { _ in template }
         var claims = Dictionary(uniqueKeysWithValues: jobs.map { ($0, 0) })
         for member in members { for job in Set(member.jobs) { claims[job]? += 1 } }
-        // A job that two members claim is revoked from both members, because the leader cannot tell which claim is
+        // A job that two members claim is revoked from both members, because the leader cannot determine which claim is
         // stale.
         var kept = members.map { Set($0.jobs).filter { claims[$0] == 1 }.sorted() }
         for index in members.indices {

@@ -13,7 +13,8 @@ public struct ConnectorAndTaskSupervisor: Sendable {
         case setPaused(RunID, Bool)
         /// Writes a job's status. A nil state deletes the status.
         case report(Job, ConnectorOrTaskStatus.State?, trace: String?)
-        /// Asks the leader to write a connector's task configurations. The driver must then call `publicationEnded`.
+        /// Requests that the leader write a connector's task configurations. The driver must then call
+        /// `publicationEnded`.
         case publishTasks(String, [JobSettings])
     }
 

@@ -16,7 +16,7 @@ public struct SourceTaskStateMachine: Sendable {
     public typealias Offsets = [SourcePartition: SourceOffset]
 
     public enum Step: Hashable, Sendable {
-        /// Asks the leader to fence the producers of the connector's earlier tasks (KIP-618).
+        /// Requests that the leader fence the producers of the connector's earlier tasks (KIP-618).
         case fenceEarlierTasks
         case initializeProducer
         /// Fails if the config topic contains a newer configuration of the task.

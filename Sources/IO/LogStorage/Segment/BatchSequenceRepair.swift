@@ -90,8 +90,8 @@ struct BatchSequenceRepair {
         return run
     }
 
-    /// Numbers the batches consecutively from `expected`. If a later batch or the next segment starts where that
-    /// numbering arrives, the run has no room for a gap, so its first offset is corrupt.
+    /// Numbers the batches consecutively from `expected`. If a later batch or the next segment starts at the offset
+    /// that this numbering reaches, the run cannot follow an offset gap, so its first offset is corrupt.
     private func offsetPatch(
         _ run: [Batch], expected: Offset, after previous: LeaderEpoch?
     ) throws(LogError) -> Patch? {

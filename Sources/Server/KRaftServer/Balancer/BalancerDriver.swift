@@ -8,8 +8,9 @@ internal import Ports
 package import ServerCore
 internal import Telemetry
 
-/// The driver of the controller's balancer. It runs the balancer's rounds on the metadata loop, and computes its plans
-/// on a separate thread, so that planning never delays heartbeats or elections. Confined to the metadata loop.
+/// The driver of the controller's balancer. The driver runs the balancer's rounds on the metadata loop, and computes
+/// plans on a separate thread, so that planning never delays heartbeats or elections. Use the driver only on the
+/// metadata loop.
 ///
 /// The driver sets no timer while the balancer has no goals.
 package final class BalancerDriver {
@@ -42,7 +43,7 @@ package final class BalancerDriver {
         report(reportedState)
     }
 
-    /// Continues the work of the previous controller.
+    /// Starts the balancer when this controller becomes active, to continue the previous controller's work.
     package func controllerActivated() {
         activation += 1
         wake()

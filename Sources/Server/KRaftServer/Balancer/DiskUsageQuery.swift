@@ -7,7 +7,8 @@ internal import ServerCore
 internal import Telemetry
 internal import WireMessages
 
-/// A query for the partition sizes and free space of brokers, using DescribeLogDirs. Confined to the metadata loop.
+/// A query that sends DescribeLogDirs to brokers to obtain their partition sizes and free space. Use the query only on
+/// the metadata loop.
 final class DiskUsageQuery {
     /// The brokers' responses. They are evaluated on the planner's thread, because they list every replica.
     struct Responses: Sendable {
@@ -46,7 +47,7 @@ final class DiskUsageQuery {
     private var outstanding: Int
     private var responses = Responses()
 
-    /// Queries `brokers` and calls `completion` once, after each has responded or failed.
+    /// Queries `brokers`, and calls `completion` once after every request has completed or failed.
     static func run(
         of brokers: [BrokerRegistration], node: Node, log: Log,
         completion: @escaping (Responses) -> Void

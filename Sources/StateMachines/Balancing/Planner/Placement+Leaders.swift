@@ -1,11 +1,12 @@
-/// The step that evens out the preferred leaders. It only reorders replica lists, so it copies no data.
+/// The planning step that evens out the number of preferred leaders per broker. The step only reorders replica lists,
+/// so it copies no data.
 extension Placement {
-    /// The number of partitions that each broker leads and could pass to each other broker.
+    /// For each pair of brokers, the number of partitions that the first broker leads and the second could lead.
     private typealias HandoverCounts = [[Int]]
 
-    /// Passes leaderships from the brokers that have the most to brokers that have at least two fewer. Two brokers may
-    /// share no partition, so a leadership can travel along a chain of brokers. The result is as even as possible for
-    /// the given replicas, like a maximum flow that has no augmenting path left.
+    /// Transfers leaderships from the brokers that have the most to brokers that have at least two fewer. If two
+    /// brokers have no partition in common, each broker in a chain between them passes one leadership to the next. The
+    /// result is as even as the given replicas allow, like a maximum flow that has no augmenting path left.
     mutating func evenOutLeaders(_ scope: Scope) {
         let isInScope = partitions.map { partition in
             scope == .all && partition.isBalanceable
@@ -20,7 +21,7 @@ extension Placement {
         while let source = sources.max(by: { brokers[$0].leaders < brokers[$1].leaders }) {
             let chain = shortestChain(from: source, handovers)
             if chain.isEmpty { sources.removeAll { $0 == source } }
-            // The last link goes first, so that each link still exists when its turn comes.
+            // The transfers start at the end of the chain, so that no transfer invalidates a later transfer.
             for (from, to) in zip(chain.dropFirst(), chain) {
                 let slot = nextFollower(on: to, ledBy: from, among: isInScope)
                 count(slots[slot].partition, times: -1, in: &handovers)

@@ -1,7 +1,7 @@
 internal import Model
 
 extension Placement {
-    /// Returns the difference between the layout and this placement.
+    /// Returns the plan that changes the original layout into this placement.
     ///
     /// - Parameter electsPreferredLeaders: If true, a partition whose preferred replica is in sync but is not the
     ///   leader gets a move that changes no replicas.
@@ -64,7 +64,8 @@ extension Placement {
         }
     }
 
-    /// Returns true if the partition lost a rack. Dead brokers do not count, and neither do brokers without a rack.
+    /// Returns true if the partition spans fewer racks than before, although its replica count allows more racks. Dead
+    /// brokers and brokers without a rack do not count towards the original number of racks.
     private func spansFewerRacks(_ partition: Int) -> Bool {
         let before = originalBrokers(of: partition).filter { $0.liveness != .dead && $0.rack != 0 }
         let after = occupiedSlots(of: partition).map { brokers[slots[$0].broker].rack }

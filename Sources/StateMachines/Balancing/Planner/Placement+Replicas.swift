@@ -1,14 +1,14 @@
 internal import Model
 
-/// The steps that move replicas to improve rack diversity, replica counts and disk use.
+/// The planning steps that move replicas to improve rack diversity and to even out replica counts and disk use.
 extension Placement {
-    /// The number of movable replicas among which a move that evens out replica counts chooses.
+    /// The maximum number of replicas that the planner compares when it selects one move to even out replica counts.
     private static let candidatesMax = 16
-    /// The maximum number of bytes that are copied for each byte by which the disk use of two brokers converges.
+    /// The maximum number of bytes that a plan copies to reduce the difference in two brokers' disk use by one byte.
     private static let copiedBytesPerGainMax: Int64 = 4
 
-    /// Moves replicas out of racks that hold at least two more of their partition than another rack. Returns the
-    /// number of moves.
+    /// Moves a replica to another rack if its current rack holds at least two more replicas of the same partition than
+    /// the other rack. Returns the number of moves.
     mutating func spreadOverRacks() -> Int {
         guard openRacks.count > 1 else { return 0 }
         var moves = 0
@@ -25,7 +25,8 @@ extension Placement {
         return moves
     }
 
-    /// Returns the replica that shares its rack with the most siblings, or nil if all replicas are in different racks.
+    /// Returns a replica from the rack that holds the most replicas of the partition, or nil if all replicas are in
+    /// different racks.
     private func mostCrowdedSlot(of partition: Int) -> Int? {
         var best: (siblings: Int, replicas: Int, slot: Int)?
         for slot in partitions[partition].slots where slots[slot].broker != Self.vacant {
@@ -38,7 +39,8 @@ extension Placement {
         return best?.slot
     }
 
-    /// Moves replicas until no replica can move to a broker that has at least two fewer. Returns the number of moves.
+    /// Moves replicas until no replica can move to a broker that holds at least two replicas fewer than its current
+    /// broker. Returns the number of moves.
     @discardableResult
     mutating func evenOutReplicas(_ scope: Scope) -> Int {
         equalize(gapMax: 1) { broker in
@@ -48,8 +50,9 @@ extension Placement {
         }
     }
 
-    /// Exchanges large replicas for small ones if two brokers differ by more than the threshold. It then continues to
-    /// half the threshold, so that ordinary growth does not trigger it again soon. Returns the number of exchanges.
+    /// Exchanges large replicas for small replicas if the disk use of two brokers differs by more than the threshold.
+    /// The exchanges continue until the difference is at most half the threshold, so that ordinary growth does not
+    /// cause new moves soon. Returns the number of exchanges.
     mutating func evenOutDiskUse() -> Int {
         let open = brokers.filter(\.acceptsReplicas)
         let mean = open.reduce(0) { $0 + $1.bytes } / Int64(max(1, open.count))
@@ -65,8 +68,8 @@ extension Placement {
         return exchanges
     }
 
-    /// Transfers load from the most loaded brokers to the least loaded ones, until `transfer` fails for every pair
-    /// whose loads differ by more than `gapMax`. Each transfer must reduce the difference, which bounds their number.
+    /// Transfers load from the most loaded brokers to the least loaded brokers, until `transfer` fails for every pair
+    /// whose loads differ by more than `gapMax`. Each transfer must reduce the difference, so that the loop ends.
     private mutating func equalize(
         gapMax: Int64, load: (Broker) -> Int64, transfer: (inout Placement, Int, Int) -> Bool
     ) -> Int {
@@ -75,7 +78,7 @@ extension Placement {
         var total = 0
         while true {
             let before = total
-            // The targets that each source has not failed to reach in this sweep.
+            // For each source broker, the target brokers to which no transfer has failed in this pass.
             var targets = Array(repeating: open, count: brokers.count)
             var sources = open
             while let source = sources.max(by: { loads[$0] < loads[$1] }) {
@@ -86,7 +89,7 @@ extension Placement {
                     continue
                 }
                 guard transfer(&self, source, target) else {
-                    // If rack diversity is the cause, the other brokers in that rack need not be tried.
+                    // If rack diversity forbids every move to the target's rack, the other brokers there are skipped.
                     let rack = brokers[target].rack
                     let isRackClosed = !brokers[source].slots.contains { canMove($0, toRack: rack) }
                     targets[source].removeAll {
@@ -102,8 +105,9 @@ extension Placement {
         }
     }
 
-    /// Moves one replica, if any can move. It prefers a replica that already moves, then one whose topic is
-    /// concentrated on `source`, then one whose size and leadership also even out the two brokers.
+    /// Moves one replica from `source` to `target`, if any replica can move. The first choice is a replica that the
+    /// plan already moves. The next criteria are whether `source` holds more replicas of the topic than `target`, and
+    /// how well the replica's size and leadership even out the two brokers.
     private mutating func moveReplica(from source: Int, to target: Int, _ scope: Scope) -> Bool {
         guard scope == .all || brokers[source].movedCount > 0 else { return false }
         let count = brokers[source].slots.count
@@ -136,8 +140,9 @@ extension Placement {
         return true
     }
 
-    /// Moves a large replica to `target`. The smallest replica of `target` moves back, unless `source` has more
-    /// replicas, so that the counts stay even. Returns false if no exchange is worth the copying.
+    /// Moves a large replica from `source` to `target`. To keep the replica counts even, the smallest replica of
+    /// `target` moves to `source`, unless `source` has more replicas. Returns false if no exchange improves the balance
+    /// enough to justify the bytes that it copies.
     private mutating func exchangeReplicas(from source: Int, to target: Int, mean: Int64) -> Bool {
         let gap = brokers[source].bytes - brokers[target].bytes
         let distanceToMean = min(brokers[source].bytes - mean, mean - brokers[target].bytes)

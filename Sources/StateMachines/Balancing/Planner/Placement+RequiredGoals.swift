@@ -1,6 +1,6 @@
 internal import Model
 
-/// The steps for the required goals: replication factors, drained brokers and dead brokers.
+/// The planning steps that change replication factors and move replicas off drained and dead brokers.
 extension Placement {
     /// Meets the required goals where possible, and records the obstacles. Returns the number of changed slots.
     @discardableResult
@@ -59,8 +59,9 @@ extension Placement {
         return surplus
     }
 
-    /// Ranks a replica for removal, highest first: one on a broker that is drained or dead, one that shares its rack,
-    /// one that is out of sync, a follower, and one on a broker with many replicas.
+    /// Ranks a replica for removal. The replica with the highest rank is removed first. In order of importance, the
+    /// criteria are a drained or dead broker, a rack that holds other replicas of the partition, absence from the ISR,
+    /// not being the preferred leader, and a broker that holds many replicas.
     private func dropRank(of slot: Int) -> (Int, Int, Int, Int, Int) {
         let (broker, partition) = (slots[slot].broker, slots[slot].partition)
         let isLost = brokers[broker].isEvacuating || brokers[broker].liveness == .dead
@@ -97,8 +98,8 @@ extension Placement {
         return open.count
     }
 
-    /// Returns an offline broker that would give `slot` better rack diversity. The plan waits for such a broker, so
-    /// that a restart does not lead to a worse placement.
+    /// Returns an offline broker that would give the partition of `slot` better rack diversity. The plan waits for that
+    /// broker, so that a broker restart does not lead to a worse placement.
     private func offlineBroker(for slot: Int, withFewerSiblingsThan limit: Int) -> Int? {
         guard limit > 0 else { return nil }
         return brokers.indices.first { index in

@@ -5,7 +5,7 @@ internal import Model
 /// A slot is the place of one replica in a partition. Moving a replica assigns its slot to another broker, so a replica
 /// that moves twice during planning is still copied only once.
 struct Placement {
-    /// The broker of an empty slot.
+    /// The broker index of a slot that no broker holds.
     static let vacant = -1
 
     struct Broker {
@@ -13,7 +13,7 @@ struct Placement {
         let rack: Int
         let liveness: ClusterLayout.Broker.Liveness
         let isCordoned: Bool
-        /// True if the broker must lose all its replicas.
+        /// True if the plan must move all replicas off the broker, because the broker is drained or dead.
         let isEvacuating: Bool
         /// The slots that the broker holds, in no particular order.
         var slots: [Int] = []
@@ -52,13 +52,13 @@ struct Placement {
         let isCoolingDown: Bool
         /// The slot of the preferred leader.
         var leader: Int
-        /// True if the partition may change only to improve the balance.
+        /// True if the planner may move the partition for the sole purpose of improving the balance.
         var isBalanceable = false
     }
 
     /// The replicas that a balancing step may change.
     enum Scope {
-        /// Only those that the plan already moves, so that the step copies nothing more.
+        /// Only the replicas that the plan already moves, so that the step copies no additional data.
         case moved
         case all
     }
@@ -69,10 +69,10 @@ struct Placement {
     var slots: [Slot] = []
     var partitions: [Partition] = []
     var obstacles: [BalancingObstacle] = []
-    /// The racks that have a broker that accepts replicas. Empty if only some of those brokers have a rack.
+    /// The racks that have a broker that accepts replicas. The array is empty if any such broker has no rack.
     private(set) var openRacks: [Int] = []
     private(set) var initialLoads: [BalancingPlan.Load] = []
-    /// The number of replicas of each topic on each broker, by `topic * brokers.count + broker`.
+    /// The number of replicas of each topic on each broker. The key is `topic * brokers.count + broker`.
     private var topicReplicas: [Int: Int] = [:]
 
     var thresholdPercent: Int { max(0, min(goals.thresholdPercent, 1_000)) }
@@ -90,7 +90,7 @@ struct Placement {
         initialLoads = brokers.map(\.load)
     }
 
-    /// Returns the listed brokers and those that appear only as replicas, sorted by ID.
+    /// Returns the layout's brokers and the brokers that appear only in replica lists, sorted by ID.
     private static func allBrokers(of layout: ClusterLayout) -> [ClusterLayout.Broker] {
         var byID = Dictionary(layout.brokers.map { ($0.id, $0) }) { first, _ in first }
         for partition in layout.partitions {
@@ -194,8 +194,9 @@ extension Placement {
         }
     }
 
-    /// Updates `isBalanceable`. Self-balancing skips a partition with fewer replicas than `min.insync.replicas`. An
-    /// added replica raises its effective minimum, which blocks writes until that replica has caught up.
+    /// Updates `isBalanceable`. Self-balancing skips a partition that has fewer replicas than `min.insync.replicas`.
+    /// Adding a replica would raise the partition's effective minimum ISR size, which would block writes until the new
+    /// replica has caught up.
     mutating func findBalanceablePartitions() {
         for (index, partition) in layout.partitions.enumerated() {
             let held = occupiedSlots(of: index)
@@ -227,7 +228,8 @@ extension Placement {
         bytes <= 0 || brokers[broker].bytes + bytes <= brokers[broker].bytesMax
     }
 
-    /// Returns the number of replicas in `rack` that the partition of `slot` keeps in its other slots.
+    /// Returns the number of siblings of `slot` in `rack`. The siblings are the other replicas of the same partition,
+    /// except replicas on evacuating brokers.
     func siblings(of slot: Int, in rack: Int) -> Int {
         var count = 0
         for other in partitions[slots[slot].partition].slots where other != slot {
@@ -249,7 +251,8 @@ extension Placement {
         return source == target || siblings(of: slot, in: target) <= siblings(of: slot, in: source)
     }
 
-    /// Returns the best broker for `slot`: the one with the fewest siblings in its rack, then the least loaded one.
+    /// Returns the best broker for `slot`. The planner prefers the rack that holds the fewest other replicas of the
+    /// partition, and then the least loaded broker.
     func destination(for slot: Int) -> (broker: Int, siblings: Int)? {
         let partition = slots[slot].partition
         var best: (siblings: Int, replicas: Int, bytes: Int64, broker: Int)?

@@ -3,14 +3,15 @@ internal import Model
 /// The planner that decides which replicas and leaders move. It is a pure function of the cluster layout and the goals.
 ///
 /// The planner is a local search with these priorities: the required goals, rack diversity, replicas per broker, disk
-/// use, and preferred leaders per broker. No step worsens a higher priority. The steps repeat until none applies, and
-/// whether a step applies depends only on the placement. A second plan after the first is therefore empty.
+/// use, and preferred leaders per broker. No step worsens a goal of higher priority. The steps repeat until no step
+/// applies, and whether a step applies depends only on the placement. Planning again after a plan has been carried out
+/// therefore produces no moves.
 public enum ReplicaPlanner {
-    /// The maximum number of times that the steps repeat. Random clusters need fewer than ten.
+    /// The maximum number of times that the planning steps repeat. Random test clusters need fewer than ten rounds.
     private static let roundsMax = 100
 
-    /// Returns a plan that meets `goals` as far as possible. The time is roughly linear in the number of replicas and
-    /// reaches seconds for the largest clusters, so callers on an event loop must use another thread.
+    /// Returns a plan that meets `goals` as far as possible. The running time is roughly linear in the number of
+    /// replicas and reaches seconds for the largest clusters, so do not call this method on an event loop.
     public static func plan(_ layout: ClusterLayout, goals: BalancingGoals) -> BalancingPlan {
         var placement = Placement(layout, goals: goals)
         placement.meetRequiredGoals()
@@ -27,7 +28,7 @@ public enum ReplicaPlanner {
         return placement.plan(electsPreferredLeaders: goals.balance == .always)
     }
 
-    /// Runs the optional steps. Returns true if rack diversity or disk use needed a move.
+    /// Runs the steps that only improve the balance. Returns true if rack diversity or disk use needed a move.
     private static func balance(_ placement: inout Placement) -> Bool {
         var isUrgent = false
         for _ in 0..<roundsMax {
@@ -46,8 +47,8 @@ public enum ReplicaPlanner {
 }
 
 extension Placement {
-    /// Returns false, and records an obstacle, if a broker that keeps its replicas is expected to return. Balancing the
-    /// other brokers in its absence would have to be partly undone.
+    /// Returns false, and records an obstacle, if a broker that keeps its replicas is temporarily offline. Moves that
+    /// balance the other brokers would have to be partly undone when that broker returns.
     fileprivate mutating func checkBrokersAreOnline() -> Bool {
         for broker in brokers where broker.liveness == .offline && !broker.isEvacuating {
             guard let slot = broker.slots.first else { continue }

@@ -5,9 +5,9 @@ public struct BalancingGoals: Equatable, Sendable {
     /// The conditions under which a plan moves replicas and leaders only to even out the brokers.
     public enum Balance: Sendable {
         case never
-        /// Only if the imbalance exceeds `thresholdPercent`, or if a partition can span more racks.
+        /// The plan balances only if the imbalance exceeds `thresholdPercent` or a partition can span more racks.
         case whenImbalanced
-        /// Whenever the balance can be improved. The plan also returns leadership to the preferred replicas.
+        /// The plan makes every possible improvement, and also returns leadership to the preferred replicas.
         case always
     }
 
@@ -23,7 +23,7 @@ public struct BalancingGoals: Equatable, Sendable {
     public var balance = Balance.never
     /// The tolerated imbalance, as a percentage of the average per broker.
     public var thresholdPercent = 10
-    /// The tolerated difference in disk use between two brokers, if that is more than `thresholdPercent`.
+    /// The difference in disk use between two brokers that is always tolerated, even above `thresholdPercent`.
     public var diskImbalanceMinBytes = requestedDiskImbalanceMinBytes
 
     public init() {}

@@ -23,10 +23,10 @@ public struct BalancingPlan: Equatable, Sendable {
     public internal(set) var loads: [BrokerLoad] = []
     /// The reasons why goals are not fully met after the plan. There is at most one entry per cause.
     public internal(set) var obstacles: [BalancingObstacle] = []
-    /// The number of partitions that span fewer racks after the plan, although their replication factor allows more.
-    /// This happens only if a rack has too few brokers left that can receive replicas.
+    /// The number of partitions that span fewer racks after the plan, although their replication factor allows more
+    /// racks. This happens only if a rack has too few brokers left that can receive replicas.
     public internal(set) var rackRegressions = 0
-    /// The brokers that hold a replica before the plan, including one that a reassignment is removing.
+    /// The brokers that hold a replica before the plan. A replica that a reassignment is removing also counts.
     public internal(set) var occupiedBrokers: Set<BrokerID> = []
     /// The topics of `BalancingGoals.replicationFactors` that have not reached their replication factor.
     public internal(set) var unfinishedTopics: Set<TopicID> = []
@@ -37,7 +37,8 @@ public struct BalancingPlan: Equatable, Sendable {
     public var copiedBytes: Int64 { moves.reduce(0) { $0 + $1.copiedBytes } }
 }
 
-/// A change of one partition's replicas or preferred leader. If `from` equals `to`, it is a preferred leader election.
+/// A change of one partition's replicas or preferred leader. If `from` equals `to`, the move is only a preferred leader
+/// election.
 public struct PartitionMove: Equatable, Sendable {
     /// The goal that a move serves. The balancer cancels a move when its goal is withdrawn.
     public enum Reason: String, Sendable {
@@ -74,7 +75,7 @@ public struct BalancingObstacle: Equatable, Sendable, CustomStringConvertible {
         case noDiskSpace
         case belowMinInSyncReplicas(factor: Int, minimum: Int)
         case noLeader
-        /// The partition has one replica, which is offline. No other broker has its records.
+        /// The partition's only replica is offline, so no other broker has the partition's records.
         case onlyReplicaOffline(BrokerID)
         case brokerOffline(BrokerID)
         case reassignmentInProgress

@@ -6,16 +6,16 @@ public struct ClusterLayout: Equatable, Sendable {
     public struct Broker: Equatable, Sendable {
         public enum Liveness: Sendable {
             case online
-            /// Fenced or shutting down, and expected to return.
+            /// The broker is fenced or shutting down, and is expected to return.
             case offline
-            /// Offline for longer than `balancer.dead.broker.timeout.ms`.
+            /// The broker has been offline for longer than `balancer.dead.broker.timeout.ms`.
             case dead
         }
 
         public var id: BrokerID
         public var rack: Identifier?
         public var liveness: Liveness
-        /// True if the broker keeps its replicas but receives no new ones (KIP-1066).
+        /// True if the broker keeps its replicas but receives no new replicas (KIP-1066).
         public var isCordoned: Bool
         /// The number of bytes that a plan may add to the broker, or nil if its free space is unknown.
         public var spareBytes: Int64?
@@ -50,7 +50,7 @@ public struct ClusterLayout: Equatable, Sendable {
         public var minInSyncReplicas = 1
         /// True if the partition must not move to improve the balance.
         public var isExcluded = false
-        /// True if the partition was moved recently, so that it must not move to even out disk use.
+        /// True if the partition was moved recently. The planner does not move such a partition to even out disk use.
         public var isCoolingDown = false
 
         /// Creates a partition whose replicas are all in sync and whose preferred replica is the leader.

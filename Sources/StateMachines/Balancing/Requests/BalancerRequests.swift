@@ -1,9 +1,10 @@
 public import Model
 
-/// The operations that an operator has requested. They are stored as cluster-wide dynamic broker configs, so they
-/// survive the failure of a controller or of the tool that wrote them. Deleting a request cancels it.
+/// The balancer operations that an operator has requested. The requests are stored as cluster-wide dynamic broker
+/// configs, so they survive the failure of a controller or of the tool that wrote them. Deleting a request's config
+/// cancels the operation.
 public struct BalancerRequests: Equatable, Sendable {
-    /// The names of the configs.
+    /// The names of the configs that store the requests.
     public enum Key {
         public static let drain = "balancer.request.drain"
         public static let decommission = "balancer.request.decommission"
@@ -17,18 +18,19 @@ public struct BalancerRequests: Equatable, Sendable {
     /// The maximum length of a rebalance ID in bytes. A longer ID is truncated.
     private static let rebalanceIDLengthMax = 64
 
-    /// The brokers that must hold no replicas, including those that are being decommissioned.
+    /// The brokers that must hold no replicas, including the brokers that are being decommissioned.
     public let drainedBrokers: Set<BrokerID>
     /// The brokers to unregister once they are empty and have stopped.
     public let decommissionedBrokers: Set<BrokerID>
     /// The ID of the requested rebalance, or nil if there is none.
     public let rebalanceID: String?
     public let replicationFactors: [TopicID: Int]
-    /// The replication throttle for these operations in bytes per second, -1 for none, or nil for the default.
+    /// The replication throttle for these operations in bytes per second. -1 disables throttling, and nil selects the
+    /// default throttle.
     public let throttle: Int64?
 
     /// Parses the configs that `config` returns. Malformed list entries are ignored. If a topic has several
-    /// replication factors, the last one counts.
+    /// replication factors, the last entry applies.
     public init(config: (String) -> String?) {
         decommissionedBrokers = Self.brokers(in: config(Key.decommission))
         drainedBrokers = Self.drainedBrokers(config: config)
@@ -45,10 +47,10 @@ public struct BalancerRequests: Equatable, Sendable {
         replicationFactors = factors
     }
 
-    /// Returns true if `name` is a request, a setting or the state of the balancer.
+    /// Returns true if the config `name` holds a request, a setting or the state of the balancer.
     public static func isBalancerConfig(_ name: String) -> Bool { name.hasPrefix("balancer.") }
 
-    /// Parses only `drainedBrokers`.
+    /// Returns the value of `drainedBrokers` without parsing the other requests.
     public static func drainedBrokers(config: (String) -> String?) -> Set<BrokerID> {
         brokers(in: config(Key.drain)).union(brokers(in: config(Key.decommission)))
     }

@@ -3,8 +3,8 @@ public import TextFormats
 
 /// The progress of the balancer, which the active controller stores as JSON in the config `balancer.state`.
 ///
-/// The controller writes it in the same batch as the reassignments and throttles that it describes. The next controller
-/// therefore knows which reassignments it may cancel and which throttles it must remove.
+/// The controller writes the state in the same batch as the reassignments and throttles that the state describes. The
+/// next controller can therefore identify the reassignments that it may cancel and the throttles that it must remove.
 public struct BalancerState: Equatable, Sendable {
     public enum Phase: String, Sendable {
         /// All goals are met.
@@ -22,7 +22,7 @@ public struct BalancerState: Equatable, Sendable {
     public static let encodedMovesMax = 30_000
     /// The maximum encoded size of `detail` and of `completedRebalance`.
     private static let encodedTextMax = 1_000
-    /// The largest size of a move that is accepted from the config, so that sums of sizes cannot overflow.
+    /// The limit on a move's size in bytes when the config is parsed. The limit keeps sums of sizes from overflowing.
     private static let moveBytesMax: Int64 = 1 << 48
 
     public var phase = Phase.idle
@@ -32,7 +32,7 @@ public struct BalancerState: Equatable, Sendable {
     public var isSelfBalancing = false
     /// The number of partitions that remain to be moved, including `moves`.
     public var pendingMoves = 0
-    /// The number of bytes that those moves copy, not reduced by the progress of `moves`.
+    /// The number of bytes that the pending moves copy. A move in progress counts with its full size.
     public var pendingBytes: Int64 = 0
     /// False if an online broker did not report its partition sizes for the last plan.
     public var hasSizes = true
@@ -40,13 +40,14 @@ public struct BalancerState: Equatable, Sendable {
     public var throttle: Int64?
     /// The ID of the last rebalance request that was completed.
     public var completedRebalance: String?
-    /// The reassignments that the balancer has started and not yet cleaned up after.
+    /// The reassignments that the balancer has started. An entry stays until the balancer has removed its throttles.
     public var moves: [PartitionMove] = []
 
     public init() {}
 
-    /// Parses the config's value, or returns nil if it is not a JSON object. Malformed and oversized members get their
-    /// defaults, so that the result always fits in a config value again. A Kafka controller stores any value.
+    /// Parses the config's value, or returns nil if the value is not a JSON object. Malformed and oversized members get
+    /// their defaults, so that the result always fits in a config value again. Such members can occur because an Apache
+    /// Kafka controller stores the config without validation.
     public init?(json text: String) {
         let json: JSONValue
         do { json = try JSONValue(parsing: text) } catch { return nil }

@@ -18,10 +18,11 @@ struct PlanningInputs: Equatable, Sendable {
 
 /// The findings of a plan other than its moves.
 struct PlanningOutcome: Sendable {
-    /// True if the plan has moves, or the balancer's reassignments were in progress. Another plan must follow them.
+    /// True if the plan has moves or the balancer had reassignments in progress. The balancer must then plan again
+    /// after the moves have ended.
     let hasMoves: Bool
     let obstacles: [BalancingObstacle]
-    /// A partition with a manual reassignment, which postpones the moves that only improve the balance.
+    /// A partition that an operator is reassigning. Its reassignment postpones the moves that only improve the balance.
     let manualReassignment: TopicPartition?
     let occupiedBrokers: Set<BrokerID>
     let unfinishedTopics: Set<TopicID>
@@ -43,7 +44,7 @@ public struct BalancerPlanningResult: Sendable {
     public var bytes: Int64 { queue.bytes }
 }
 
-/// The computation of one plan. It holds an immutable metadata image, so it can run on any thread.
+/// The computation of one plan. The job holds an immutable metadata image, so it can run on any thread.
 public struct BalancerPlanningJob: Sendable {
     let inputs: PlanningInputs
     let image: MetadataImage
@@ -55,10 +56,10 @@ public struct BalancerPlanningJob: Sendable {
     /// The brokers whose disk use the plan needs, sorted by ID.
     public var onlineBrokers: [BrokerRegistration] { image.allBrokers.filter(\.isActive) }
 
-    /// Computes the plan. This visits every partition, so it must not run on the controller's event loop.
+    /// Computes the plan. This method visits every partition, so it must not run on the controller's event loop.
     ///
-    /// The required goals are planned on their own. The balance is planned only when no other move remains, so that it
-    /// starts from a settled placement and never competes with the repair of lost replicas.
+    /// The job first plans only the required goals. It plans for balance only when no other move remains, so that
+    /// balancing starts from a stable placement and never competes with the rebuilding of lost replicas.
     ///
     /// - Parameter isComplete: False if a broker of `onlineBrokers` is missing from `usage`.
     public func run(with usage: DiskUsage, isComplete: Bool) -> BalancerPlanningResult {
@@ -72,7 +73,7 @@ public struct BalancerPlanningJob: Sendable {
         let hasRequiredMoves = !plan.moves.isEmpty || !ownReassignments.isEmpty
         if inputs.goals.balance != .never, !hasRequiredMoves, manual == nil {
             goals = inputs.goals
-            // A partition whose size is unknown would look empty.
+            // Disk use is not balanced if sizes are missing, because a partition of unknown size would look empty.
             if !isComplete { goals.diskImbalanceMinBytes = .max }
             plan = ReplicaPlanner.plan(layout, goals: goals)
         }

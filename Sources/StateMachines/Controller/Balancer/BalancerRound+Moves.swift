@@ -4,14 +4,15 @@ internal import Model
 
 /// The execution of moves. A move is divided into steps, and each step is a reassignment that adds at most one replica.
 ///
-/// A step that adds one replica and removes one completes in the change that adds the new replica to the ISR, so the
-/// ISR keeps its size. A step that only removes replicas starts, and completes at once, only if the remaining replicas
-/// are in sync and at least `min.insync.replicas`. No step can therefore take the ISR below that minimum.
+/// A step that replaces a replica completes in the same partition change that adds the new replica to the ISR, so the
+/// ISR keeps its size. A step that only removes replicas completes immediately. Such a step starts only if the
+/// remaining replicas are all in sync and number at least `min.insync.replicas`. Therefore no step can shrink the ISR
+/// below that minimum.
 extension BalancerRound {
     /// The maximum number of queued moves that one round examines, which limits its time on the event loop.
     static let examinedMovesMax = 1_000
 
-    /// Ends the moves that are complete, and cancels those that are no longer wanted.
+    /// Finishes the moves whose reassignments are complete, and cancels the moves that are no longer needed.
     mutating func settleMoves() {
         var remaining: [PartitionMove] = []
         for move in state.moves {
@@ -30,7 +31,7 @@ extension BalancerRound {
             if partition.replicas == move.to { setReplicasAndElect(move, of: partition, in: topic) }
             return true
         }
-        // An operator has replaced the reassignment. Its throttles are removed when that reassignment ends.
+        // If an operator has replaced the reassignment, the move keeps its throttles until the new reassignment ends.
         guard partition.isBeingReassigned(by: move) else { return false }
         // An unclean election may have made the new replica the leader. The reassignment is then about to complete.
         guard !isWanted(move, of: partition),
@@ -45,7 +46,8 @@ extension BalancerRound {
         return true
     }
 
-    /// Returns true if the goal of a move in progress still stands and its new replica can still be built.
+    /// Returns true if the goal of a move in progress still applies and its target broker can still receive the
+    /// replica.
     private func isWanted(_ move: PartitionMove, of partition: PartitionImage) -> Bool {
         let isFutile = move.addedReplicas.contains {
             let hasFailedDirectory = draft.isActive($0) && !draft.isAcceptable($0, for: partition)
@@ -55,7 +57,7 @@ extension BalancerRound {
         guard !isFutile else { return false }
         return switch move.reason {
         case .drain: move.removedReplicas.contains(where: requests.drainedBrokers.contains)
-        // The step must not add a replica that a newer request, for a lower factor, would remove again.
+        // The step must not add a replica that a newer request for a lower replication factor would remove again.
         case .replicationFactor:
             requests.replicationFactors[move.key.topicID].map {
                 move.to.count <= max($0, move.from.count)
@@ -67,8 +69,9 @@ extension BalancerRound {
 
     /// Starts the next steps of queued moves, within the limits on concurrent moves.
     ///
-    /// A move whose partition has no leader copies nothing. It does not count against the limits, so that it cannot
-    /// delay the repair of other partitions. It is not cancelled, because its partial copy may be the only one left.
+    /// A move whose partition has no leader copies nothing. Such a move does not count against the limits, so that it
+    /// cannot delay the repair of other partitions. The balancer does not cancel the move, because its partial copy may
+    /// be the only remaining copy of the partition.
     mutating func startMoves() {
         session.queue.refill(below: Self.examinedMovesMax)
         var storedBytes = state.moves.reduce(0) { $0 + BalancerState.encodedSize(of: $1) }
@@ -112,8 +115,8 @@ extension BalancerRound {
         }
     }
 
-    /// Returns the first step of a move. Among the replacements, it chooses the one that keeps the most racks, and then
-    /// one that replaces a replica that is out of sync.
+    /// Returns the first step of a move. If the move replaces several replicas, the method prefers the replacement
+    /// after which the partition spans the most racks, and then the replacement of an out-of-sync replica.
     private func nextStep(of move: PartitionMove, isr: [BrokerID]) -> PartitionMove {
         let (added, removed) = (move.addedReplicas, move.removedReplicas)
         let isLast = added.isEmpty || added.count == 1 && removed.count <= 1
@@ -138,8 +141,8 @@ extension BalancerRound {
             bytes: move.bytes)
     }
 
-    /// Returns the goal that one step serves. The move of a drain can also replace a replica on a broker that is not
-    /// drained, and that step does not depend on the drain.
+    /// Returns the goal that one step serves. A move that drains a broker can also replace a replica on another broker.
+    /// That step serves a rebuild or the balance, so it continues if the drain is cancelled.
     private func reason(ofStepTo target: [BrokerID], in move: PartitionMove) -> PartitionMove.Reason
     {
         let removed = move.from.filter { !target.contains($0) }
@@ -186,7 +189,7 @@ extension BalancerRound {
 }
 
 extension PartitionImage {
-    /// Returns true if the reassignment in progress is the one that `move` started.
+    /// Returns true if `move` started the reassignment that is in progress.
     func isBeingReassigned(by move: PartitionMove) -> Bool {
         let original = replicas.filter { !addingReplicas.contains($0) }
         return isReassigning && targetReplicas == move.to && original.sorted() == move.from.sorted()

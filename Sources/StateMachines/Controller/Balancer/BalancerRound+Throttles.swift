@@ -4,7 +4,7 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// The replication throttles of the balancer's moves (KIP-73). The balancer removes only what it has set.
+/// The replication throttles of the balancer's moves (KIP-73). The balancer removes only the throttles that it has set.
 extension BalancerRound {
     private static let rateKeys = [
         "leader.replication.throttled.rate", "follower.replication.throttled.rate",
@@ -29,7 +29,8 @@ extension BalancerRound {
         }
     }
 
-    /// Sets the cluster-wide rates, unless an operator has set one. Rates of individual brokers take precedence anyway.
+    /// Sets the cluster-wide throttle rates, unless an operator has set either rate. A rate that is configured for an
+    /// individual broker always overrides the cluster-wide rate.
     private mutating func updateRate(to rate: Int64?) {
         let own = state.throttle.map { String($0) }
         let isOperators = Self.rateKeys.contains {
@@ -58,7 +59,8 @@ extension BalancerRound {
         let existing = Set(kept)
         let list = kept + adding.filter { !existing.contains($0) }
         let text = list.joined(separator: ",")
-        // Only an operator's own entries can fill the list. The moves of that topic are then not throttled.
+        // The list can exceed a config's size limit only because of an operator's entries. The topic's moves then run
+        // without a throttle.
         guard list != present, text.utf8.count <= Int16.max else { return }
         draft.append(.config(ConfigRecord(.topic, topic, key, list.isEmpty ? nil : text)))
     }

@@ -4,8 +4,9 @@ internal import Metadata
 internal import Model
 internal import TextFormats
 
-/// One round of the balancer: it settles the moves in progress, starts further ones, and records its state. All records
-/// of a round are committed together, so the stored state always matches the reassignments and throttles.
+/// One round of the balancer. A round finishes or cancels the moves in progress, starts further moves, and stores the
+/// balancer's state. All records of a round are committed together, so the stored state always matches the
+/// reassignments and throttles.
 struct BalancerRound {
     let settings: BalancerSettings
     let requests: BalancerRequests
@@ -49,9 +50,10 @@ struct BalancerRound {
 extension BalancerRound {
     private typealias Key = BalancerRequests.Key
 
-    /// Deletes the requests that the last plan found to be met. A drain request stays, to keep its broker empty.
+    /// Deletes the requests that the last plan found to be met. A drain request is kept, so that its broker stays
+    /// empty.
     private mutating func completeRequests() {
-        // SUBTRACT leaves an empty list behind.
+        // An IncrementalAlterConfigs SUBTRACT of the last entry leaves an empty config, which is deleted here.
         for key in Key.all where draft.image.clusterConfig(key) == "" {
             setClusterConfig(key, to: nil)
         }
@@ -78,8 +80,8 @@ extension BalancerRound {
         }
     }
 
-    /// Unregisters empty brokers once they have stopped. An ID stays drained until its broker counts as dead, so that a
-    /// broker that was only restarted does not receive replicas again.
+    /// Unregisters empty brokers once they have stopped. A broker's ID stays in the drain and decommission requests
+    /// until the broker counts as dead, so that a broker that was only restarted does not receive replicas again.
     private mutating func decommission(emptyBrokers: Set<BrokerID>) {
         var gone: Set<BrokerID> = []
         for id in emptyBrokers.sorted() {
@@ -106,7 +108,7 @@ extension BalancerRound {
 extension BalancerRound {
     private mutating func summarize() {
         state.isSelfBalancing = settings.isSelfBalancing
-        // The last summary stands while a plan is being computed.
+        // The state keeps its previous summary while a plan is being computed.
         if hasGoals, session.outcome == nil { return }
         state.hasSizes = session.outcome?.hasSizes ?? true
         state.pendingMoves = session.queue.count + state.moves.count
@@ -116,7 +118,7 @@ extension BalancerRound {
         (state.phase, state.detail) = phase()
     }
 
-    /// Returns the reason why a move in progress cannot copy, or nil if all can.
+    /// Returns the reason why a move in progress cannot copy data, or nil if no move is stalled.
     private func stalledMove() -> (BalancerState.Phase, detail: String?)? {
         for move in state.moves where draft.image.partition(move.key)?.leader == nil {
             guard let topic = draft.image.topic(move.key.topicID) else { continue }

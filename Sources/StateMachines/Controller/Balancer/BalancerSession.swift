@@ -1,8 +1,8 @@
 internal import Balancing
 internal import Model
 
-/// The balancer's in-memory state, which lasts for one term of the active controller. None of it is needed for
-/// correctness: the next controller restarts the timeouts and computes a new plan.
+/// The balancer's in-memory state, which lasts for one term of the active controller. Losing this state is safe,
+/// because the next controller restarts the timeouts and computes a new plan.
 struct BalancerSession: Sendable {
     /// The longest wait before a new plan, while a goal is waiting for a broker or for another reassignment.
     static let retryInterval = Duration.seconds(10)
@@ -58,7 +58,7 @@ struct BalancerSession: Sendable {
     /// Discards the plan if it was computed for other inputs.
     mutating func update(_ inputs: PlanningInputs) {
         guard inputs != self.inputs else { return }
-        // A requested rebalance may move any partition once, as its dry run has shown.
+        // A requested rebalance ignores earlier cooldowns, so that it makes the same moves as its dry run.
         if inputs.rebalanceID != nil, inputs.rebalanceID != self.inputs?.rebalanceID {
             movedAt = [:]
         }
@@ -91,19 +91,19 @@ struct BalancerSession: Sendable {
         if copiesData { movedAt[key] = now }
     }
 
-    /// Returns the partitions that were copied within the last `cooldown`, and forgets the others.
+    /// Returns the partitions that were copied within the last `cooldown`, and removes older entries.
     mutating func recentlyMoved(within cooldown: Duration, now: Instant) -> Set<PartitionKey> {
         movedAt = movedAt.filter { now - $0.value < cooldown }
         return Set(movedAt.keys)
     }
 }
 
-/// The moves of a plan that have not started. A move that cannot start yet is postponed behind the others.
+/// The moves of a plan that have not started. A move that cannot start yet goes to the end of the queue.
 struct MoveQueue: Sendable {
     /// The moves to examine next, in reverse order.
     private var upcoming: [PartitionMove] = []
     private var postponed: [PartitionMove] = []
-    /// The rest of each move that has several steps, while one of its steps is in progress.
+    /// The remaining steps of each move that has one step in progress.
     private var continuations: [PartitionKey: PartitionMove] = [:]
     /// The number of bytes that the moves and their continuations copy.
     private(set) var bytes: Int64 = 0
@@ -119,7 +119,7 @@ struct MoveQueue: Sendable {
     /// A move that could not start, if there is one.
     var firstPostponed: PartitionMove? { postponed.first }
 
-    /// Queues the postponed moves again if fewer than `count` others remain.
+    /// Queues the postponed moves again if fewer than `count` other moves remain.
     mutating func refill(below count: Int) {
         guard upcoming.count < count else { return }
         upcoming = postponed.reversed() + upcoming
@@ -137,7 +137,7 @@ struct MoveQueue: Sendable {
         bytes += move.copiedBytes
     }
 
-    /// Keeps the rest of a move until its step in progress has ended.
+    /// Stores the remaining steps of a move until its current step has ended.
     mutating func continueLater(_ move: PartitionMove) {
         continuations[move.key] = move
         bytes += move.copiedBytes

@@ -12,7 +12,7 @@ struct BalancerSettings: Sendable {
     let diskImbalanceMinBytes: Int64
     let diskCooldown: Duration
     let excludedTopics: Set<Identifier>
-    /// The replication throttle in bytes per second, or a negative number for none.
+    /// The replication throttle in bytes per second. A negative number disables throttling.
     let throttle: Int64
     let movesMax: Int
     let movesPerBrokerMax: Int
@@ -35,7 +35,7 @@ extension MetadataImage {
     /// Returns a dynamic config of the cluster-wide broker default.
     func clusterConfig(_ name: String) -> String? { config(name, of: ConfigResource(.broker, "")) }
 
-    /// The brokers that must hold no replicas, and therefore receive no new ones.
+    /// The brokers that must hold no replicas, and therefore receive no new replicas.
     var drainedBrokers: Set<BrokerID> { BalancerRequests.drainedBrokers { clusterConfig($0) } }
 
     var undrainedBrokers: [BrokerRegistration] {

@@ -25,7 +25,7 @@ package enum ExplainCommand: Tool {
     /// The timeout of one admin operation, unless `--timeout-ms` is given. A failed broker may never respond.
     private static let operationTimeout = Duration.seconds(5)
 
-    /// Exits with 0 if the subject is healthy, 3 if it is unavailable, and 2 in any other state.
+    /// Exits with 0 if the topic, partition or group is healthy, 3 if it is unavailable, and 2 in any other state.
     package static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure)
         -> Int32
     {

@@ -65,7 +65,7 @@ package struct ConnectCommand: Tool {
             throw .usage(
                 "Option --\(flag) can only be used with \(accepted.joined(separator: " or ")).")
         }
-        // The first signal lets a replay finish its transaction.
+        // The first signal lets a dead-letter replay finish its current transaction before the tool exits.
         InterruptHandler.onSignal {
             if word != "replay" || InterruptHandler.count > 1 {
                 HostProcess.exit(ExitCode.interrupted)

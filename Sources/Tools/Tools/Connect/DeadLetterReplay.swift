@@ -93,7 +93,7 @@ struct DeadLetterReplay {
         return totals
     }
 
-    /// Returns the record as it was before it failed.
+    /// Returns the original record that a dead-letter record was made from.
     private func restored(_ letter: ConsumerRecord) throws(ToolFailure) -> ProducerRecord {
         guard let target = destination ?? Self.header("topic", of: letter).map({ Identifier($0) })
         else {

@@ -49,7 +49,7 @@ extension Herder {
             ? nil : RequestError(403, "The signature of the internal request is invalid.")
     }
 
-    /// Asks the leader to write a connector's task configurations, and then reads the config topic to its end.
+    /// Requests that the leader write a connector's task configurations, and then reads the config topic to its end.
     func publishTasks(_ tasks: [JobSettings], of name: String, then: @escaping Completion) {
         writeTasks(tasks, of: name) { [self] error in
             guard let url = error?.forwardURL else { return then(error) }

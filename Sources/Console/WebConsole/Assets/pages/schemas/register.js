@@ -10,7 +10,7 @@ import { button } from '../../ui/layout.js';
 import { notice } from '../../ui/status.js';
 import { SCHEMA_TYPES } from './formats.js';
 
-/** Opens the dialog with the text of the version `base`. Without `base`, the dialog also asks for the subject. */
+/** Opens the dialog with the text of the version `base`. Without `base`, the dialog also has a subject field. */
 export function openRegister(base) {
   /** The latest compatibility check. Its result is shown only while the form has the checked values. */
   let check = null;
