@@ -11,12 +11,12 @@ from loads import MartletCluster, send
 from usage import cpu, prefault_memory, resident
 
 TOPICS, EACH, GROUPS = 100, 100, 1_000
-# A run should last about as long as the interval between two samples, which is 23 s for this cluster.
+# A run should last about as long as the console's sampling interval, which is 23 s for this cluster.
 WORKLOADS = [Load(records=7_000_000), Load(records=50_000_000, size=100)]
 
 
 class OpenPage(threading.Thread):
-    """Polls like the cluster page while its `with` block runs."""
+    """A thread that polls the console as an open cluster page does, for the duration of its `with` block."""
 
     def __init__(self, console):
         super().__init__()
@@ -68,7 +68,7 @@ def seconds(action):
 
 
 def produce(sides, load):
-    """Runs the workload against all sides at the same time, and returns each broker's CPU seconds."""
+    """Runs the workload against all brokers at the same time, and returns each broker's CPU seconds."""
     before = [cpu(side.pids[0]) for side in sides]
     with ThreadPoolExecutor() as threads:
         list(threads.map(lambda side: send(load, side.servers, "workload", None), sides))
@@ -83,7 +83,7 @@ def added_cpu(watched, unwatched, load):
     """
     sides = [watched, unwatched]
     for side in sides:
-        # A restart ends the sampling of the previous run.
+        # Restarting the node stops the console's sampling from the previous run.
         side.cluster.kill_and_restart(300)
         side.create("workload", load)
     prefault_memory(2 * load.volume)
@@ -96,7 +96,7 @@ def added_cpu(watched, unwatched, load):
 
 
 def cost(table, runs, name, prepare):
-    """Measures the cost of an open page. The two brokers swap roles after each run."""
+    """Measures the broker CPU time that an open console page adds. The two brokers swap roles after each run."""
     with MartletCluster(1) as first, MartletCluster(1, port_base=PORT_BASE + 10) as second:
         sides = [first, second]
         for side in sides:

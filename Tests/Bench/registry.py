@@ -81,7 +81,7 @@ def lookups(table, runs):
 
 
 def framed_records(count, size, in_header):
-    """A batch of records whose values have the schema ID 1."""
+    """Returns a batch of records whose values have the schema ID 1."""
     identifier = b"\0\0\0\0\1"
     value = b"x" * size if in_header else identifier + b"x" * (size - len(identifier))
     headers = [(b"__value_schema_id", identifier)] if in_header else []
@@ -106,7 +106,7 @@ def validation(table, _):
         fill(cluster, "_schemas", ["checked-value"])
         cluster.create_topic("checked", flush_before_ack="false", confluent_value_schema_validation="true")
         cluster.create_topic("trusted", flush_before_ack="false")
-        # A request costs more if another event loop owns the partition, so each loop receives half of them.
+        # A request costs more if another event loop owns the partition, so each loop receives half of the requests.
         connections = [frames.Connection(node.port) for _ in range(2)]
         for topic in "checked", "trusted":
             connections[0].retry(frames.produce(topic, framed_records(1, 100, False)))

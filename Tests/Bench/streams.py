@@ -40,10 +40,10 @@ SETTINGS = {
     "consumer.fetch.max.bytes": 8 << 20,
     "consumer.fetch.max.wait.ms": 100,
     "max.poll.interval.ms": TIMEOUT * 1000,
-    # A resumed process has outdated lags. Without idling, it can read one side of the join first and miss matches.
+    # A resumed process has outdated consumer lags. Without idling, it can read one join input first and miss matches.
     "max.task.idle.ms": TIMEOUT * 1000,
 }
-# Lines of ten words from a vocabulary of 10,000 with a Zipf distribution.
+# Each line has ten words, which are drawn from a vocabulary of 10,000 words with a Zipf distribution.
 WORDS = random.Random(1).choices([f"word{n}" for n in range(KEYS)], [1 / (n + 1) for n in range(KEYS)], k=100_000)
 LINES = [" ".join(WORDS[start : start + 10]) for start in range(0, len(WORDS), 10)]
 
@@ -54,7 +54,7 @@ class Workload:
     records_per_round: int
     # Returns the topic suffix, the key number and the value of the nth record. Event time advances 1 ms per record.
     record: Callable[[int], tuple[str, int, str]]
-    # Whether there is one result for every two records. Otherwise, the number depends on when the caches are flushed.
+    # True if there is one result for every two records. Otherwise, the number of results depends on cache flushes.
     halves_input: bool
 
 
@@ -136,7 +136,7 @@ class Application:
         # A repartition topic is complete only after the inputs are committed.
         for topic in inputs + [t for t in topics if t.startswith(self.name) and t.endswith("-repartition")]:
             partitions = [TopicPartition(topic, number) for number in range(PARTITIONS)]
-            # The last record of each partition of a join waits for the other input, and so for the next round.
+            # In a join, each partition's last record waits for the other input, which arrives in the next round.
             ends = [self.end_offset(partition) - topic.endswith("-other") for partition in partitions]
             self.wait(
                 f"commit {topic}",
@@ -144,7 +144,7 @@ class Application:
             )
 
     def process_round(self):
-        """Returns the CPU seconds and the peak resident megabytes with which the waiting input is processed."""
+        """Lets the application process the pending input. Returns its CPU seconds and peak resident megabytes."""
         pid = self.instance.process.pid
         reset_peak(pid)
         before = cpu(pid)
@@ -164,7 +164,7 @@ class Application:
 @contextlib.contextmanager
 def broker():
     """Yields a running cluster, and a stack of actions that run before the cluster stops."""
-    # A stopped process must stay in its group.
+    # The long session timeout keeps a process in its group while SIGSTOP suspends the process.
     sessions = {f"group.streams.{name}.timeout.ms": TIMEOUT * 1000 for name in ("session", "max.session")}
     with Cluster(1, **SINGLE_NODE, **sessions, flush_before_ack="false") as cluster, contextlib.ExitStack() as cleanup:
         cluster.start()
@@ -172,7 +172,7 @@ def broker():
 
 
 def measure_workload(workload, commands, runs, scale):
-    """Returns, for each side, the records per CPU-second and the resident megabytes of each round."""
+    """Returns the records per CPU-second and the resident megabytes of each round, for each implementation."""
     count = max(1, round(workload.records_per_round * scale / 2)) * 2
     total = count * (WARM_UP_ROUNDS + runs)
     start = int(time.time() * 1000) - total

@@ -1,4 +1,4 @@
-"""confluent-kafka's registry client and serializers, and the broker's validation of the schema IDs that they write."""
+"""Tests confluent-kafka's registry client and serializers, and the broker's validation of their schema IDs."""
 
 import json
 import os
@@ -23,7 +23,7 @@ STRATEGY = "io.confluent.kafka.serializers.subject."
 
 
 def protobuf_user_class():
-    """Returns the class of a message that imports another file."""
+    """Returns the class of a Protobuf message whose .proto file imports another file."""
     pool, kinds = descriptor_pool.DescriptorPool(), descriptor_pb2.FieldDescriptorProto
     address = descriptor_pb2.FileDescriptorProto(name="shop/address.proto", package="shop", syntax="proto3")
     address.message_type.add(name="Address").field.add(
@@ -41,7 +41,7 @@ def protobuf_user_class():
 
 
 class WithRegistry(unittest.TestCase):
-    """The registry is a separate process, so the broker must find the schemas by itself."""
+    """A base class whose registry is a separate process, so that the broker must look up the schemas itself."""
 
     @classmethod
     def setUpClass(cls):
@@ -54,7 +54,7 @@ class WithRegistry(unittest.TestCase):
         return SchemaRegistryClient({"url": self.registry.url})
 
     def produce(self, topic, *records, **settings):
-        """Sends records in one batch, and returns the error of each."""
+        """Sends records in one batch, and returns the delivery error of each record."""
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "linger.ms": 10_000, **settings})
         producer.list_topics(topic, LIMIT)
         errors = []
@@ -142,7 +142,8 @@ class SchemaIDValidation(WithRegistry):
                 )
                 self.assertEqual(errors[1], KafkaError.INVALID_RECORD)
                 self.assertNotIn(None, errors)
-        # A header takes precedence over the prefix, also if the previous record had a header of the same size.
+        # A schema ID in a header overrides the value's prefix, even if the previous record had a header of the same
+        # size.
         accepted = {"value": b"bare", "headers": [("__value_schema_id", good[:5])]}
         self.assertEqual(
             self.produce("checked", accepted, accepted, {"value": good, "headers": [("a", b"b")]}), [None] * 3

@@ -104,7 +104,7 @@ class StreamsMembers(unittest.TestCase):
                 self.fail("\n".join(f"{it.name}: {''.join(it.lines[-5:])}" for it in members))
 
     def wait_for_tasks(self, *members):
-        """Waits until each task is active on one member. With several members, stateful tasks also need a standby."""
+        """Waits until each task is active on one member and, with several members, each stateful task has a standby."""
 
         def shared():
             active = sorted(task for member in members for task in member.active)

@@ -1,4 +1,4 @@
-"""Conversations with the console, and malformed HTTP for all services."""
+"""Request sequences that the fuzzer sends to the console, and malformed HTTP requests for all services."""
 
 import functools
 import os
@@ -110,7 +110,7 @@ def record_browser(s):
 
 
 def malformed_http(s):
-    """Sends requests that need not be valid HTTP. The servers only have to stay alive."""
+    """Sends requests that may be invalid HTTP. The only requirement is that the servers keep running."""
     pieces = documents.BYTES + [b"\r\n", b"%", b"%ff", b"/../", b"Content-Length: 9223372036854775808\r\n", b"-1"]
     for service, path in ("console", "/api/login"), ("registry", "/subjects/a"), ("connect", "/dry-run"):
         body = s.rng.choice(["Content-Length: 2\r\n\r\n{}", "Transfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n\r\n"])

@@ -1,4 +1,4 @@
-"""Conversations with the schema registry."""
+"""Request sequences that the fuzzer sends to the schema registry."""
 
 import documents
 import schema_samples
@@ -68,7 +68,7 @@ def reference_graphs(s):
 
 
 def registry_api(s):
-    """Sends a request to each endpoint of the registry, in a context of its own."""
+    """Sends a request to each endpoint of the registry, using a separate schema context."""
     body = {**s.schema_body(schema_samples.avro(s.rng)), "metadata": METADATA, "ruleSet": RULES, "version": 0, "id": -1}
     config = {
         "compatibility": "FULL",

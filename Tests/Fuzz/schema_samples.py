@@ -1,4 +1,4 @@
-"""Random schemas of the three formats with matching records, and mutations of both."""
+"""Generates random Avro, Protobuf and JSON schemas with matching records, and mutates schemas and records."""
 
 import base64
 import io
@@ -58,7 +58,7 @@ def avro_for_connect(rng):
         "connect.internal.type": "MapEntry",
         "fields": [{"name": "key", "type": "double"}, {"name": "value", "type": "boolean"}],
     }
-    # Each element is a field without its name, and the encoding of a value.
+    # Each element pairs an unnamed field definition with an encoded value of that field.
     choices = [
         ({"type": decimal, "default": "a"}, b"\x04\x01\x02"),
         ({"type": ["string", "null"], "default": "x"}, b"\x02"),
@@ -123,7 +123,7 @@ def json_schema(rng):
 
 
 def json_schema_with_references(rng):
-    """Returns a schema whose definitions refer to each other, in chains that double at each level or in cycles."""
+    """Returns a schema whose definitions refer to each other, in cycles or in chains that expand exponentially."""
     count = rng.choice([1, 3, 30])
     leaf = rng.choice(
         [
@@ -211,7 +211,7 @@ def mutated_text(rng, original):
 
 
 def mutated_descriptor(rng, encoded):
-    """Takes and returns a FileDescriptorProto in Base64. Most results cannot be written as .proto text."""
+    """Mutates a Base64-encoded FileDescriptorProto. Most results cannot be written as .proto text."""
     file = descriptor_pb2.FileDescriptorProto.FromString(base64.b64decode(encoded))
     for _ in range(rng.choice([1, 1, 2, 4])):
         elements = list(descendants(file))

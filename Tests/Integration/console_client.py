@@ -12,7 +12,7 @@ from databases import eventually
 
 class ConsoleClient:
     def __init__(self, port, context=None, source=None):
-        """`context` enables HTTPS. `source` is the loopback address to connect from."""
+        """Creates a client. An SSLContext in `context` enables HTTPS. `source` is the client's loopback address."""
         self.port, self.context, self.source = port, context, (source, 0) if source else None
         self.cookie = self.token = None
         # The headers of the last response.

@@ -70,7 +70,7 @@ DOCUMENTED = {"failover": "light", "timeline": "dark", "records": "dark", "group
 def shop_record(topic, generator, schema_id):
     order = f"ord-{generator.randrange(10**5, 10**6)}"
     if topic == "shipments":
-        # Avro with the first two of SHIPMENT_FIELDS. Lengths and integers are zigzag-encoded.
+        # The value is an Avro record with the first two SHIPMENT_FIELDS. Lengths and integers are zigzag-encoded.
         return order, struct.pack(">bib", 0, schema_id, 2 * len(order)) + order.encode() + b"\xc4\x13"
     return order, json.dumps(
         {
@@ -211,7 +211,7 @@ def photograph(browser, cluster, directory):
     browser.element(".chart canvas")
     cluster.nodes[2].kill()
     browser.element(".move")
-    # Let the leaders arrive, and keep their paths from fading.
+    # The page animates the leader moves. The script waits for them, and then pauses the animation before it fades.
     time.sleep(1.5)
     browser.script("document.getAnimations().forEach((animation) => animation.pause())")
     save(browser, "failover", directory)

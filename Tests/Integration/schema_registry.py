@@ -1,4 +1,4 @@
-"""Schema registry instances as real processes, and a plain HTTP client for them."""
+"""Runs schema registry instances as real processes, and provides a plain HTTP client for them."""
 
 import base64
 import http.client
@@ -12,7 +12,7 @@ import urllib.parse
 from cluster import BINARY, PORT_BASE
 
 LIMIT = 60
-# Broker settings with which a group forms at once and accepts short sessions.
+# Broker settings that make a group form immediately and that allow short session timeouts.
 FAST_GROUPS = {
     "group.initial.rebalance.delay.ms": 0,
     "offsets.topic.num.partitions": 1,
@@ -25,7 +25,7 @@ def registry_port(number):
 
 
 def record_schema(name, *fields):
-    """Returns an Avro record. A field is a name, for a string field, or a complete field."""
+    """Returns an Avro record schema. Each field is either a complete definition or the name of a string field."""
     return json.dumps(
         {
             "type": "record",
@@ -44,7 +44,7 @@ def wait_until(condition, what):
 
 
 class Rest:
-    """A client of one instance. `user` is `name:password`, and `tls` is an SSLContext."""
+    """A client of one registry instance. `user` has the form `name:password`, and `tls` is an SSLContext."""
 
     def __init__(self, port, user=None, tls=None):
         self.port, self.user, self.tls = port, user, tls

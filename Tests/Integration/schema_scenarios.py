@@ -1,4 +1,4 @@
-"""A client of Tests/Schemas/SchemaScenarios, which serves the operations of the schema formats."""
+"""A client of the program Tests/Schemas/SchemaScenarios, which runs schema operations on request."""
 
 import base64
 import json
@@ -8,12 +8,12 @@ import unittest
 
 from swift_client import program
 
-# Every operation has a step limit. Only an unbounded one takes this long, even in a debug build on a busy machine.
+# Every operation has a step limit. Only an unbounded operation reaches this timeout, even on a busy machine.
 TIMEOUT_SECONDS = 180
 
 
 def schema(kind, text, references=None, is_new=True):
-    """Returns a schema for a request. `references` maps names to texts, dependencies first."""
+    """Returns a schema for a request. `references` maps names to schema texts, with dependencies listed first."""
     return {
         "type": kind,
         "text": text if isinstance(text, str) else json.dumps(text),

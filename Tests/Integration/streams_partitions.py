@@ -11,7 +11,7 @@ from streams_application import TIMEOUT, ApplicationCase, wait_for
 from swift_client import program
 
 CUSTOMERS = [f"c{number}" for number in range(8)]
-# The first timestamp is recent, because window changelogs have a retention period.
+# The first timestamp must be recent, or the retention of the window changelogs would delete the records.
 START_MS = (int(time.time()) - 60) * 1000
 
 
@@ -91,7 +91,7 @@ class PartitionScenarios(ApplicationCase):
             )
             instance.stop()
 
-        # A sink partitions windowed keys as the Java client partitions their inner keys.
+        # A sink must send a windowed key to the partition that the Java client selects for the key without its window.
         for customer in CUSTOMERS:
             self.send("", topic="reference", key=customer)
         partitions = collections.defaultdict(set)

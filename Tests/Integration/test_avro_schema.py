@@ -24,7 +24,7 @@ def parsed(definition, **options):
 
 
 def record(*fields, name="R", **attributes):
-    """Returns a record. Each field is a name, a type, and optionally a dictionary of further attributes."""
+    """Returns a record schema. Each field is a name, a type, and optionally a dictionary of further attributes."""
     return {
         "type": "record",
         "name": name,
@@ -267,7 +267,7 @@ def from_json(value, definition, named=None):
 
 
 def has_promotion_first(definition):
-    """Returns true if a union has a type after one that it is promoted to. fastavro then selects the promotion."""
+    """Returns true if a union lists a type after its promoted type. fastavro then selects the promoted type."""
     promotions = {
         "int": ("long", "float", "double"),
         "long": ("float", "double"),
@@ -295,7 +295,7 @@ def rounded(value):
 class HostileInput(AvroCase):
     def setUp(self):
         def limit():
-            # An eighth of the default. The frames of a debug build are several times as large as optimized ones.
+            # The stack is an eighth of the default size, although a debug build has much larger stack frames.
             resource.setrlimit(resource.RLIMIT_STACK, (1 << 20, 1 << 20))
             resource.setrlimit(resource.RLIMIT_AS, (2 << 30, 2 << 30))
 

@@ -90,7 +90,7 @@ class LagLookUps(SingleNodeCase):
         before, began = self.fetches(), time.monotonic()
         self.console.wait("groups", lambda found: sum(bool(group["lagSeconds"]) for group in found["groups"]) == groups)
         eventually(lambda: self.fetches() - before > 150, "look-ups after the first sample")
-        # The first sample may make 100 look-ups, and later ones 20 per second.
+        # The console may fetch 100 records for its first lag sample, and 20 records per second afterwards.
         self.assertLessEqual(self.fetches() - before, 100 + 20 * (time.monotonic() - began))
 
 
@@ -276,7 +276,7 @@ class Resources(SingleNodeCase):
         self.fill("forged", 1)
         self.commit("forged", "forged", [0])
         client = self.enterContext(RawClient(self.cluster.port(1), timeout=90))
-        # The only member is the leader.
+        # This client is the group's only member, so it becomes the leader and can write the assignment.
         joined = client.call(
             "JoinGroup",
             0,
@@ -461,7 +461,7 @@ class Services(SingleNodeCase):
         }
 
         class Worker(http.server.BaseHTTPRequestHandler):
-            """A worker with a third-party plug-in, whose error messages quote its configuration."""
+            """A fake Connect worker with a third-party plug-in whose errors quote the connector's configuration."""
 
             def do_GET(self):
                 self.send_response_only(200)
@@ -514,7 +514,7 @@ class Services(SingleNodeCase):
         ):
             self.assertEqual(rejected("configure", "c", {name: value}), [name])
             self.assertEqual(save("configure", "c", {name: value}), "invalid_request")
-        # A client may send the whole configuration back, with its masks.
+        # A client may send the whole configuration back, including the placeholders of the masked secrets.
         shown = self.console.wait("connector", bool, name="c")["config"]
         self.assertEqual(save("configure", "c", shown | {"topics": "u"}), "ok")
         self.assertEqual(worker.request("GET", "/connectors/c/config")[1], config | {"name": "c", "topics": "u"})

@@ -113,7 +113,7 @@ class Limits(unittest.TestCase):
     def test_memory_stays_bounded_when_small_records_decode_to_large_values(self):
         item = {"type": "record", "name": "R", "fields": [{"name": "n" * 1_000, "type": "null"}]}
         prefix = self.register("names-value", "AVRO", json.dumps({"type": "array", "items": item}))
-        # The records have at most 9 bytes, and decode to 3 MB or 50 MB.
+        # Each record has at most 9 bytes, but decodes to 3 MB or 50 MB.
         self.fill("names", [prefix + zigzag(count) + b"\0" for count in [3_000] * 300 + [50_000] * 3])
         with self.bounded_memory():
             page = self.console.get("records", topic="names", limit=500)

@@ -1,4 +1,4 @@
-"""Tests the web console's logins with client certificates and tokens, and the end of sessions with revoked credentials."""
+"""Tests the web console's logins with client certificates and tokens, and that revoking credentials ends a session."""
 
 import os
 import re
@@ -15,7 +15,7 @@ AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.Sta
 
 
 def pem(certificates, name, key=None):
-    """Returns the members of a login request for a certificate."""
+    """Returns the JSON members of a request that logs in with a client certificate."""
     with (
         open(certificates.path(f"{name}.crt")) as certificate,
         open(certificates.path(f"{key or name}.key")) as private,

@@ -68,7 +68,7 @@ class Pages(BrowserTestCase):
     def test_a_resent_record_has_the_same_bytes_as_the_original_record(self):
         for topic in "source", "target":
             self.console.create_topic(topic, 3)
-        # The value is larger than the part that the page receives.
+        # The value is larger than the truncated prefix that the console sends to the page.
         produce(
             self.cluster,
             "source",

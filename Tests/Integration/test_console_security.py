@@ -157,9 +157,9 @@ class WithoutAuthentication(unittest.TestCase):
 
     def test_an_incomplete_request_whose_client_has_closed_the_socket_does_not_wait_for_the_timeout(self):
         for request in b"GET /ready HTTP/1.1\r\nHo", b"GET /api/session HTTP/1.1\r\nHo":
-            # The server's timeout for a request is 30 seconds.
+            # The socket's timeout is shorter than the server's request timeout of 30 seconds.
             with socket.create_connection(("127.0.0.1", self.port), 20) as connection:
-                # The cork makes the bytes and the end of the stream arrive in one packet.
+                # TCP_CORK makes the request and the end of the stream arrive in one packet.
                 connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
                 connection.sendall(request)
                 connection.shutdown(socket.SHUT_WR)
@@ -218,7 +218,7 @@ class WithoutAuthentication(unittest.TestCase):
                     pass  # The node has closed this connection for a newer one.
             eventually(node.is_ready, "a probe next to the stalled connections")
             self.assertIn("kafka_server", node.metrics())
-            # The console, the probes and the connections that have sent nothing have a limit of 128 each.
+            # Console connections, health probes and connections that have sent nothing are each limited to 128.
             self.assertLess(descriptors() - before, 3 * 128)
             run("topics", "--bootstrap-server", self.cluster.bootstrap, "--list")
             for connection in stalled:
@@ -268,7 +268,10 @@ class NodeSettings(unittest.TestCase):
 
 
 class WithAuthentication(unittest.TestCase):
-    """The inter-broker listener has no authentication and belongs to a super user, which the console must not use."""
+    """Tests a console that requires logins.
+
+    The console must not use the unauthenticated inter-broker listener, whose principal is a super user.
+    """
 
     @classmethod
     def setUpClass(cls):

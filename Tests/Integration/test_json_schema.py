@@ -1,4 +1,4 @@
-"""JSON Schema: the official test suite, the compatibility rules, and hostile schemas."""
+"""Tests the JSON Schema format with the official test suite, the compatibility rules and hostile schemas."""
 
 import json
 import pathlib
@@ -39,7 +39,7 @@ def accepts(document, instance):
 class OfficialSuite(SchemaCase):
     def test_the_validator_passes_the_required_tests_of_the_official_json_schema_suite(self):
         for draft, address in DRAFTS.items():
-            # The suite expects these documents at a web server. Here they are registered references.
+            # The suite expects a web server to serve these documents. This test passes them as schema references.
             remotes = {
                 f"http://localhost:1234/{path.relative_to(SUITE / 'remotes')}": path.read_text()
                 for path in sorted((SUITE / "remotes").rglob("*.json"))
@@ -66,7 +66,7 @@ class OfficialSuite(SchemaCase):
 
 
 class Compatibility(SchemaCase):
-    # The writer's schema, the reader's, and the kind of the incompatibility.
+    # Each entry has the writer's schema, the reader's schema and the expected kind of incompatibility.
     REJECTED = [
         (STRING, INTEGER, "TYPE_CHANGED"),
         (NUMBER, INTEGER, "TYPE_NARROWED"),

@@ -1,4 +1,4 @@
-"""Protobuf: agreement with protoc and with the official Python library, the compatibility rules, and hostile input."""
+"""Tests the Protobuf format against protoc and the official Python library, its compatibility rules and bad input."""
 
 import base64
 import json
@@ -254,7 +254,7 @@ class AgreementWithProtoc(SchemaCase):
 
 
 class Compatibility(SchemaCase):
-    # The fields of the writer's message, those of the reader's, and the kind of the incompatibility.
+    # Each entry has the writer's fields, the reader's fields and the expected kind of incompatibility.
     CHANGES = [
         ("int32 a = 1;", "int64 b = 1; string c = 2;", None),
         ("string a = 1; int32 b = 2;", "repeated bytes a = 1;", None),
@@ -282,7 +282,7 @@ class Compatibility(SchemaCase):
             "FIELD_MOVED_TO_EXISTING_ONEOF",
         ),
     ]
-    # The binary encoding cannot show these: the reader skips the field, or never sees the message.
+    # Decoding cannot reveal these incompatibilities, because the reader skips the field or never receives the message.
     INVISIBLE = ["MESSAGE_REMOVED", "ONEOF_FIELD_REMOVED", "FIELD_NAMED_TYPE_CHANGED"]
 
     def test_each_incompatible_protobuf_change_is_reported_with_an_example_that_the_reader_misreads(self):

@@ -27,7 +27,7 @@ def converter(kind, **settings):
 
 
 def struct(name, **fields):
-    """Returns a schema in the form of JsonConverter. A field is a type or a schema."""
+    """Returns a struct schema in JsonConverter's format. Each field is a type name or a schema."""
     return {
         "type": "struct",
         **({"name": name} if name else {}),
@@ -346,7 +346,7 @@ class Converters(RegistryCase):
 
 
 def sample(schema):
-    """Returns a value of a schema in the form of JsonConverter."""
+    """Returns a sample value for a schema that is in JsonConverter's format."""
     match schema["type"]:
         case "struct":
             return {field["field"]: sample(field) for field in schema["fields"]}
@@ -360,7 +360,7 @@ def sample(schema):
 
 
 def leaves(value):
-    """Returns the values without the names of their fields, which may be scrubbed."""
+    """Returns the values without their field names, because a converter may replace invalid characters in names."""
     return (
         [leaves(each) for each in (value.values() if isinstance(value, dict) else value)]
         if isinstance(value, (dict, list))

@@ -1,4 +1,4 @@
-"""The schema registry's REST API, its handling of bad input, and `martlet schemas`."""
+"""Tests the schema registry's REST API, its handling of bad input, and the `martlet schemas` tool."""
 
 import json
 import os
@@ -52,7 +52,7 @@ class RestAPI(RegistryInBroker):
             record_schema("L", {"name": "a", "type": "string", "default": ""}),
             record_schema("L", OPTIONAL),
         ]
-        # The candidate reads no version with the field a, and the first version cannot read it either.
+        # Each candidate of a transitive level is compatible with the latest version, but not with an earlier version.
         for level, candidate, expected in [
             ("BACKWARD", record_schema("L", {"name": "a", "type": "int", "default": 0}), True),
             ("BACKWARD_TRANSITIVE", record_schema("L", {"name": "a", "type": "int", "default": 0}), False),

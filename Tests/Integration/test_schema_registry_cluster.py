@@ -1,4 +1,4 @@
-"""Several schema registry instances, an existing schemas topic, security, and the ways to start a registry."""
+"""Tests several schema registry instances, an existing schemas topic, security, and the ways to start a registry."""
 
 import concurrent.futures
 import contextlib
@@ -176,8 +176,8 @@ class ExistingTopic(unittest.TestCase):
             return '{"keytype":"NOOP","magic":0}', json.dumps({"token": token, "nonce": 1})
 
         corrupt = '{"keytype":"SCHEMA","subject":"x","version":1,"magic":1}', json.dumps({"id": 2**31 - 1})
-        # The highest token; an epoch below the broker's; the last epoch of a producer ID, which the broker then drops as
-        # a duplicate; and tokens of producer IDs that have been fenced.
+        # The forged claims contain the highest token, an epoch below the broker's epoch, the last epoch of a producer
+        # ID (which the broker then drops as a duplicate), and tokens of fenced producer IDs.
         forged = [
             claim(2**40 - 1),
             claim(30_000),

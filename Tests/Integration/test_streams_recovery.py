@@ -165,7 +165,7 @@ class QuietInput(RecoveryCase):
 class Queries(RecoveryCase):
     def test_windowed_stores_can_be_queried_by_key_and_time_across_partitions(self):
         self.create("in", partitions=3)
-        # The times are in different segments of the stores.
+        # The timestamps belong to different segments of the window and session stores.
         times = 1000, 50_000_000, 60_000_000
         for number, key in enumerate(["a", "b", "b\0", "bb", "c", "d"]):
             for time_ms in times:
@@ -188,7 +188,7 @@ class Queries(RecoveryCase):
         instance = self.start("count", processing_guarantee="exactly_once_v2", test_memory="true", test_events="true")
         instance.wait_response("get counts a", "ok 2")
         instance.stop()
-        # The open transaction keeps the restoration five offsets before the end.
+        # The open transaction makes the restoration stop five offsets before the end of the changelog.
         transaction = self.open_transaction("counts-changelog", 5, key="a", value=struct.pack(">q", 9))
         instance.start()
         instance.wait_response("get counts a lag=5", "ok 2")

@@ -14,7 +14,7 @@ SESSION_TIMEOUT_MS = 6000
 
 
 class Takeover(ApplicationCase):
-    """A mixin for a test case with a `broker` implementation. Test names give Java's group protocol."""
+    """A mixin for a test case that sets `broker`. Each test's name states the Java application's group protocol."""
 
     @classmethod
     def setUpClass(cls):
@@ -23,7 +23,7 @@ class Takeover(ApplicationCase):
         cls.cluster.start(cls.broker)
 
     def phases(self, workload, protocol, **settings):
-        """Runs the implementations in turn, and yields the number of each phase while its application runs."""
+        """Alternates between the Java and Swift applications, and yields each phase's number while it runs."""
         if distribution.release() < (4, 2):
             self.skipTest("The streams protocol needs Kafka 4.2.")
         properties = {

@@ -1,7 +1,7 @@
 import MartletClient
 
 extension Scenario {
-    /// A scope that throws does not commit the record in process. A scope that returns does.
+    /// A consumer commits the record that it is processing if its scope returns, but not if its scope throws.
     func commits() async throws {
         let topic = try await topic(count: 10)
         try await expectError(ApplicationError.self) {
@@ -63,7 +63,7 @@ extension Scenario {
         }
     }
 
-    /// A share group redelivers released records and the record in process when the scope throws, but no others.
+    /// A share group redelivers only released records and the record that was being processed when the scope threw.
     func shareGroup() async throws {
         let topic = try await topic()
         try await kafka.withProducer { producer in

@@ -51,7 +51,7 @@ extension Scenario {
         }
     }
 
-    /// Cancels `body` once it has called its argument and a round trip to the cluster has passed.
+    /// Cancels `body` after `body` has called the closure that it receives and a round trip to the cluster has passed.
     private func expectCancellation(
         line: Int = #line,
         _ body: @escaping @Sendable (_ isReady: @Sendable () -> Void) async throws -> Void

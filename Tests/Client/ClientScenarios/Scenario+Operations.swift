@@ -40,7 +40,7 @@ extension Scenario {
         }
     }
 
-    /// Calls of `stop` that arrive while the consumer is closing do not keep it from committing and leaving.
+    /// A consumer still commits and leaves its group if `stop` is called again while the consumer is closing.
     func repeatedStop() async throws {
         let topic = try await topic(count: 3)
         try await withThrowingTaskGroup { group in

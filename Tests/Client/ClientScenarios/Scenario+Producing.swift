@@ -63,7 +63,7 @@ extension Scenario {
         }
     }
 
-    /// Output and offsets commit together, aborted output is invisible, and a newer producer fences an older one.
+    /// Output and offsets commit together, aborted output is invisible, and a new producer fences the old producer.
     func transactions() async throws {
         let (input, output) = (try await topic(count: 3), try await topic("out"))
         let manual = try client { $0.consumer.commitsAutomatically = false }

@@ -33,7 +33,7 @@ extension Scenario {
         try expect(warnings.contains("was deleted and created again"), true)
     }
 
-    /// A consumer that is too slow receives its record again, and a warning that names the setting.
+    /// A consumer that exceeds `max.poll.interval.ms` receives its record again, and a warning that names the setting.
     func pollIntervalExceeded() async throws {
         let (topic, warnings) = (try await topic(count: 1), Warnings())
         let slow = try client {

@@ -18,7 +18,7 @@ struct PlannerCaseTests {
     }
 
     @Test
-    func `a replication factor change adds a new rack first and removes a duplicate rack first`() {
+    func `a replication factor change keeps the replicas in as many racks as possible`() {
         let racks: [Identifier?] = ["a", "a", "b", "b"]
         let raised = plan(ClusterLayout(racks: racks, [[1], [3]])) {
             $0.replicationFactors = [topicID(0): 2]
@@ -30,7 +30,7 @@ struct PlannerCaseTests {
         #expect(targets(lowered) == [[1, 3], [3, 2]])
     }
 
-    @Test func `an impossible goal is reported with its cause`() {
+    @Test func `the planner reports the cause if it cannot meet a goal`() {
         var layout = ClusterLayout(racks: ["a", "b", "a"], [[1, 2]], bytes: [100])
         func cause(_ configure: (inout BalancingGoals) -> Void) -> BalancingObstacle.Cause? {
             plan(layout, configure).obstacles.first?.cause
@@ -55,7 +55,7 @@ struct PlannerCaseTests {
         #expect(causes == expected)
     }
 
-    @Test func `leaderships travel along a chain of brokers that share no partition directly`() {
+    @Test func `the planner evens out leaders by passing leaderships through other brokers`() {
         let layout = ClusterLayout(
             racks: [nil, nil, nil], [[1, 2], [1, 2], [2, 3], [1, 3], [3, 1], [2, 3]])
         #expect(layout.applying(plan(layout) { $0.balance = .always }).leaderCounts == [2, 2, 2])
@@ -80,7 +80,7 @@ struct PlannerCaseTests {
         #expect(counts == [0, 1])
     }
 
-    @Test func `extreme sizes and thresholds do not overflow`() {
+    @Test func `the planner does not overflow on extreme partition sizes and thresholds`() {
         var layout = ClusterLayout(
             racks: [nil, nil, nil], [[1], [1], [1], [2]], bytes: [.max, .max, .min, .max])
         layout.brokers[2].spareBytes = .max
@@ -90,8 +90,7 @@ struct PlannerCaseTests {
         #expect(plans.allSatisfy { layout.applying($0).replicaCounts.spread == 1 })
     }
 
-    @Test func `the stored state and requests survive a round trip, and malformed text is ignored`()
-    {
+    @Test func `balancer state and requests survive a round trip, and bad text is ignored`() {
         var state = BalancerState()
         (state.phase, state.detail, state.throttle, state.pendingMoves) = (
             .waiting, "A \"quote\".", 4_096, 7

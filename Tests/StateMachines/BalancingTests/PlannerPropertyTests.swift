@@ -20,7 +20,7 @@ struct PlannerPropertyTests {
         }
     }
 
-    @Test func `a plan is deterministic, and a second plan after it is empty`() {
+    @Test func `planning is deterministic, and replanning after the moves changes nothing`() {
         check(seeds: 400) { cluster in
             let (layout, goals) = cluster.restrictedLayout()
             let plan = ReplicaPlanner.plan(layout, goals: goals)
@@ -68,7 +68,7 @@ struct PlannerPropertyTests {
         }
     }
 
-    @Test func `a partition loses a rack only to a required goal, and the plan reports it`() {
+    @Test func `only a required goal reduces a partition's rack spread, and the plan reports it`() {
         check(seeds: 400) { cluster in
             let (layout, goals) = cluster.restrictedLayout()
             let plan = ReplicaPlanner.plan(layout, goals: goals)
@@ -135,7 +135,7 @@ struct PlannerPropertyTests {
         }
     }
 
-    @Test func `disk use becomes even, and small changes of size then cause no move`() {
+    @Test func `a plan evens out disk use, and small size changes then cause no more moves`() {
         check(seeds: 30) { cluster in
             // All large partitions start on two of six brokers, whose replica counts are already even.
             let assignments = (0..<180).map { [Int32($0 % 6 + 1)] }

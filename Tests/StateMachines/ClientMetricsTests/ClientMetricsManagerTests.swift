@@ -38,7 +38,9 @@ final class ClientMetricsManagerTests {
         }
     }
 
-    @Test func `matching subscriptions are merged with the shortest interval`() throws {
+    @Test func `a client that matches several subscriptions gets the shortest push interval`()
+        throws
+    {
         try subscribe(
             [
                 "metrics": "b,a", "interval.ms": "5000",
@@ -57,14 +59,14 @@ final class ClientMetricsManagerTests {
         ["match": "user=a"],
         ["match": "client_id=("],
     ])
-    func `an invalid subscription is rejected`(configs: [String: String]) {
+    func `an invalid client metrics subscription is rejected`(configs: [String: String]) {
         #expect(throws: ClientMetricsSubscription.InvalidConfig.self) {
             try ClientMetricsSubscription(configs)
         }
     }
 
     @Test
-    func `requests within the push interval are throttled, except the first and the last push`()
+    func `early telemetry requests are throttled, except the first and the terminating push`()
         throws
     {
         let subscription = try get()
@@ -81,7 +83,9 @@ final class ClientMetricsManagerTests {
         #expect(push(subscription.id) == .invalidRequest)
     }
 
-    @Test func `a changed subscription rejects the old ID and can be fetched immediately`() throws {
+    @Test func `a client with an outdated subscription ID is rejected and may refetch at once`()
+        throws
+    {
         let old = try get()
         try subscribe(["metrics": "a", "interval.ms": "1000"])
         #expect(push(old.id) == .unknownSubscriptionId)
@@ -91,7 +95,7 @@ final class ClientMetricsManagerTests {
         #expect(push(new.id, size: 101) == .telemetryTooLarge)
     }
 
-    @Test func `a push replaces gauges and adds deltas, and series expire with their instance`()
+    @Test func `a push replaces gauges and adds deltas, and metrics expire with their client`()
         throws
     {
         _ = try get()
@@ -116,7 +120,8 @@ final class ClientMetricsManagerTests {
         #expect(manager.samples.count == 3)
     }
 
-    @Test func `the least recently used instances are evicted at the instance limit`() throws {
+    @Test func `the least recently used client instances are evicted at the instance limit`() throws
+    {
         _ = try get()
         _ = manager.store(try OTLP.decode(OTLP.metric("a", 1)), of: id, client)
         for number in 1..<UInt64(ClientMetricsManager.instancesMax) {

@@ -52,7 +52,7 @@ struct OTLPDecoderTests {
         }
     }
 
-    @Test func `truncated and mutated payloads are decoded or rejected without a trap`() {
+    @Test func `truncated and mutated OTLP payloads are decoded or rejected without a crash`() {
         let valid = OTLP.metric(
             "a.b", 1, temporality: 1, labels: [("k", "v")], resource: [("r", "s")])
         for length in 1..<valid.count {

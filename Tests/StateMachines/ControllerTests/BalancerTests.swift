@@ -57,7 +57,7 @@ struct BalancerTests {
         cluster.append(cluster.controller.becomeActive(term: 2, now: cluster.now, bootstrap: []))
     }
 
-    /// The first partition's replicas, the topic's throttled followers and the cluster's rate.
+    /// The first partition's replicas, the topic's throttled followers and the cluster-wide throttle rate.
     private var summary: String {
         let replicas = cluster.partition("t")?.replicas.map(\.rawValue) ?? []
         let followers = cluster.image.config(Self.followers, of: ConfigResource(.topic, "t"))
@@ -65,7 +65,7 @@ struct BalancerTests {
     }
 
     @Test
-    mutating func `the next controller cancels a withdrawn drain and restores the replica order`()
+    mutating func `cancelling a drain after a controller failover restores the replica order`()
         throws
     {
         try cluster.create("t", [[1, 2, 3]])
@@ -79,7 +79,7 @@ struct BalancerTests {
     }
 
     @Test
-    mutating func `a withdrawn drain is reverted although another replica's broker is drained`()
+    mutating func `a cancelled drain is reverted even if another replica's broker is drained`()
         throws
     {
         try cluster.create("t", [[1, 2]])
@@ -90,7 +90,7 @@ struct BalancerTests {
         #expect(cluster.partition("t")?.removingReplicas == [2])
     }
 
-    @Test mutating func `a move that replaces a drained and a dead broker has a step for each`()
+    @Test mutating func `replicas on a drained and a dead broker are replaced one at a time`()
         throws
     {
         try cluster.create("t", [[1, 2]])
@@ -107,7 +107,7 @@ struct BalancerTests {
         #expect(reasons == [.rebuild, .drain] && cluster.partition("t")?.isr.sorted() == [3, 4])
     }
 
-    @Test mutating func `a lower replication factor cancels the copy for a higher one`() throws {
+    @Test mutating func `lowering the replication factor cancels a pending increase`() throws {
         let id = try cluster.create("t", [[1, 2]])
         set(BalancerRequests.Key.replicationFactors, "\(id):4")
         try run()
@@ -116,7 +116,7 @@ struct BalancerTests {
         #expect(summary == "[1, 2] - -")
     }
 
-    @Test mutating func `an operator's throttles are kept`() throws {
+    @Test mutating func `the balancer keeps the throttles that an operator has set`() throws {
         try cluster.create("t", [[1, 2, 3]])
         set(Self.rate, "5000")
         set(Self.followers, "7:7", ofTopic: "t")
@@ -128,7 +128,8 @@ struct BalancerTests {
         #expect(summary == "[4, 2, 3] 7:7 5000")
     }
 
-    @Test mutating func `a move that an operator has replaced is not cancelled`() throws {
+    @Test mutating func `cancelling a drain keeps a reassignment that an operator changed`() throws
+    {
         try cluster.create("t", [[1, 2]])
         set(BalancerRequests.Key.drain, "1")
         try run()
@@ -206,14 +207,15 @@ struct BalancerTests {
         #expect(batches == [5, 5, 2, -1])
     }
 
-    @Test mutating func `thousands of unknown broker IDs are removed with one record`() throws {
+    @Test mutating func `decommissioning thousands of unknown brokers takes few records`() throws {
         set(BalancerRequests.Key.decommission, (5..<2_000).map { "\($0)" }.joined(separator: ","))
         let before = cluster.log.count
         try run(seconds: 12)
         #expect(cluster.image.drainedBrokers.isEmpty && cluster.log.count - before < 5)
     }
 
-    @Test mutating func `a client cannot replace the state or cancel a drain by omission`() throws {
+    @Test mutating func `clients cannot alter balancer state or cancel a drain by omission`() throws
+    {
         try cluster.create("t", [[1, 2, 3]])
         set(BalancerRequests.Key.drain, "1")
         try run()
@@ -231,7 +233,7 @@ struct BalancerTests {
         #expect(cluster.image.drainedBrokers == [1])
     }
 
-    @Test mutating func `an oversized state from a Kafka controller is replaced`() throws {
+    @Test mutating func `an oversized balancer state from a Kafka controller is replaced`() throws {
         let foreign =
             #"{"phase":"moving","completedRebalance":"\#(String(repeating: "x", count: 32_700))"}"#
         cluster.append([.config(ConfigRecord(.broker, "", BalancerState.key, foreign))])
@@ -240,7 +242,7 @@ struct BalancerTests {
             cluster.image.clusterConfig(BalancerState.key).map { $0.utf8.count < 1_000 } == true)
     }
 
-    @Test mutating func `a move into a log directory that fails starts again in another`() throws {
+    @Test mutating func `a move restarts in another log directory if its directory fails`() throws {
         try cluster.register(cluster.request(5, directories: 2))
         try cluster.heartbeat(5)
         alive.append(5)
@@ -261,8 +263,7 @@ struct BalancerTests {
         #expect(cluster.partition("t")?.directory(on: 5) == intact)
     }
 
-    @Test mutating func `a move that has lost its leader is reported and delays no rebuild`() throws
-    {
+    @Test mutating func `a leaderless move is reported and does not delay other rebuilds`() throws {
         set("balancer.max.moves", "1")
         try cluster.create("single", [[1]])
         try cluster.create("t", [[1, 2, 3]])
