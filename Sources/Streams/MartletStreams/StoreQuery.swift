@@ -80,7 +80,9 @@ public struct StoreQuery<Store: QueryableStore>: Sendable {
         let task = isGlobal ? nil : StreamTaskID(subtopology: subtopology.id, partition: partition)
         return try await application.onControlLoop { control, done in
             guard let instance = control.instance else {
-                throw QueryError(.notRunning, "The application has not started. Call run() before you query a store.")
+                throw QueryError(
+                    .notRunning,
+                    "The application has not started. Call run() before you query a store.")
             }
             instance.query(name, task: task, options: options, read: body, then: done)
         }
@@ -104,7 +106,9 @@ public struct StoreQuery<Store: QueryableStore>: Sendable {
         if isGlobal { return [try await read(partition: -1, body)] }
         let status = application.status.current
         guard status.metrics.state == .running || status.metrics.state == .rebalancing else {
-            throw QueryError(.notRunning, "The store cannot be queried, because the application is \(status.metrics.state).")
+            throw QueryError(
+                .notRunning,
+                "The store cannot be queried, because the application is \(status.metrics.state).")
         }
         var results: [QueryResult<Value>] = []
         for task in status.localTasks(of: subtopology) {

@@ -195,7 +195,8 @@ public final class StreamsApplication: Sendable {
 private final class ProcessingThreads: Sendable {
     private let threads = Mutex<[Int: ClientThread]>([:])
 
-    func clientRuntime(at index: Int, warn: @escaping @Sendable (String) -> Void) throws -> ClientRuntime
+    func clientRuntime(at index: Int, warn: @escaping @Sendable (String) -> Void) throws
+        -> ClientRuntime
     {
         try threads.withLock { threads in
             let thread = try threads[index] ?? ClientThread(name: "streams-\(index)", warn: warn)

@@ -17,7 +17,9 @@ extension StreamsConfiguration {
         self.init(applicationID: "", bootstrapServers: [])
         var merged: [String: String] = [:]
         let prefixes = ["producer.", "consumer.", "main.consumer.", "admin."]
-        func clientPrefixLength(_ key: String) -> Int { prefixes.first(where: key.hasPrefix)?.count ?? 0 }
+        func clientPrefixLength(_ key: String) -> Int {
+            prefixes.first(where: key.hasPrefix)?.count ?? 0
+        }
         // A property with a prefix overrides the property without it.
         for key in properties.keys.sorted(by: {
             (min(clientPrefixLength($0), 1), $0) < (min(clientPrefixLength($1), 1), $1)
@@ -124,7 +126,9 @@ extension StreamsConfiguration {
         .init(\.missingTopicTimeout, .timeout("missing.topic.timeout.ms")),
     ]
 
-    private static func byteCountKey(_ name: String) -> ConfigKey<Int> { .long(name, in: 0...1 << 50) }
+    private static func byteCountKey(_ name: String) -> ConfigKey<Int> {
+        .long(name, in: 0...1 << 50)
+    }
 
     private static let replicationFactor: ConfigKey<Int16?> = ConfigKey.int(
         "replication.factor", in: -1...32767
@@ -146,7 +150,9 @@ extension StreamsConfiguration {
 
 extension ConfigKey where Parsed: Sendable {
     /// Returns a setting that names one of these Java classes. The package of the class is ignored.
-    fileprivate static func javaClassChoice(_ name: String, _ choices: KeyValuePairs<String, Parsed>)
+    fileprivate static func javaClassChoice(
+        _ name: String, _ choices: KeyValuePairs<String, Parsed>
+    )
         -> Self
     {
         Self(name, allowed: "one of: " + choices.map(\.key).joined(separator: ", ")) { text in

@@ -83,7 +83,9 @@ final class ApplicationRun: @unchecked Sendable {
         try client.createTopics(
             topics.subtracting(internalTopics).sorted(), partitions: simulation.partitionCount)
         client.produce(simulation.inputs.filter { globals.contains($0.topic) }.flatMap(\.records))
-        try wait("The simulation could not produce the records of the global topics.") { client.isFlushed }
+        try wait("The simulation could not produce the records of the global topics.") {
+            client.isFlushed
+        }
         for number in 1...simulation.instanceCount {
             instances.append(try makeInstance("instance \(number)"))
         }
@@ -212,7 +214,9 @@ final class ApplicationRun: @unchecked Sendable {
                 throw makeSimulationFailure("The \(instance.name) stopped: \(error)", error)
             }
         }
-        if let error = client.failure { throw makeSimulationFailure("The input could not be produced: \(error)") }
+        if let error = client.failure {
+            throw makeSimulationFailure("The input could not be produced: \(error)")
+        }
         // The cluster's invariant checker is not consulted, because it knows only the retention of its own workloads.
         for node in cluster.nodes {
             if let reason = node.failure {
@@ -220,11 +224,14 @@ final class ApplicationRun: @unchecked Sendable {
             }
         }
         if time.isHalted {
-            throw makeSimulationFailure("Virtual time stopped advancing, which indicates a busy loop.")
+            throw makeSimulationFailure(
+                "Virtual time stopped advancing, which indicates a busy loop.")
         }
     }
 
-    private func makeSimulationFailure(_ reason: String, _ error: (any Error)? = nil) -> SimulationFailure {
+    private func makeSimulationFailure(_ reason: String, _ error: (any Error)? = nil)
+        -> SimulationFailure
+    {
         SimulationFailure(seed: cluster.seed, reason: reason, underlyingError: error, log: log)
     }
 

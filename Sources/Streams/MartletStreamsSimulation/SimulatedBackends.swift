@@ -18,7 +18,10 @@ final class SimulatedBackends: StateBackendFactory, @unchecked Sendable {
         }
 
         func checkIntegrity() throws(StateStoreError) {
-            if isCorrupt { throw StateStoreError(.corrupt, "A checksum of the simulated store does not match its data.") }
+            if isCorrupt {
+                throw StateStoreError(
+                    .corrupt, "A checksum of the simulated store does not match its data.")
+            }
         }
 
         func value(for key: [UInt8], in keyspace: Int) throws(StateStoreError) -> [UInt8]? {

@@ -79,7 +79,9 @@ public final class TopologyTestDriver {
         guard try task.subtopology.reads(topic) || global?.topics.contains(topic) == true else {
             throw TopologyError("The topology has no source for topic \(topic).")
         }
-        try runAndCommit { try deliverToSources(record, to: topic, offset: allocateNextOffset(in: topic)) }
+        try runAndCommit {
+            try deliverToSources(record, to: topic, offset: allocateNextOffset(in: topic))
+        }
     }
 
     /// Advances the system time, and runs the punctuations and the waiting records that become due.
@@ -163,7 +165,9 @@ public final class TopologyTestDriver {
             }
         } catch {
             // A test can still read what was produced before the failure, such as a dead letter.
-            for (topic, record) in collector.takeRecords() { unread[topic, default: []].append(record) }
+            for (topic, record) in collector.takeRecords() {
+                unread[topic, default: []].append(record)
+            }
             failure = error
             throw error
         }
@@ -193,7 +197,9 @@ public final class TopologyTestDriver {
     }
 
     /// Passes a record to the source that reads `topic`, if the topology has such a source.
-    private func deliverToSources(_ record: StreamRecord<[UInt8], [UInt8]>, to topic: String, offset: Int64)
+    private func deliverToSources(
+        _ record: StreamRecord<[UInt8], [UInt8]>, to topic: String, offset: Int64
+    )
         throws
     {
         let records = [

@@ -24,7 +24,9 @@ extension StreamsInstance {
                 // A few failed requests are normal while the group coordinator loads its state.
                 if failures >= 8 || !error.shouldRetryAfterBackoff {
                     log.warn(
-                        about: "orphans", "The request to describe the streams group failed and will be retried: \(error)")
+                        about: "orphans",
+                        "The request to describe the streams group failed and will be retried: \(error)"
+                    )
                 }
                 let backoff = Duration.milliseconds(50).doubled(failures, upTo: .seconds(1))
                 loop.scheduleTimer(at: loop.now + backoff) { [weak self] in
@@ -60,7 +62,9 @@ extension StreamsInstance {
                         removed.sorted().map { "- " + $0 } + added.sorted().map { "+ " + $0 }
                     return removed.isEmpty ? nil : lines.joined(separator: "\n")
                 }
-                if let previous { return done(.success(describeRemovedTopics(unused.intersection(previous)))) }
+                if let previous {
+                    return done(.success(describeRemovedTopics(unused.intersection(previous))))
+                }
                 // Only a streams group records its topology, so the takeover of a classic group must rely on names.
                 // Older versions of the classic application can have left topics behind, so an unused topic is reported
                 // only if a new topic is also needed.
@@ -71,7 +75,10 @@ extension StreamsInstance {
                 cluster.fetchGroupIDs { result in
                     done(
                         result.map { groups in
-                            describeRemovedTopics(candidates.filter { Self.owningApplicationID(of: $0, among: groups) == id })
+                            describeRemovedTopics(
+                                candidates.filter {
+                                    Self.owningApplicationID(of: $0, among: groups) == id
+                                })
                         })
                 }
             }
@@ -85,7 +92,8 @@ extension StreamsInstance {
     }
 
     /// Returns the group with the longest ID that fits the topic's name, because one ID can be a prefix of another.
-    private static func owningApplicationID(of topic: String, among groups: Set<String>) -> String? {
+    private static func owningApplicationID(of topic: String, among groups: Set<String>) -> String?
+    {
         groups.filter { isInternalTopic(topic, of: $0) }.max { $0.count < $1.count }
     }
 }

@@ -14,14 +14,19 @@ extension StreamsInstance {
         then: @escaping (Result<QueryResult<Value>, any Error>) -> Void
     ) {
         guard isActive else {
-            return then(.failure(QueryError(.notRunning, "The store cannot be queried, because the application is \(state).")))
+            return then(
+                .failure(
+                    QueryError(
+                        .notRunning,
+                        "The store cannot be queried, because the application is \(state).")))
         }
         let owner = task.map { id in status.update { $0.stateOwners[id] } } ?? threads.keys.min()
         guard let handle = owner.flatMap({ threads[$0] }) else {
             return then(
                 .failure(
                     task.map { QueryError.notPresentError(name, $0) }
-                        ?? QueryError(.notRunning, "The application is starting. Retry the query later.")))
+                        ?? QueryError(
+                            .notRunning, "The application is starting. Retry the query later.")))
         }
         var timer: TimerID?
         let finish = { [loop] (result: Result<QueryResult<Value>, any Error>) in
@@ -61,7 +66,9 @@ extension TopologyPlan {
                 .unknownStore, "The topology has no store \(name). Its stores are \(names).")
         }
         guard found.definitions[name]?.storeType == ObjectIdentifier(type) else {
-            throw QueryError(.unknownStore, "Store \(name) is not a \(type). Use the types with which the store was defined.")
+            throw QueryError(
+                .unknownStore,
+                "Store \(name) is not a \(type). Use the types with which the store was defined.")
         }
         return found
     }
@@ -75,7 +82,10 @@ extension InstanceStatus.Values {
         partition: ((Int32) -> Int32)?
     ) throws -> KeyLocation {
         guard let serde: Serde<Key> = subtopology.definitions[name]?.keySerde(of: type) else {
-            throw QueryError(.unknownStore, "Store \(name) is not a \(Store.self). Use the types with which the store was defined.")
+            throw QueryError(
+                .unknownStore,
+                "Store \(name) is not a \(Store.self). Use the types with which the store was defined."
+            )
         }
         let topics = inputTopics[subtopology.id] ?? []
         guard let first = topics.first, let count = topics.compactMap({ partitionCounts[$0] }).max()
@@ -93,7 +103,8 @@ extension InstanceStatus.Values {
             topics.contains { partitions[$0]?.contains(number) == true }
         }
         return KeyLocation(
-            partition: number, activeHost: hosts.first { containsPartition($0.activePartitions) }?.host,
+            partition: number,
+            activeHost: hosts.first { containsPartition($0.activePartitions) }?.host,
             standbyHosts: hosts.filter { containsPartition($0.standbyPartitions) }.map(\.host))
     }
 

@@ -24,7 +24,9 @@ extension StreamsInstance {
                 let topics = try inputTopics(among: result.get().keys.sorted())
                 try handleMatchedTopics(topics, waited: loop.now - start, then: then)
             } catch let error as ClientError where error.isTransient {
-                log.warn(about: "patterns", "The request to list the cluster's topics failed and will be retried: \(error)")
+                log.warn(
+                    about: "patterns",
+                    "The request to list the cluster's topics failed and will be retried: \(error)")
             } catch {
                 return fail(
                     (error as? ClientError).map { ApplicationError(.broker, $0.description) }
@@ -51,7 +53,9 @@ extension StreamsInstance {
         return topics
     }
 
-    private func handleMatchedTopics(_ topics: [Int: [String]], waited: Duration, then: ([Int: [String]]) -> Void)
+    private func handleMatchedTopics(
+        _ topics: [Int: [String]], waited: Duration, then: ([Int: [String]]) -> Void
+    )
         throws(ApplicationError)
     {
         if let context {
@@ -59,7 +63,8 @@ extension StreamsInstance {
             guard !new.isEmpty else { return }
             return log.write(
                 .warning,
-                "Topics \(new.sorted()) now match a source pattern. To read these topics, stop all " + "instances, and start the application again."
+                "Topics \(new.sorted()) now match a source pattern. To read these topics, stop all "
+                    + "instances, and start the application again."
             )
         }
         guard let empty = plan.subtopologies.first(where: { topics[$0.id]?.isEmpty != false })

@@ -198,7 +198,8 @@ package final class StreamsInstance {
         setState(failure == nil ? .stopped : .failed)
         for handle in threads.values {
             handle.onRemoved.take()?(
-                .failure(ApplicationError(.timedOut, "The processing thread did not stop in time.")))
+                .failure(ApplicationError(.timedOut, "The processing thread did not stop in time."))
+            )
         }
         // Close the cluster client later, because this method can run inside one of its callbacks.
         loop.atEndOfIteration { [self] in

@@ -22,7 +22,9 @@ import Testing
         return driver
     }
 
-    private func topologyErrorMessage(_ define: (StreamsBuilder, KStream<String, String>) -> Void) -> String {
+    private func topologyErrorMessage(_ define: (StreamsBuilder, KStream<String, String>) -> Void)
+        -> String
+    {
         let builder = StreamsBuilder()
         define(builder, builder.stream("in"))
         do {
@@ -62,7 +64,8 @@ import Testing
         #expect(try readOutput("rekeyed") == ["1=1"])
     }
 
-    @Test func `an operator prefers the serde of its input to the default serde of the type`() throws
+    @Test func `an operator prefers the serde of its input to the default serde of the type`()
+        throws
     {
         let reversed = Serde<String>(
             serialize: { text, _ in text.utf8.reversed() },
@@ -131,7 +134,8 @@ import Testing
                 }
             }
         }
-        let builder = StreamsBuilder(StreamsBuilderOptions(processorWrapper: RecordDoublingWrapper()))
+        let builder = StreamsBuilder(
+            StreamsBuilderOptions(processorWrapper: RecordDoublingWrapper()))
         builder.stream("in", key: .string, value: .string).groupByKey().count().toStream().to("out")
         let driver = try TopologyTestDriver(builder.build(), cacheBytes: 0)
         try driver.input("in", key: .string, value: .string).pipe(key: "a", value: "b")

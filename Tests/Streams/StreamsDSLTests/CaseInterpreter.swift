@@ -56,7 +56,9 @@ struct CaseInterpreter {
             let table: WindowedTable = try input(op, 0)
             return applyJoin(op, table.filter { passesFilter(nil, $1) }, table)
         default:
-            if let stream = results[op.in[0]] as? Stream { return try applyOperator(op, to: stream) }
+            if let stream = results[op.in[0]] as? Stream {
+                return try applyOperator(op, to: stream)
+            }
             return try applyOperator(op, to: input(op, 0) as Table)
         }
     }
@@ -77,8 +79,10 @@ struct CaseInterpreter {
         case ("flatMap", true):
             return all.flatMap(named: name) { flatMappedPairs($0, $1).map { ($0, $1) } } as Stream
         case ("flatMap", false): return stream.flatMap(named: name, flatMappedPairs)
-        case ("flatMapValues", true): return all.flatMapValues(named: name) { flatMappedValues($1) } as Stream
-        case ("flatMapValues", false): return stream.flatMapValues(named: name) { flatMappedValues($0) }
+        case ("flatMapValues", true):
+            return all.flatMapValues(named: name) { flatMappedValues($1) } as Stream
+        case ("flatMapValues", false):
+            return stream.flatMapValues(named: name) { flatMappedValues($0) }
         case ("peek", _): return stream.peek(named: name) { _, _ in }
         case ("forEach", _): return stream.forEach(named: name) { _, _ in }
         case ("print", _): return stream.print(named: name) { _ in }
@@ -100,7 +104,8 @@ struct CaseInterpreter {
         let split = stream.split(named: op.name)
         let first =
             op.nulls == true
-            ? split.branchWithNulls { !passesFilter($0, $1) } : split.branch { !passesFilter($0, $1) }
+            ? split.branchWithNulls { !passesFilter($0, $1) }
+            : split.branch { !passesFilter($0, $1) }
         _ = split.branch(named: "second") { checksum($1) % 4 == 0 }
         let rest = split.defaultBranch()
         first.to("first\(position)")
@@ -120,7 +125,8 @@ struct CaseInterpreter {
             return ClosureProcessor<String, String> { record in
                 try context.forward(
                     StreamRecord(
-                        key: newKey(record.value), value: values.swapStoredValue(record.key, record.value),
+                        key: newKey(record.value),
+                        value: values.swapStoredValue(record.key, record.value),
                         timestamp: record.timestamp + 1, headers: record.headers))
             }
         }

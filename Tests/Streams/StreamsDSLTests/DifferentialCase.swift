@@ -48,7 +48,9 @@ struct DifferentialCase: Codable, Sendable {
 
 func checksum(_ text: String?) -> Int { text?.utf8.reduce(0) { $0 + Int($1) } ?? 0 }
 
-func passesFilter(_ key: String?, _ value: String?) -> Bool { (checksum(key) + checksum(value)) % 3 != 0 }
+func passesFilter(_ key: String?, _ value: String?) -> Bool {
+    (checksum(key) + checksum(value)) % 3 != 0
+}
 
 func newKey(_ value: String?) -> String? {
     let number = checksum(value) % 7

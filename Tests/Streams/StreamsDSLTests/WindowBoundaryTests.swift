@@ -18,7 +18,9 @@ import Testing
         return try TopologyTestDriver(builder.build(), options: options)
     }
 
-    private func pipeRecords(_ times: [Int64], to topic: String = "in", in driver: TopologyTestDriver)
+    private func pipeRecords(
+        _ times: [Int64], to topic: String = "in", in driver: TopologyTestDriver
+    )
         throws
     {
         for time in times {
@@ -28,7 +30,9 @@ import Testing
     }
 
     /// Counts records with these timestamps, and returns the final `start-end=count` of each window.
-    private func windowCounts(_ times: [Int64], _ aggregate: (KGroupedStream<String, String>) -> Counts)
+    private func windowCounts(
+        _ times: [Int64], _ aggregate: (KGroupedStream<String, String>) -> Counts
+    )
         throws -> String
     {
         let driver = try makeDriver { input, _ in
@@ -55,7 +59,9 @@ import Testing
             (hopping, [25, 24], "20-30=2 25-35=1"),
         ]
         for (windows, times, expected) in cases {
-            #expect(try windowCounts(times) { $0.windowed(by: windows).count() } == expected, "\(times)")
+            #expect(
+                try windowCounts(times) { $0.windowed(by: windows).count() } == expected, "\(times)"
+            )
         }
     }
 
@@ -65,7 +71,9 @@ import Testing
             ([20, 30], "10-20=1 20-30=2 21-31=1"), ([20, 31], "10-20=1 21-31=1"),
         ]
         for (times, expected) in cases {
-            #expect(try windowCounts(times) { $0.windowed(by: windows).count() } == expected, "\(times)")
+            #expect(
+                try windowCounts(times) { $0.windowed(by: windows).count() } == expected, "\(times)"
+            )
         }
     }
 
@@ -83,7 +91,9 @@ import Testing
             ([50, 19], "50-50=1"),
         ]
         for (times, expected) in cases {
-            #expect(try windowCounts(times) { $0.sessions(by: windows).count() } == expected, "\(times)")
+            #expect(
+                try windowCounts(times) { $0.sessions(by: windows).count() } == expected, "\(times)"
+            )
         }
     }
 

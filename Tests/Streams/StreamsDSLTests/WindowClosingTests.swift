@@ -13,9 +13,12 @@ import Testing
         func writeCounts(_ table: KTable<Windowed<String>, Int64>, to topic: String) {
             table.toStream().mapValues { String($0) }.to(topic)
         }
-        writeCounts(group.windowed(by: .tumbling(second), emit: .onWindowClose).count(), to: "tumbling")
-        writeCounts(group.windowed(by: .sliding(second), emit: .onWindowClose).count(), to: "sliding")
-        writeCounts(group.sessions(by: .inactivity(second), emit: .onWindowClose).count(), to: "session")
+        writeCounts(
+            group.windowed(by: .tumbling(second), emit: .onWindowClose).count(), to: "tumbling")
+        writeCounts(
+            group.windowed(by: .sliding(second), emit: .onWindowClose).count(), to: "sliding")
+        writeCounts(
+            group.sessions(by: .inactivity(second), emit: .onWindowClose).count(), to: "session")
         writeCounts(
             group.windowed(by: .tumbling(second)).count().suppressUntilWindowCloses(),
             to: "suppressed")
@@ -59,7 +62,9 @@ import Testing
         #expect(outputTimestamps(in: driver) == topics.map { _ in [5000] })
     }
 
-    @Test func `a record with the maximum timestamp closes windows without an integer overflow`() throws {
+    @Test func `a record with the maximum timestamp closes windows without an integer overflow`()
+        throws
+    {
         let driver = try TopologyTestDriver(makeFinalResultsTopology())
         let input = driver.input("in", key: .string, value: .string)
         for time: Int64 in [5000, .max - 1, .max, .max, 0] {

@@ -32,7 +32,8 @@ struct ErrorHandlerTests {
     func `an error stops the task even if the handlers of the other steps skip records`(
         failure: FailureCase
     ) throws {
-        let fixture = try makeTaskFixture(resuming: Self.failures.map(\.kind).filter { $0 != failure.kind })
+        let fixture = try makeTaskFixture(
+            resuming: Self.failures.map(\.kind).filter { $0 != failure.kind })
         let error = try #require(fixture.process(failure.input))
         #expect(error.kind == failure.kind && error.processor == failure.node)
         #expect(error.input == InputPosition(topic: "in", partition: 2, offset: 2))
@@ -63,7 +64,9 @@ struct ErrorHandlerTests {
         #expect(headers == expected)
     }
 
-    @Test func `the dead letters that an error handler returns replace the default dead letter`() throws {
+    @Test func `the dead letters that an error handler returns replace the default dead letter`()
+        throws
+    {
         let fixture = try TaskFixture { options in
             options.deadLetterTopic = "dead"
             options.processingErrorHandler = ErrorHandler { _, record in

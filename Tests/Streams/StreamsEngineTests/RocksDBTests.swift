@@ -167,7 +167,8 @@ final class RocksDBTests {
         #expect(try NumberedBatches(in: directory.path).verifiedBatchCount() == 0)
     }
 
-    @Test func `an open RocksDB database cannot be opened a second time by any process`() async throws
+    @Test func `an open RocksDB database cannot be opened a second time by any process`()
+        async throws
     {
         let batches = try NumberedBatches(in: directory.path)
         try batches.write(0)

@@ -66,7 +66,8 @@ struct StoreTests {
         }
         backend.write((0..<5000).map { .put(keyspace: space, key: numberedKey($0), value: []) })
         backend.write([
-            .deleteRange(keyspace: space, range: ByteRange(lower: numberedKey(3), upper: numberedKey(4998)))
+            .deleteRange(
+                keyspace: space, range: ByteRange(lower: numberedKey(3), upper: numberedKey(4998)))
         ])
         backend.write([.put(keyspace: space, key: numberedKey(2500), value: [])])
         #expect(storedKeys() == [0, 1, 2, 2500, 4998, 4999].map(numberedKey))
@@ -114,8 +115,9 @@ struct StoreTests {
     }
 
     @Test(arguments: BackendKind.allCases)
-    func `a versioned store returns the same versions as a reference model with history retention`(kind: BackendKind) throws
-    {
+    func `a versioned store returns the same versions as a reference model with history retention`(
+        kind: BackendKind
+    ) throws {
         var random = PRNG(seed: 3)
         let backend = try kind.open(in: directory)
         let fixture = try StoreFixture(
@@ -161,7 +163,10 @@ struct StoreTests {
         #expect(try createdBeforeCommit.next()?.value == 2)
     }
 
-    @Test func `the changelog keys of windowed stores have the same byte layout as in Kafka Streams`() throws {
+    @Test
+    func `the changelog keys of windowed stores have the same byte layout as in Kafka Streams`()
+        throws
+    {
         var keys: [String] = []
         for duplicates in [false, true] {
             let window = try StoreFixture(

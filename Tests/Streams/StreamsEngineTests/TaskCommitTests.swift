@@ -119,10 +119,12 @@ struct TaskCommitTests {
         try second.restore(
             [changelogRecord(count: 1, at: 0)], from: TaskFixture.changelog, position: 1)
         try second.commit()
-        #expect(try TaskState.savedCountAndOffset(in: backend) == (5, 5) && second.restoredRecords == 0)
+        #expect(
+            try TaskState.savedCountAndOffset(in: backend) == (5, 5) && second.restoredRecords == 0)
     }
 
-    @Test func `restoration applies a changelog tombstone only if the tombstone has a key`() throws {
+    @Test func `restoration applies a changelog tombstone only if the tombstone has a key`() throws
+    {
         let standby = try openStandby()
         var tombstone = changelogRecord(count: 0, at: 1)
         tombstone.value = nil
@@ -131,10 +133,14 @@ struct TaskCommitTests {
         ]
         try standby.restore(records, from: TaskFixture.changelog, position: 3)
         try standby.commit()
-        #expect(try TaskState.savedCountAndOffset(in: backend) == (nil, 3) && standby.restoredRecords == 2)
+        #expect(
+            try TaskState.savedCountAndOffset(in: backend) == (nil, 3)
+                && standby.restoredRecords == 2)
     }
 
-    @Test func `a standby task that becomes active continues counting from its restored state`() throws {
+    @Test func `a standby task that becomes active continues counting from its restored state`()
+        throws
+    {
         let standby = try openStandby()
         try standby.restore(
             [changelogRecord(count: 8, at: 0)], from: TaskFixture.changelog, position: 1)

@@ -101,7 +101,9 @@ final class TaskFixture {
 
 extension TaskState {
     /// Returns the count and the changelog offset that the state of a `TaskFixture` has in `backend`.
-    static func savedCountAndOffset(in backend: any StateBackend) throws -> (count: Int?, offset: Int64?) {
+    static func savedCountAndOffset(in backend: any StateBackend) throws -> (
+        count: Int?, offset: Int64?
+    ) {
         let subtopology = try TaskFixture.subtopology()
         let state = try TaskState(stores: subtopology.stores, persistentBackend: backend)
         let store: KeyValueStore<String, Int>? = subtopology.store(

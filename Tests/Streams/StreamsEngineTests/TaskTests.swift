@@ -14,7 +14,9 @@ struct TaskTests {
     }
 
     /// Returns a topology that copies `in` and `other` to `out` through one processor.
-    private func makeSingleProcessorTopology(_ make: @escaping @Sendable (Context) throws -> Step) throws -> Topology {
+    private func makeSingleProcessorTopology(_ make: @escaping @Sendable (Context) throws -> Step)
+        throws -> Topology
+    {
         var topology = Topology()
         let source = try topology.addSource(
             "source", topics: ["in", "other"], key: .string, value: .string)
@@ -53,7 +55,8 @@ struct TaskTests {
                 == [1, 1, 2])
     }
 
-    @Test func `a topology's Kafka-style description and its state summary identify each store by name`()
+    @Test
+    func `a topology's Kafka-style description and its state summary identify each store by name`()
         throws
     {
         let expected = """
@@ -74,8 +77,10 @@ struct TaskTests {
 
             """
         #expect(try makeCountingTopology(store: "a").describe().description == expected)
-        let saved = try StateSummary(TopologyPlan(makeCountingTopology(store: "a"), applicationID: "app"))
-        let renamed = try StateSummary(TopologyPlan(makeCountingTopology(store: "b"), applicationID: "app"))
+        let saved = try StateSummary(
+            TopologyPlan(makeCountingTopology(store: "a"), applicationID: "app"))
+        let renamed = try StateSummary(
+            TopologyPlan(makeCountingTopology(store: "b"), applicationID: "app"))
         #expect(StateSummary(text: saved.text) == saved)
         #expect(renamed.orphanedState(since: saved) == "- store a key-value\n+ store b key-value")
     }
@@ -124,7 +129,8 @@ struct TaskTests {
                 }
             }
             try context.schedule(every: .milliseconds(10), .streamTime, makeEmittingPunctuator("s"))
-            try context.schedule(every: .seconds(1), .wallClock, anchor: 30, makeEmittingPunctuator("w"))
+            try context.schedule(
+                every: .seconds(1), .wallClock, anchor: 30, makeEmittingPunctuator("w"))
             context.onQuietInput(makeEmittingPunctuator("q"))
             return Step { _ in }
         }
@@ -146,7 +152,8 @@ struct TaskTests {
         options.processingErrorHandler = resumes ? .resume : .fail
         options.deadLetterTopic = "dead"
         let driver = try TopologyTestDriver(
-            makeSingleProcessorTopology { _ in Step { _ in throw SerializationError("bad") } }, options: options)
+            makeSingleProcessorTopology { _ in Step { _ in throw SerializationError("bad") } },
+            options: options)
         var message = ""
         do {
             try driver.input("in", key: .string, value: .string).pipe(key: "k", value: "v")

@@ -7,7 +7,9 @@ struct CommitStateMachineTests {
     private static let disconnected = ClientError.disconnected(peer: "broker", cause: "reset")
 
     /// Returns a commit that started at time zero and has sent `step`.
-    private func makeCommitInProgress(_ guarantee: ProcessingGuarantee, at step: CommitStateMachine.Step)
+    private func makeCommitInProgress(
+        _ guarantee: ProcessingGuarantee, at step: CommitStateMachine.Step
+    )
         -> CommitStateMachine
     {
         var options = RuntimeOptions()
@@ -46,7 +48,8 @@ struct CommitStateMachineTests {
     }
 
     @Test
-    func `a failed commit step is retried only for retriable offset commit errors within task.timeout.ms`()
+    func
+        `a failed commit step is retried only for retriable offset commit errors within task.timeout.ms`()
     {
         let cases: [(CommitStateMachine.Step, ClientError, seconds: Int, isRetried: Bool)] = [
             (.commitOffsets, Self.disconnected, 299, true),
@@ -59,7 +62,8 @@ struct CommitStateMachineTests {
             (.commitTransaction, Self.disconnected, 0, false),
         ]
         for (step, error, seconds, isRetried) in cases {
-            var commit = makeCommitInProgress(step == .commitOffsets ? .atLeastOnce : .exactlyOnce, at: step)
+            var commit = makeCommitInProgress(
+                step == .commitOffsets ? .atLeastOnce : .exactlyOnce, at: step)
             let now = Instant.zero + .seconds(seconds)
             #expect(commit.stepFailed(error, now: now) == isRetried, "\(step): \(error)")
             let due = [99, 100].map { commit.takeDueStep(now: now + .milliseconds($0)) }

@@ -87,14 +87,17 @@ struct MembershipTests {
     {
         var member = try MemberFixture()
         _ = try member.heartbeat()
-        _ = member.machine.handleRequestFailure(.disconnected(peer: "broker", cause: "reset"), now: member.now)
+        _ = member.machine.handleRequestFailure(
+            .disconnected(peer: "broker", cause: "reset"), now: member.now)
         #expect(try member.heartbeat().activeTasks != nil)
         member.respond()
         guard case .describe = member.nextRequest() else { throw ClientError.closed }
         let assignment: TaskAssignment = [StreamTaskID(subtopology: 0, partition: 7): .active]
         guard
-            case .update(let update) = member.machine.handleDescribedMember((1, assignment), now: member.now)
-                .first
+            case .update(let update) = member.machine.handleDescribedMember(
+                (1, assignment), now: member.now
+            )
+            .first
         else { throw ClientError.closed }
         #expect(update.assignment == assignment)
     }
@@ -111,7 +114,9 @@ struct MembershipTests {
         #expect(try member.heartbeat().taskOffsets == nil)
     }
 
-    @Test func `a closing member leaves its group only if the close options request a leave`() throws {
+    @Test func `a closing member leaves its group only if the close options request a leave`()
+        throws
+    {
         var (staying, leaving) = (try MemberFixture(), try MemberFixture())
         #expect(staying.machine.close(leavesGroup: false, stopsApplication: false) == [.left])
         #expect(leaving.machine.close(leavesGroup: true, stopsApplication: false).isEmpty)
@@ -173,7 +178,8 @@ struct MembershipTests {
         }
     }
 
-    @Test func `an error status in a heartbeat response stops the instance once its timeout has passed`()
+    @Test
+    func `an error status in a heartbeat response stops the instance once its timeout has passed`()
         throws
     {
         // KIP-1071 defines the status codes, from STALE_TOPOLOGY (0) to ASSIGNMENT_DELAYED (5).

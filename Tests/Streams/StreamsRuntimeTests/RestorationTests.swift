@@ -10,7 +10,9 @@ struct RestorationTests {
     private let input = TopicPartition("in", 0)
 
     /// Returns a newly opened task whose store has applied its changelog up to `offset`.
-    private func makeRestoringTask(_ role: TaskRole = .active, at offset: Int64?, usesSourceTopic: Bool = false)
+    private func makeRestoringTask(
+        _ role: TaskRole = .active, at offset: Int64?, usesSourceTopic: Bool = false
+    )
         throws -> ManagedTask
     {
         var topology = Topology()

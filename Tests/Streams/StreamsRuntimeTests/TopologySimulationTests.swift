@@ -7,12 +7,15 @@ import Testing
 
 struct TopologySimulationTests {
     @Test(arguments: [1, 2, 4] as [UInt64])
-    func `an exactly-once application counts each record once while instances and brokers fail`(seed: UInt64) {
+    func `an exactly-once application counts each record once while instances and brokers fail`(
+        seed: UInt64
+    ) {
         #expect(ExactCountScenario(seed: seed).violation == nil)
     }
 
     /// Runs a topology from `users` to `counts`, and returns the last count of each region.
-    private func simulateRegionCounts(_ builder: StreamsBuilder, _ guarantee: ProcessingGuarantee) throws
+    private func simulateRegionCounts(_ builder: StreamsBuilder, _ guarantee: ProcessingGuarantee)
+        throws
         -> [String?: Int64]
     {
         var simulation = TopologySimulation(try builder.build(), applicationID: "regions")
@@ -44,7 +47,8 @@ struct TopologySimulationTests {
             }
             .count().toStream().to("counts", key: .string, value: .int64)
         #expect(
-            try Array(simulateRegionCounts(builder, .exactlyOnce).values) == Array(repeating: 4, count: 7))
+            try Array(simulateRegionCounts(builder, .exactlyOnce).values)
+                == Array(repeating: 4, count: 7))
     }
 
     @Test func `an at-least-once count loses no record while instances and brokers fail`() throws {

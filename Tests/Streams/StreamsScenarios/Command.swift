@@ -37,7 +37,8 @@ enum Command {
         }
     }
 
-    private static func performCommand(_ words: [String], on application: StreamsApplication) async throws
+    private static func performCommand(_ words: [String], on application: StreamsApplication)
+        async throws
         -> String
     {
         switch words.first {
@@ -76,7 +77,8 @@ enum Command {
 
     /// Performs `VERB STORE KEY [stale | lag=OFFSETS | TOPIC:PARTITION:OFFSET]`. For `range`, KEY is the lower bound.
     /// For `all-windows` and `all-sessions`, KEY is `KEY,KEY,TIME,TIME` with inclusive bounds.
-    private static func runStoreQuery(_ words: [String], on application: StreamsApplication) async throws
+    private static func runStoreQuery(_ words: [String], on application: StreamsApplication)
+        async throws
         -> String
     {
         guard words.count >= 3 else { throw ScenarioError("Unknown command \(words).") }

@@ -60,7 +60,9 @@ enum StreamsScenarios {
     }
 
     /// Reads lines of the form `TOPIC TIMESTAMP KEY [VALUE]`, and prints the final rows of the output.
-    private static func runInTestDriver(_ topology: Topology, _ properties: Scenario.Properties) throws {
+    private static func runInTestDriver(_ topology: Topology, _ properties: Scenario.Properties)
+        throws
+    {
         let driver = try TopologyTestDriver(topology)
         while let words = readLine()?.split(separator: " ").map(String.init) {
             try driver.input(words[0], key: .string, value: .string)

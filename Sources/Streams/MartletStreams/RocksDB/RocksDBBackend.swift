@@ -109,7 +109,9 @@ internal import StreamsCore
             case .deleteRange(let keyspace, let range):
                 // RocksDB rejects a range whose end precedes its start.
                 if range.isEmpty { continue }
-                unsafe range.withRocksDBRange(in: keyspace) { unsafe crocks_delete_range(database, $0) }
+                unsafe range.withRocksDBRange(in: keyspace) {
+                    unsafe crocks_delete_range(database, $0)
+                }
             }
         }
         try unsafe crocks_write(database).throwIfFailed("write", path: path)

@@ -163,16 +163,19 @@ public final class ProcessorContext<Key, Value>: ProcessingContext {
 
     override func connect(_ child: any AnyProcessorNode) {
         guard let child = child as? ProcessorNode<Key, Value> else {
-            preconditionFailure("Topology must reject a node whose record types differ from its parent's types")
+            preconditionFailure(
+                "Topology must reject a node whose record types differ from its parent's types")
         }
         children.append(child)
     }
 
     /// Sets the task's current timestamp and headers for a forwarded record, as Kafka does. Returns the previous
     /// timestamp and headers, or nil if they have not changed.
-    private func enterRecordContext(timestamp: Int64, headers: [RecordHeader]) throws(ProcessorError) -> (
-        Int64, [RecordHeader]
-    )? {
+    private func enterRecordContext(timestamp: Int64, headers: [RecordHeader])
+        throws(ProcessorError) -> (
+            Int64, [RecordHeader]
+        )?
+    {
         guard task.canForward else {
             throw ProcessorError(
                 "A processor cannot forward records while it is being created or closed.")

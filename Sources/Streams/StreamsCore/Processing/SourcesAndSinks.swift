@@ -37,7 +37,9 @@ final class TypedSourceReader<Key, Value> {
 
     var erased: SourceReader { SourceReader(load: deserializeHead, forward: forward) }
 
-    private func deserializeHead(_ record: InputRecord, partitionTime: Int64) throws(StreamsError) -> Int64? {
+    private func deserializeHead(_ record: InputRecord, partitionTime: Int64) throws(StreamsError)
+        -> Int64?
+    {
         if !record.headers.isEmpty || !head.headers.isEmpty {
             (keyContext.headers, valueContext.headers) = (record.headers, record.headers)
             head.headers = record.headers
@@ -123,7 +125,8 @@ struct SinkProcessor<Key, Value> {
                 output.value = try valueSerde.serialize(value, context: context)
             }
             if let partitioner {
-                output.partitioning = try choosePartitioning(record, to: output.topic, by: partitioner)
+                output.partitioning = try choosePartitioning(
+                    record, to: output.topic, by: partitioner)
             }
         } catch {
             return try task.handle(error, as: .production, in: name)
@@ -149,7 +152,9 @@ struct SinkProcessor<Key, Value> {
                     )
                 }
                 if partitions.isEmpty {
-                    task.reportDroppedRecord(in: name, at: position, reason: "The sink's partitioner returned an empty list of partitions.")
+                    task.reportDroppedRecord(
+                        in: name, at: position,
+                        reason: "The sink's partitioner returned an empty list of partitions.")
                 }
                 return Set(partitions).sorted()
             }

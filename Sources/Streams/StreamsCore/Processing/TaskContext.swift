@@ -101,7 +101,9 @@ final class TaskContext: ChangelogWriter {
 
     // MARK: Errors
 
-    func reportDroppedRecord(in processor: String?, at input: InputPosition?, reason: @autoclosure () -> String) {
+    func reportDroppedRecord(
+        in processor: String?, at input: InputPosition?, reason: @autoclosure () -> String
+    ) {
         totals.droppedRecords += 1
         onDrop?(DroppedRecord(processor: processor, input: input, reason: reason()))
     }
@@ -157,7 +159,8 @@ final class TaskContext: ChangelogWriter {
                     origin: OutputOrigin(purpose: .deadLetter, processor: nil, input: error.input)))
         }
         guard response.resumes else { throw error }
-        reportDroppedRecord(in: error.processor, at: error.input, reason: String(describing: error.cause))
+        reportDroppedRecord(
+            in: error.processor, at: error.input, reason: String(describing: error.cause))
     }
 
     /// Returns the record with the error headers of KIP-1034. The stack trace header holds the error's description.

@@ -20,7 +20,8 @@ package struct CommitMetadata: Hashable, Sendable {
         self.init(partitionTime: time)
         guard bytes[0] == 2, let count = reader.int32() else { return }
         for _ in 0..<max(count, 0) {
-            guard case let name?? = reader.readLengthPrefixedBytes(), let value = reader.int64() else { return nil }
+            guard case let name?? = reader.readLengthPrefixedBytes(), let value = reader.int64()
+            else { return nil }
             processorMetadata[String(decoding: name, as: UTF8.self)] = value
         }
     }

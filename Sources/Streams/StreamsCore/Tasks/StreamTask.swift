@@ -217,7 +217,9 @@ package final class StreamTask {
         }
     }
 
-    private func runCallback(_ hook: TaskContext.ProcessorTimeCallback, at time: Int64) throws(StreamsError) {
+    private func runCallback(_ hook: TaskContext.ProcessorTimeCallback, at time: Int64)
+        throws(StreamsError)
+    {
         context.stores.record = RecordContext(timestamp: time)
         do {
             try hook.run(time)

@@ -173,7 +173,8 @@ public struct Topology: Sendable {
                 existing.storeType == store.storeType
             else {
                 throw TopologyError(
-                    "A different store named \(name) was already added. Rename one of the two stores.")
+                    "A different store named \(name) was already added. Rename one of the two stores."
+                )
             }
         } else {
             stores[name] = store
@@ -198,7 +199,8 @@ public struct Topology: Sendable {
             }
             guard globalSources[name] == nil else {
                 throw TopologyError(
-                    "Store \(name) is global. All processors can read a global store without being connected to it.")
+                    "Store \(name) is global. All processors can read a global store without being connected to it."
+                )
             }
             nodes[index].stores.append(name)
         }
@@ -280,7 +282,9 @@ public struct Topology: Sendable {
     private func checkParents<Key, Value>(_ parents: [TopologyNode<Key, Value>], of name: String)
         throws(TopologyError)
     {
-        guard !parents.isEmpty else { throw TopologyError("Node \(name) needs at least one parent.") }
+        guard !parents.isEmpty else {
+            throw TopologyError("Node \(name) needs at least one parent.")
+        }
         for parent in parents {
             guard let node = nodes.last(where: { $0.name == parent.name }) else {
                 throw TopologyError(

@@ -89,14 +89,16 @@ public struct TopologyDescription: Hashable, Sendable, CustomStringConvertible {
 
     private static func descriptionText(of node: Node) -> String {
         func commaSeparated(_ names: [String]) -> String { names.joined(separator: ", ") }
-        let successors = "\n      --> " + (node.successors.isEmpty ? "none" : commaSeparated(node.successors))
+        let successors =
+            "\n      --> " + (node.successors.isEmpty ? "none" : commaSeparated(node.successors))
         let predecessors = "\n      <-- " + commaSeparated(node.predecessors)
         switch node.kind {
         case .source(let topics):
             let names = topics.pattern ?? "[\(commaSeparated(JavaHashOrder.sorted(topics.names)))]"
             return "Source: \(node.name) (topics: \(names))" + successors
         case .processor(let stores):
-            return "Processor: \(node.name) (stores: [\(commaSeparated(stores))])" + successors + predecessors
+            return "Processor: \(node.name) (stores: [\(commaSeparated(stores))])" + successors
+                + predecessors
         case .sink(let topic):
             return
                 "Sink: \(node.name) (\(topic.map { "topic: \($0)" } ?? "extractor class: closure"))"
@@ -130,7 +132,9 @@ extension Topology {
             nodes[definition.name] = TopologyDescription.Node(name: definition.name, kind: kind)
             parents[definition.name] = definition.parents
         }
-        func isListedBefore(_ a: String, _ b: String) -> Bool { (sizes[b] ?? 1, a) < (sizes[a] ?? 1, b) }
+        func isListedBefore(_ a: String, _ b: String) -> Bool {
+            (sizes[b] ?? 1, a) < (sizes[a] ?? 1, b)
+        }
         func insertingInOrder(_ name: String, into names: [String]) -> [String] {
             var names = names
             if !names.contains(name) {

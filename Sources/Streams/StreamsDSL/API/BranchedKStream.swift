@@ -56,7 +56,8 @@ public struct BranchedKStream<Key, Value> {
         let graph = splitter.graph
         let name = splitter.node.name + (named ?? String(routes.branches.count + 1))
         graph.require(
-            !routes.hasDefault, "Branch \(name) follows the default branch. Add the default branch last.")
+            !routes.hasDefault,
+            "Branch \(name) follows the default branch. Add the default branch last.")
         graph.name(name)
         routes.branches.append((name, accepts))
         let node = graph.add(name, after: [splitter.node]) { topology, node in

@@ -31,7 +31,8 @@ public struct CogroupedKStream<Key, Aggregate> {
         _ add: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?
     ) -> Self {
         var copy = self
-        copy.members.append(CogroupedInput(group: group, aggregator: .foldingAggregator(from: initial, add)))
+        copy.members.append(
+            CogroupedInput(group: group, aggregator: .foldingAggregator(from: initial, add)))
         return copy
     }
 
@@ -74,7 +75,9 @@ public struct CogroupedKStream<Key, Aggregate> {
         let prefix = "COGROUPKSTREAM-AGGREGATE-"
         let store = graph.store(materialized, inheriting: SerdePair(keySerde), prefix: prefix)
         let output = TableOutput()
-        let inputs = members.map { $0.prepareAggregation(kind, store: store, output: output, merge: merge) }
+        let inputs = members.map {
+            $0.prepareAggregation(kind, store: store, output: output, merge: merge)
+        }
         let sources = inputs.flatMap(\.sources)
         graph.copartition(sources)
         let aggregations = inputs.enumerated().map { index, input in
@@ -113,7 +116,8 @@ private struct CogroupedInput<Key, Value, Aggregate>: CogroupMember {
         _ kind: some AggregationKind<Key, ResultKey>, store: StoreSpec<Key, Aggregate>,
         output: TableOutput, merge: (@Sendable (Key, Aggregate, Aggregate) throws -> Aggregate)?
     ) -> (sources: [String], add: (String) -> GraphNode) {
-        let input = group.repartitionIfNeeded(storeName: store.name, through: repartition, isShared: true)
+        let input = group.repartitionIfNeeded(
+            storeName: store.name, through: repartition, isShared: true)
         var aggregator = aggregator
         if let merge { aggregator.merge = merge }
         return (

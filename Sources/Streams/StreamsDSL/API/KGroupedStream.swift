@@ -8,7 +8,8 @@ extension KStream {
         -> KGroupedStream<Key, Value>
     {
         KGroupedStream(
-            input: continuedStream(by: node, serdes: serdes.overridingSerdes(key: key, value: value)),
+            input: continuedStream(
+                by: node, serdes: serdes.overridingSerdes(key: key, value: value)),
             name: named)
     }
 
@@ -64,7 +65,8 @@ public struct KGroupedStream<Key, Value> {
         _ add: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?
     ) -> KTable<Key, Aggregate> {
         aggregate(
-            keyed, keyed.makeRecordHandler, .foldingAggregator(from: initial, add), as: materialized, named: named)
+            keyed, keyed.makeRecordHandler, .foldingAggregator(from: initial, add),
+            as: materialized, named: named)
     }
 
     /// Groups the records of each key into time windows for a following aggregation.
@@ -114,7 +116,8 @@ public struct KGroupedStream<Key, Value> {
         let store = graph.store(
             materialized, inheriting: SerdePair(input.serdes.key), prefix: prefix)
         let processor = graph.name(prefix, given: named)
-        let input = repartitionIfNeeded(storeName: store.name, through: repartition, isShared: name != nil)
+        let input = repartitionIfNeeded(
+            storeName: store.name, through: repartition, isShared: name != nil)
         let output = TableOutput()
         let node = input.addAggregation(
             processor, kind, handler, aggregator, store: store, output: output)
@@ -147,7 +150,8 @@ public struct TimeWindowedKStream<Key, Value> {
         -> KTable<Windowed<Key>, Int64>
     {
         if kind.windows.kind != .sliding { group.skipNameOfUnnamedCount(materialized) }
-        return group.aggregate(kind, kind.makeRecordHandler, .counting, as: materialized, named: named)
+        return group.aggregate(
+            kind, kind.makeRecordHandler, .counting, as: materialized, named: named)
     }
 
     /// Combines the values of each key and window.
@@ -166,7 +170,8 @@ public struct TimeWindowedKStream<Key, Value> {
         onTombstone: (@Sendable (Key, Aggregate) throws -> Aggregate?)? = nil
     ) -> KTable<Windowed<Key>, Aggregate> {
         group.aggregate(
-            kind, kind.makeRecordHandler, .foldingAggregator(from: initial, onTombstone: onTombstone, add),
+            kind, kind.makeRecordHandler,
+            .foldingAggregator(from: initial, onTombstone: onTombstone, add),
             as: materialized,
             named: named)
     }
@@ -184,7 +189,8 @@ public struct SessionWindowedKStream<Key, Value> {
         -> KTable<Windowed<Key>, Int64>
     {
         group.skipNameOfUnnamedCount(materialized)
-        return group.aggregate(kind, kind.makeRecordHandler, .counting, as: materialized, named: named)
+        return group.aggregate(
+            kind, kind.makeRecordHandler, .counting, as: materialized, named: named)
     }
 
     /// Combines the values of each session. `combine` also merges sessions.
@@ -207,7 +213,8 @@ public struct SessionWindowedKStream<Key, Value> {
     ) -> KTable<Windowed<Key>, Aggregate> {
         var aggregator = Aggregator.foldingAggregator(from: initial, onTombstone: onTombstone, add)
         aggregator.merge = merge
-        return group.aggregate(kind, kind.makeRecordHandler, aggregator, as: materialized, named: named)
+        return group.aggregate(
+            kind, kind.makeRecordHandler, aggregator, as: materialized, named: named)
     }
 }
 

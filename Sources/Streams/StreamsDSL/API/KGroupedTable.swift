@@ -21,7 +21,8 @@ extension KTable {
             try topology.addOperator(name, parents: node.parentNames) {
                 (context: ProcessorContext<NewKey, Change<NewValue>>) in
                 let keys = TopicSerde(key, topic: topic, isKey: true, in: context)
-                return Self.makeRegroupingHandler(context, keys: keys, isVersioned: isVersioned, select)
+                return Self.makeRegroupingHandler(
+                    context, keys: keys, isVersioned: isVersioned, select)
             }
         }
         return KGroupedTable(graph: graph, node: next, serdes: serdes, name: named, topics: topics)

@@ -123,7 +123,8 @@ extension KStream {
             [serdes] topology, node in
             guard let grace else {
                 return try topology.addOperator(
-                    name, parents: node.parentNames, reading: join.table.stores, join.makeRecordHandler)
+                    name, parents: node.parentNames, reading: join.table.stores,
+                    join.makeRecordHandler)
             }
             let serdes = try serdes.requireSerde(by: "The buffer of \(name)")
             let buffer = Stores.keyValue(name + "-Buffer", key: .bytes, value: BufferedRecord.serde)
@@ -175,10 +176,12 @@ extension KStream {
         let plan = StreamJoinPlan(type: type, window: window, settings: settings, graph: graph)
         let (leftSerdes, rightSerdes) = (left.serdes, right.serdes)
         graph.add(plan.left.window, after: [left.node]) { topology, node in
-            try plan.addWindowProcessor(plan.left, leftSerdes, parents: node.parentNames, to: &topology)
+            try plan.addWindowProcessor(
+                plan.left, leftSerdes, parents: node.parentNames, to: &topology)
         }
         let rightWindow = graph.add(plan.right.window, after: [right.node]) { topology, node in
-            try plan.addWindowProcessor(plan.right, rightSerdes, parents: node.parentNames, to: &topology)
+            try plan.addWindowProcessor(
+                plan.right, rightSerdes, parents: node.parentNames, to: &topology)
         }
         let next = graph.add(
             plan.merge, after: [left.node, right.node],

@@ -26,7 +26,9 @@ extension KStream {
 
     /// Adds an operator that changes neither keys nor values.
     @usableFromInline
-    func addRecordPreservingStep(_ prefix: String, named: String?, _ body: @escaping Step<Key, Value>)
+    func addRecordPreservingStep(
+        _ prefix: String, named: String?, _ body: @escaping Step<Key, Value>
+    )
         -> KStream
     {
         continuedStream(by: addStep(prefix, named: named, body), serdes: serdes)
@@ -34,7 +36,9 @@ extension KStream {
 
     /// Adds an operator that changes values.
     @usableFromInline
-    func addValueStep<NewValue>(_ prefix: String, named: String?, _ body: @escaping Step<Key, NewValue>)
+    func addValueStep<NewValue>(
+        _ prefix: String, named: String?, _ body: @escaping Step<Key, NewValue>
+    )
         -> KStream<Key, NewValue>
     {
         continuedStream(
@@ -47,7 +51,8 @@ extension KStream {
     func addRekeyingStep<NewKey, NewValue>(
         _ prefix: String, named: String?, _ body: @escaping Step<NewKey, NewValue>
     ) -> KStream<NewKey, NewValue> {
-        rekeyedStream(by: addStep(prefix, named: named, traits: .changesKey, body), serdes: SerdePair())
+        rekeyedStream(
+            by: addStep(prefix, named: named, traits: .changesKey, body), serdes: SerdePair())
     }
 
     /// Adds an operator that changes keys.

@@ -60,11 +60,13 @@ private struct ForeignKeyJoinBuilder<Key, Value, ForeignKey, Other, Result> {
         let topic = nodeName("KTABLE-FK-JOIN-SUBSCRIPTION-REGISTRATION-", "registration") + "-topic"
         names = (
             nodeName("KTABLE-FK-JOIN-SUBSCRIPTION-REGISTRATION-", "registration-processor"),
-            nodeName("KTABLE-SINK-", "registration-sink"), nodeName("KTABLE-SOURCE-", "registration-source")
+            nodeName("KTABLE-SINK-", "registration-sink"),
+            nodeName("KTABLE-SOURCE-", "registration-source")
         )
         join = ForeignKeyJoin(
             isLeftJoin: isLeftJoin, subscriptionTopic: topic,
-            storeName: nodeName("KTABLE-FK-JOIN-SUBSCRIPTION-STATE-STORE-", "store"), left: left.serdes,
+            storeName: nodeName("KTABLE-FK-JOIN-SUBSCRIPTION-STATE-STORE-", "store"),
+            left: left.serdes,
             right: right.serdes, foreignKey: foreignKey, joiner: joiner)
     }
 
@@ -76,7 +78,8 @@ private struct ForeignKeyJoinBuilder<Key, Value, ForeignKey, Other, Result> {
         graph.copartition(sources)
         let (join, view) = (join, left.view())
         let resolver = graph.add(
-            nodeName("SUBSCRIPTION-RESPONSE-RESOLVER-PROCESSOR-", "-subscription-response-resolver"),
+            nodeName(
+                "SUBSCRIPTION-RESPONSE-RESOLVER-PROCESSOR-", "-subscription-response-resolver"),
             after: [responses]
         ) { topology, node in
             try topology.addOperator(node.name, parents: node.parentNames, reading: view.stores) {
@@ -105,7 +108,8 @@ private struct ForeignKeyJoinBuilder<Key, Value, ForeignKey, Other, Result> {
             _ = try join.left.requireSerde(by: "Topic \(topic)")
             let key = try join.right.key.requireSerde(by: "Topic \(topic)")
             try topology.addOperator(names.send, parents: node.parentNames) {
-                [isVersioned = input.isVersioned] in try join.makeSubscriptionSender($0, isVersioned: isVersioned)
+                [isVersioned = input.isVersioned] in
+                try join.makeSubscriptionSender($0, isVersioned: isVersioned)
             }
             let custom: StreamPartitioner<ForeignKey, Subscription>? = partitioner.map { choose in
                 .custom { _, key, _, count in try key.map { [try choose($0, count)] } }
@@ -130,18 +134,23 @@ private struct ForeignKeyJoinBuilder<Key, Value, ForeignKey, Other, Result> {
         let receiver = graph.add(nodeName(prefix, "-subscription-receive"), after: [source]) {
             topology, node in
             try topology.addOperator(
-                node.name, parents: node.parentNames, stores: [store], join.makeSubscriptionReceiver)
+                node.name, parents: node.parentNames, stores: [store], join.makeSubscriptionReceiver
+            )
         }
-        let responder = graph.add(nodeName(prefix, "-subscription-join-foreign"), after: [receiver]) {
+        let responder = graph.add(nodeName(prefix, "-subscription-join-foreign"), after: [receiver])
+        {
             topology, node in
             try topology.addOperator(node.name, parents: node.parentNames, reading: view.stores) {
                 try join.makeSubscriptionResponder($0, from: view)
             }
         }
-        let publisher = graph.add(nodeName(prefix, "-foreign-join-subscription"), after: [right.node]) {
+        let publisher = graph.add(
+            nodeName(prefix, "-foreign-join-subscription"), after: [right.node]
+        ) {
             [input = right.node] topology, node in
             try topology.addOperator(node.name, parents: node.parentNames, stores: [store]) {
-                [isVersioned = input.isVersioned] in try join.makeForeignUpdatePublisher($0, isVersioned: isVersioned)
+                [isVersioned = input.isVersioned] in
+                try join.makeForeignUpdatePublisher($0, isVersioned: isVersioned)
             }
         }
         return [responder, publisher]

@@ -75,7 +75,8 @@ extension KTable {
             graph: graph, node: next, serdes: store?.serdes ?? SerdePair(serdes.key),
             sources: sources + other.sources, storeName: store?.name, output: output,
             view: {
-                store.map { .store($0.name, history: $0.history) } ?? left.makeTableView(this: right.other)
+                store.map { .store($0.name, history: $0.history) }
+                    ?? left.makeTableView(this: right.other)
             },
             provideOldValues: { _ in enableOldValues() && other.enableOldValues() })
     }

@@ -61,7 +61,9 @@ public struct KTable<Key, Value> {
         as materialized: Materialized<Key, NewValue>? = nil, named: String? = nil,
         _ transform: @escaping @Sendable (Key, Value) throws -> NewValue?
     ) -> KTable<Key, NewValue> {
-        addDerivedTable("KTABLE-MAPVALUES-", as: materialized, named: named, serdes: SerdePair(serdes.key)) {
+        addDerivedTable(
+            "KTABLE-MAPVALUES-", as: materialized, named: named, serdes: SerdePair(serdes.key)
+        ) {
             _ in
             { key, value in try value.flatMap { try transform(key, $0) } }
         }
@@ -118,13 +120,15 @@ public struct KTable<Key, Value> {
             // A versioned table needs every deletion, because each deletion is a version.
             let skipsEmpty = skipsEmptyUpdates && sendsOld && !input.isVersioned
             try topology.addOperator(name, parents: node.parentNames, stores: owned + stores) {
-                try derived.makeRecordHandler($0, sendsOldValues: sendsOld, skipsEmptyUpdates: skipsEmpty)
+                try derived.makeRecordHandler(
+                    $0, sendsOldValues: sendsOld, skipsEmptyUpdates: skipsEmpty)
             }
         }
         next.isOutputVersioned = materialized.map { $0.history != nil }
         return KTable<Key, NewValue>(
             graph: graph, node: next,
-            serdes: serdes.overridingSerdes(key: materialized?.keySerde, value: materialized?.valueSerde),
+            serdes: serdes.overridingSerdes(
+                key: materialized?.keySerde, value: materialized?.valueSerde),
             sources: sources, storeName: store?.name, output: output,
             view: {
                 store.map { .store($0.name, history: $0.history) }

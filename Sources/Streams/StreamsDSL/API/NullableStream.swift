@@ -75,7 +75,8 @@ public struct NullableStream<Key, Value> {
     public func selectKey<NewKey>(
         named: String? = nil, _ select: @escaping @Sendable (Key?, Value?) throws -> NewKey?
     ) -> KStream<NewKey, Value> {
-        base.addKeySelectingStep(named: named) { (record, context: ProcessorContext<NewKey, Value>) in
+        base.addKeySelectingStep(named: named) {
+            (record, context: ProcessorContext<NewKey, Value>) in
             try context.forward(record.withKey(select(record.key, record.value)))
         }
     }

@@ -92,9 +92,11 @@ struct StreamJoinPlan<Key, Left, Right> {
             shared = [unmatchedStore]
         }
         try topology.addOperator(
-            left.join, parents: [left.window], reading: [right.store] + shared, join.makeLeftHandler)
+            left.join, parents: [left.window], reading: [right.store] + shared, join.makeLeftHandler
+        )
         try topology.addOperator(
-            right.join, parents: [right.window], reading: [left.store] + shared, join.makeRightHandler)
+            right.join, parents: [right.window], reading: [left.store] + shared,
+            join.makeRightHandler)
         try topology.addPassThrough(
             merge, parents: [left.join, right.join], of: StreamRecord<Key, Result>.self)
     }

@@ -60,7 +60,8 @@ struct BufferedRecord {
 
     private static func decode(_ bytes: [UInt8]) -> BufferedRecord? {
         var reader = BigEndianReader(bytes)
-        guard let context = decodeContext(&reader), let prior = reader.readLengthPrefixedBytes() else { return nil }
+        guard let context = decodeContext(&reader), let prior = reader.readLengthPrefixedBytes()
+        else { return nil }
         var lookahead = reader
         var old = prior
         if lookahead.int32() == sameAsPrior {
@@ -69,7 +70,9 @@ struct BufferedRecord {
             guard let value = reader.readLengthPrefixedBytes() else { return nil }
             old = value
         }
-        guard let new = reader.readLengthPrefixedBytes(), let time = reader.int64(), reader.remaining == 0 else {
+        guard let new = reader.readLengthPrefixedBytes(), let time = reader.int64(),
+            reader.remaining == 0
+        else {
             return nil
         }
         return BufferedRecord(context: context, prior: prior, old: old, new: new, bufferTime: time)
@@ -77,12 +80,15 @@ struct BufferedRecord {
 
     private static func decodeContext(_ reader: inout BigEndianReader) -> RecordContext? {
         guard let timestamp = reader.int64(), let offset = reader.int64(),
-            let topic = reader.readLengthPrefixedBytes(), let partition = reader.int32(), let count = reader.int32()
+            let topic = reader.readLengthPrefixedBytes(), let partition = reader.int32(),
+            let count = reader.int32()
         else { return nil }
         var context = RecordContext(partition: partition, offset: offset, timestamp: timestamp)
         if let topic, !topic.isEmpty { context.topic = String(decoding: topic, as: UTF8.self) }
         for _ in 0..<max(count, 0) {
-            guard case let key?? = reader.readLengthPrefixedBytes(), let value = reader.readLengthPrefixedBytes() else { return nil }
+            guard case let key?? = reader.readLengthPrefixedBytes(),
+                let value = reader.readLengthPrefixedBytes()
+            else { return nil }
             context.headers.append(
                 RecordHeader(key: String(decoding: key, as: UTF8.self), value: value))
         }

@@ -19,7 +19,9 @@ struct Change<Value> {
                 case (let new?, let old?): return encodeVarint(new.count) + new + old + [2]
                 case (let new?, nil): return new + [1]
                 case (nil, let old?): return old + [0]
-                case (nil, nil): throw SerializationError("The table update has neither an old value nor a new value.")
+                case (nil, nil):
+                    throw SerializationError(
+                        "The table update has neither an old value nor a new value.")
                 }
             },
             deserialize: { bytes, context in
@@ -33,7 +35,8 @@ struct Change<Value> {
                     throw SerializationError("The record is not a valid table update.")
                 }
                 return Change(
-                    new: try deserializeValue(body.prefix(count)), old: try deserializeValue(body.dropFirst(count)))
+                    new: try deserializeValue(body.prefix(count)),
+                    old: try deserializeValue(body.dropFirst(count)))
             })
     }
 

@@ -75,7 +75,9 @@ struct SubscriptionResponse<Value> {
 /// Returns the 128-bit x64 MurmurHash3 of `bytes` with Kafka's seed, as two big-endian halves.
 func murmur3(_ bytes: [UInt8]) -> [UInt8] {
     let (c1, c2): (UInt64, UInt64) = (0x87C3_7B91_1142_53D5, 0x4CF5_AD43_2745_937F)
-    func rotatedLeft(_ value: UInt64, _ bits: UInt64) -> UInt64 { value << bits | value >> (64 - bits) }
+    func rotatedLeft(_ value: UInt64, _ bits: UInt64) -> UInt64 {
+        value << bits | value >> (64 - bits)
+    }
     /// Reads up to eight little-endian bytes.
     func littleEndianWord(at start: Int) -> UInt64 {
         var word: UInt64 = 0

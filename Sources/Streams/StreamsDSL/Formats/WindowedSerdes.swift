@@ -42,7 +42,9 @@ extension Serde {
             deserialize: { bytes, context in
                 let end = bytes.count - suffix
                 guard end >= 0 else {
-                    throw SerializationError("The serialized windowed key is too short to contain the window's timestamps.")
+                    throw SerializationError(
+                        "The serialized windowed key is too short to contain the window's timestamps."
+                    )
                 }
                 let key = try inner.deserialize(Array(bytes[..<end]), context: context)
                 return Windowed(key, window: read(bytes, end))

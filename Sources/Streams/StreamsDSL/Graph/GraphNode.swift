@@ -75,7 +75,9 @@ final class GraphNode {
     func isChild(of node: GraphNode) -> Bool { parents.contains { $0 === node } }
 
     /// Returns the first match in a depth-first search that starts with this node and follows `edges`.
-    func firstReachableNode(along edges: (GraphNode) -> [GraphNode], where matches: (GraphNode) -> Bool)
+    func firstReachableNode(
+        along edges: (GraphNode) -> [GraphNode], where matches: (GraphNode) -> Bool
+    )
         -> GraphNode?
     {
         var visited: Set<ObjectIdentifier> = []

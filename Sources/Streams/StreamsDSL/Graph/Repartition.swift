@@ -20,7 +20,8 @@ struct Repartition<Key, Value> {
         let source = graph.name("KSTREAM-SOURCE-", given: given, suffix: "-source")
         let node = graph.makeNode(source) { topology, node in
             let keepsNullKeys =
-                node.firstReachableNode(along: \.children) { $0.traits.contains(.acceptsNullKeys) } != nil
+                node.firstReachableNode(along: \.children) { $0.traits.contains(.acceptsNullKeys) }
+                != nil
             try topology.addOperator(filter, parents: node.parentNames) {
                 (context: ProcessorContext<Key, Value>) in
                 { (record: StreamRecord<Key, Value>) in

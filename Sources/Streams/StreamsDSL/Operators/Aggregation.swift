@@ -32,7 +32,9 @@ extension Aggregator where Aggregate == Int64 {
 }
 
 extension Aggregator where Aggregate == Value {
-    static func reducingAggregator(_ combine: @escaping @Sendable (Value, Value) throws -> Value) -> Self {
+    static func reducingAggregator(_ combine: @escaping @Sendable (Value, Value) throws -> Value)
+        -> Self
+    {
         Self(
             initial: { nil },
             add: { _, value, aggregate in
@@ -50,8 +52,11 @@ protocol AggregationKind<Key, ResultKey>: Sendable {
     /// The time in milliseconds between the end of a window and its closing, or nil without windows.
     var grace: Int64? { get }
     func resultKeySerde(_ key: Serde<Key>) -> Serde<ResultKey>
-    func storeDefinition<Aggregate>(_ store: StoreSpec<Key, Aggregate>) throws -> any AnyStoreDefinition
-    func makeTableView<Aggregate>(_ store: StoreSpec<Key, Aggregate>) -> TableView<ResultKey, Aggregate>
+    func storeDefinition<Aggregate>(_ store: StoreSpec<Key, Aggregate>) throws
+        -> any AnyStoreDefinition
+    func makeTableView<Aggregate>(_ store: StoreSpec<Key, Aggregate>) -> TableView<
+        ResultKey, Aggregate
+    >
     func makeRecordHandler<Value, Aggregate>(
         _ aggregator: Aggregator<Key, Value, Aggregate>, store: StoreSpec<Key, Aggregate>,
         context: ProcessorContext<ResultKey, Change<Aggregate>>, sendsOldValues: Bool
@@ -72,7 +77,8 @@ struct KeyedAggregation<Key>: AggregationKind {
 
     func resultKeySerde(_ key: Serde<Key>) -> Serde<Key> { key }
 
-    func storeDefinition<Aggregate>(_ store: StoreSpec<Key, Aggregate>) throws -> any AnyStoreDefinition
+    func storeDefinition<Aggregate>(_ store: StoreSpec<Key, Aggregate>) throws
+        -> any AnyStoreDefinition
     {
         try store.tableDefinition()
     }

@@ -32,7 +32,9 @@ struct DerivedTable<Key, Value, NewValue>: Sendable {
     }
 
     /// Returns a view that applies the function for each lookup. The function uses `stores`.
-    func makeTableView(over parent: TableView<Key, Value>, stores: [String]) -> TableView<Key, NewValue> {
+    func makeTableView(over parent: TableView<Key, Value>, stores: [String]) -> TableView<
+        Key, NewValue
+    > {
         TableView(stores: parent.stores + stores, history: parent.history) { context in
             let (lookup, transform) = (try parent.open(context), try make(context))
             return { key, time in

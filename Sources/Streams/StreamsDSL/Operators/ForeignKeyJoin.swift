@@ -18,7 +18,9 @@ struct ForeignKeyJoin<Key, Value, ForeignKey, ForeignValue, Result>: Sendable {
     let joiner: @Sendable (Key, Value, ForeignValue?) throws -> Result?
 
     /// Returns the processor that turns updates of the left table into subscriptions.
-    func makeSubscriptionSender(_ context: ProcessorContext<ForeignKey, Subscription>, isVersioned: Bool) throws
+    func makeSubscriptionSender(
+        _ context: ProcessorContext<ForeignKey, Subscription>, isVersioned: Bool
+    ) throws
         -> RecordHandler<Key, Change<Value>>
     {
         let (keys, foreignKeys, values) = try makeTopicSerdes(in: context)
@@ -41,7 +43,9 @@ struct ForeignKeyJoin<Key, Value, ForeignKey, ForeignValue, Result>: Sendable {
                 try context.forward(record.withKey(key).withValue(subscription))
             }
             if !isLeftJoin, new == nil {
-                if change.new != nil { context.recordDropped("The foreign-key extractor returned null for the row.") }
+                if change.new != nil {
+                    context.recordDropped("The foreign-key extractor returned null for the row.")
+                }
                 if old != nil { try send(.unsubscribeAndRespond, to: old) }
                 return
             }
@@ -66,7 +70,8 @@ struct ForeignKeyJoin<Key, Value, ForeignKey, ForeignValue, Result>: Sendable {
                 record.key != nil || subscription.instruction == .respondAlways
             else { return context.dropForMissingKeyOrValue() }
             if let key = record.key {
-                let prefix = Self.subscriptionKeyPrefix(try foreignKeys.encode(key, headers: record.headers))
+                let prefix = Self.subscriptionKeyPrefix(
+                    try foreignKeys.encode(key, headers: record.headers))
                 let isRemoved =
                     subscription.instruction == .unsubscribe
                     || subscription.instruction == .unsubscribeAndRespond
@@ -103,7 +108,8 @@ struct ForeignKeyJoin<Key, Value, ForeignKey, ForeignValue, Result>: Sendable {
     }
 
     /// Returns the processor that sends an update of the right table to all of its subscribers.
-    func makeForeignUpdatePublisher(_ context: ProcessorContext<Key, Response>, isVersioned: Bool) throws
+    func makeForeignUpdatePublisher(_ context: ProcessorContext<Key, Response>, isVersioned: Bool)
+        throws
         -> RecordHandler<ForeignKey, Change<ForeignValue>>
     {
         let store: KeyValueStore<[UInt8], Subscription> = try context.store(named: storeName)
@@ -113,7 +119,8 @@ struct ForeignKeyJoin<Key, Value, ForeignKey, ForeignValue, Result>: Sendable {
                 return context.dropForMissingKey()
             }
             if isVersioned, !change.isLatest { return context.dropOutOfOrderUpdate() }
-            let prefix = Self.subscriptionKeyPrefix(try foreignKeys.encode(key, headers: record.headers))
+            let prefix = Self.subscriptionKeyPrefix(
+                try foreignKeys.encode(key, headers: record.headers))
             try store.prefixScan(prefix).forEach { entry in
                 let response = Response(
                     hash: entry.value.hash, value: change.new,
@@ -125,7 +132,9 @@ struct ForeignKeyJoin<Key, Value, ForeignKey, ForeignValue, Result>: Sendable {
     }
 
     /// Returns the processor that joins a response with the current left row.
-    func makeResponseResolver(_ context: ProcessorContext<Key, Result>, with table: TableView<Key, Value>) throws
+    func makeResponseResolver(
+        _ context: ProcessorContext<Key, Result>, with table: TableView<Key, Value>
+    ) throws
         -> RecordHandler<Key, Response>
     {
         let lookup = try table.open(context)
@@ -137,7 +146,8 @@ struct ForeignKeyJoin<Key, Value, ForeignKey, ForeignValue, Result>: Sendable {
             let row = try lookup(key, .max)?.value
             let hash = try row.map { murmur3(try values.encode($0, headers: record.headers)) }
             guard hash == response.hash else {
-                return context.recordDropped("The foreign-key response is outdated, because the left row has changed.")
+                return context.recordDropped(
+                    "The foreign-key response is outdated, because the left row has changed.")
             }
             var result: Result?
             if let row, isLeftJoin || response.value != nil {

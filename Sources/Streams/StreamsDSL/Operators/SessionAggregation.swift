@@ -10,7 +10,8 @@ struct SessionAggregation<Key>: AggregationKind {
 
     func resultKeySerde(_ key: Serde<Key>) -> Serde<Windowed<Key>> { .sessionWindowed(key) }
 
-    func storeDefinition<Aggregate>(_ store: StoreSpec<Key, Aggregate>) throws -> any AnyStoreDefinition
+    func storeDefinition<Aggregate>(_ store: StoreSpec<Key, Aggregate>) throws
+        -> any AnyStoreDefinition
     {
         guard windows.gap > 0, windows.grace >= 0 else {
             throw TopologyError(
@@ -24,8 +25,9 @@ struct SessionAggregation<Key>: AggregationKind {
         ).withCaching(store.settings.isCached && emit == .onUpdate)
     }
 
-    func makeTableView<Aggregate>(_ store: StoreSpec<Key, Aggregate>) -> TableView<Windowed<Key>, Aggregate>
-    {
+    func makeTableView<Aggregate>(_ store: StoreSpec<Key, Aggregate>) -> TableView<
+        Windowed<Key>, Aggregate
+    > {
         TableView(stores: [store.name]) { context in
             let store: SessionStore<Key, Aggregate> = try context.store(named: store.name)
             return { key, _ in try store.get(key).map { Timestamped($0, timestamp: key.window.end) }

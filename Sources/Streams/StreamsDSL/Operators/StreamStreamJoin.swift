@@ -20,7 +20,9 @@ struct StreamStreamJoin<Key, Left, Right, Result>: Sendable {
     let joiner: @Sendable (Key?, Left?, Right?) throws -> Result?
 
     /// Returns the processor that adds each record of one side to its window store, after the join has processed it.
-    static func makeWindowStoreHandler<Value>(storeName: String, context: ProcessorContext<Key, Value>)
+    static func makeWindowStoreHandler<Value>(
+        storeName: String, context: ProcessorContext<Key, Value>
+    )
         throws -> RecordHandler<Key, Value>
     {
         let store: WindowStore<Key, Value> = try context.store(named: storeName)
@@ -38,7 +40,9 @@ struct StreamStreamJoin<Key, Left, Right, Result>: Sendable {
     }
 
     func makeRightHandler(_ context: Context) throws -> RecordHandler<Key, Right> {
-        try makeRecordHandler(context, isLeft: false, encode: serdes.right) { try joiner($0, $2, $1) }
+        try makeRecordHandler(context, isLeft: false, encode: serdes.right) {
+            try joiner($0, $2, $1)
+        }
     }
 
     private func makeRecordHandler<Value, Other>(
@@ -51,7 +55,8 @@ struct StreamStreamJoin<Key, Left, Right, Result>: Sendable {
         let keepsUnmatched = type == .outer || (type == .left && isLeft)
         let unmatched =
             try type == .inner
-            ? nil : context.sharedObject(unmatchedStore) { try UnmatchedRecords(self, context: context) }
+            ? nil
+            : context.sharedObject(unmatchedStore) { try UnmatchedRecords(self, context: context) }
         let values = TopicSerde(
             serde, topic: unmatchedStore + "-changelog", isKey: false, in: context)
         return { record in
@@ -63,7 +68,8 @@ struct StreamStreamJoin<Key, Left, Right, Result>: Sendable {
             guard let key = record.key, let value = record.value else {
                 return context.dropForMissingKeyOrValue()
             }
-            try unmatched?.emitUnmatchedIfDue(at: time, after: after, headers: record.headers, to: context)
+            try unmatched?.emitUnmatchedIfDue(
+                at: time, after: after, headers: record.headers, to: context)
             let last = max(time.saturatingAdd(after), 0)
             let matches = try others.fetch(
                 key, from: max(time.saturatingSubtract(before), 0), through: last)
@@ -181,7 +187,9 @@ private final class UnmatchedRecords<Key, Left, Right, Result> {
         try emitClosedRecords(headers: headers, to: context)
     }
 
-    private func emitClosedRecords(headers: [RecordHeader], to context: ProcessorContext<Key, Result>)
+    private func emitClosedRecords(
+        headers: [RecordHeader], to context: ProcessorContext<Key, Result>
+    )
         throws
     {
         minTime = .max
@@ -189,7 +197,8 @@ private final class UnmatchedRecords<Key, Left, Right, Result> {
         let entries = store.all()
         while let entry = try entries.next() {
             guard entry.key.count >= 9 else {
-                throw SerializationError("A key of store \(join.unmatchedStore) is too short to contain a timestamp.")
+                throw SerializationError(
+                    "A key of store \(join.unmatchedStore) is too short to contain a timestamp.")
             }
             let (time, isLeft) = (entry.key.int64(at: 0), entry.key[8] == 1)
             minTime = time

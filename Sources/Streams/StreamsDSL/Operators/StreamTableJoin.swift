@@ -8,7 +8,9 @@ struct StreamTableJoin<Key, Value, TableKey, TableValue, Result>: Sendable {
     let tableKey: @Sendable (Key?, Value) throws -> TableKey?
     let joiner: @Sendable (Key?, Value, TableValue?) throws -> Result?
 
-    func makeRecordHandler(_ context: ProcessorContext<Key, Result>) throws -> RecordHandler<Key, Value> {
+    func makeRecordHandler(_ context: ProcessorContext<Key, Result>) throws -> RecordHandler<
+        Key, Value
+    > {
         let lookup = try table.open(context)
         return { record in
             guard let value = record.value else { return context.dropForMissingKeyOrValue() }
@@ -49,7 +51,8 @@ final class GraceBuffer<Key, Value> {
         self.join = join
         try store.all().forEach { entry in
             guard entry.key.count >= 13 else {
-                throw SerializationError("A key of store \(storeName) is too short to contain a timestamp.")
+                throw SerializationError(
+                    "A key of store \(storeName) is too short to contain a timestamp.")
             }
             streamTime = max(streamTime, entry.key.int64(at: 1))
             earliestTime = min(earliestTime, entry.key.int64(at: 1))
@@ -63,7 +66,8 @@ final class GraceBuffer<Key, Value> {
             record.timestamp >= streamTime.saturatingSubtract(grace)
         else { return try join(record) }
         sequence = (sequence &+ 1) & .max
-        var bytes = try Self.timeKeyPrefix(record.timestamp) + keys.encode(key, headers: record.headers)
+        var bytes =
+            try Self.timeKeyPrefix(record.timestamp) + keys.encode(key, headers: record.headers)
         bytes.append(int32: sequence)
         let new = try values.encode(value, headers: record.headers)
         try store.put(bytes, BufferedRecord(context: context.recordContext, new: new))

@@ -126,7 +126,9 @@ struct Suppression<Key, Value>: Sendable {
             streamTime = max(streamTime, time)
             try emitOldestRecords { state.earliestTime <= streamTime.saturatingSubtract(delay) }
         }
-        func isBufferFull() -> Bool { state.count > buffer.maxRecords || state.bytes > buffer.maxBytes }
+        func isBufferFull() -> Bool {
+            state.count > buffer.maxRecords || state.bytes > buffer.maxBytes
+        }
         context.onQuietInput(advanceStreamTime)
         return { record in
             guard let key = record.key else { return context.dropForMissingKey() }

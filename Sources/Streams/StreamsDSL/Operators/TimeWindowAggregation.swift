@@ -12,7 +12,8 @@ struct TimeWindowAggregation<Key>: AggregationKind {
         .timeWindowed(key, size: .milliseconds(windows.size))
     }
 
-    func storeDefinition<Aggregate>(_ store: StoreSpec<Key, Aggregate>) throws -> any AnyStoreDefinition
+    func storeDefinition<Aggregate>(_ store: StoreSpec<Key, Aggregate>) throws
+        -> any AnyStoreDefinition
     {
         guard windows.isValid else {
             throw TopologyError(
@@ -21,7 +22,8 @@ struct TimeWindowAggregation<Key>: AggregationKind {
         }
         if case .unlimited = windows.kind, emit == .onWindowClose {
             throw TopologyError(
-                "The unlimited window of store \(store.name) never closes. Use EmitStrategy.onUpdate instead.")
+                "The unlimited window of store \(store.name) never closes. Use EmitStrategy.onUpdate instead."
+            )
         }
         let (key, value) = try store.serdes.requireSerde(by: "Store \(store.name)")
         let definition = Stores.window(
@@ -32,8 +34,9 @@ struct TimeWindowAggregation<Key>: AggregationKind {
         return store.applyingOptions(definition).withCaching(store.settings.isCached && allowsCache)
     }
 
-    func makeTableView<Aggregate>(_ store: StoreSpec<Key, Aggregate>) -> TableView<Windowed<Key>, Aggregate>
-    {
+    func makeTableView<Aggregate>(_ store: StoreSpec<Key, Aggregate>) -> TableView<
+        Windowed<Key>, Aggregate
+    > {
         TableView(stores: [store.name]) { context in
             let store: WindowStore<Key, Aggregate> = try context.store(named: store.name)
             return { key, _ in try store.getTimestamped(key.key, windowStart: key.window.start) }
@@ -48,7 +51,8 @@ struct TimeWindowAggregation<Key>: AggregationKind {
             self, aggregator, storeName: store.name, context: context,
             sendsOldValues: sendsOldValues)
         context.onQuietInput(processor.advanceStreamTime(to:))
-        return windows.kind == .sliding ? processor.addToSlidingWindows : processor.addToFixedWindows
+        return windows.kind == .sliding
+            ? processor.addToSlidingWindows : processor.addToFixedWindows
     }
 }
 

@@ -17,7 +17,9 @@ struct SerdePair<Key, Value>: Sendable {
         Self(key ?? self.key, value ?? self.value)
     }
 
-    func requireSerde(by user: String) throws(TopologyError) -> (key: Serde<Key>, value: Serde<Value>) {
+    func requireSerde(by user: String) throws(TopologyError) -> (
+        key: Serde<Key>, value: Serde<Value>
+    ) {
         (try key.requireSerde(by: user), try value.requireSerde(by: user))
     }
 
@@ -31,7 +33,8 @@ struct SerdePair<Key, Value>: Sendable {
 }
 
 extension Optional {
-    func requireSerde<T>(by user: String) throws(TopologyError) -> Serde<T> where Wrapped == Serde<T> {
+    func requireSerde<T>(by user: String) throws(TopologyError) -> Serde<T>
+    where Wrapped == Serde<T> {
         guard let self else {
             throw TopologyError(
                 "\(user) has no serde for \(T.self). Pass a serde to the operator, or conform the type to "
@@ -77,8 +80,10 @@ struct StoreSpec<Key, Value>: Sendable {
             throw TopologyError(
                 "The versioned store \(name) has no name. Set a name in Materialized.")
         }
-        return applyingOptions(Stores.versioned(name, key: key, value: value, historyRetention: history))
-            .withHeaders(false)
+        return applyingOptions(
+            Stores.versioned(name, key: key, value: value, historyRetention: history)
+        )
+        .withHeaders(false)
     }
 
     /// Returns the retention period of a window or session store that needs at least `minimum` milliseconds.

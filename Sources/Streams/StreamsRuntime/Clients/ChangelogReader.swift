@@ -134,7 +134,9 @@ final class ChangelogReader {
         if !cursor.needsFetching { assign(cursors) }
     }
 
-    private func advanceCursor(_ cursor: ChangelogCursor, by records: [InputRecord], to offset: Int64)
+    private func advanceCursor(
+        _ cursor: ChangelogCursor, by records: [InputRecord], to offset: Int64
+    )
         throws
     {
         let position = cursor.isBounded ? min(offset, cursor.endOffset ?? 0) : offset

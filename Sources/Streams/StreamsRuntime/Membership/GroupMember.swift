@@ -65,7 +65,9 @@ final class GroupMember {
         case .describe: fetchAssignment()
         case nil:
             guard machine.nextDeadline != .distantFuture else { return }
-            timer = loop.scheduleTimer(at: machine.nextDeadline) { [weak self] in self?.sendNextRequestIfDue() }
+            timer = loop.scheduleTimer(at: machine.nextDeadline) { [weak self] in
+                self?.sendNextRequestIfDue()
+            }
         }
     }
 
@@ -88,12 +90,14 @@ final class GroupMember {
         cluster.describeStreamsGroup(groupID) { [weak self, memberID] result in
             self?.handle { machine, now in
                 switch result {
-                case .success(let response): machine.handleDescribedMember(response.member(memberID), now: now)
+                case .success(let response):
+                    machine.handleDescribedMember(response.member(memberID), now: now)
                 case .failure(let error):
                     machine.handleDescribedMember(nil, now: now)
                         + [
                             .warn(
-                                "The request for the member's assignment failed and will be retried: \(error)")
+                                "The request for the member's assignment failed and will be retried: \(error)"
+                            )
                         ]
                 }
             }

@@ -19,7 +19,8 @@ struct GroupStatusMonitor {
     init(options: RuntimeOptions) { self.options = options }
 
     var isGroupReady: Bool {
-        [GroupStatusCode.missingSourceTopics, .missingInternalTopics, .assignmentDelayed].allSatisfy {
+        [GroupStatusCode.missingSourceTopics, .missingInternalTopics, .assignmentDelayed].allSatisfy
+        {
             since[$0.rawValue] == nil
         }
     }

@@ -19,11 +19,14 @@ extension StreamsGroupHeartbeatRequest {
         clientTags = Self.keyValuePairs(options.clientTags)
         topology = .init(
             epoch: 0,
-            subtopologies: try context.plan.subtopologies.map { try Self.wireSubtopology($0, context) })
+            subtopologies: try context.plan.subtopologies.map {
+                try Self.wireSubtopology($0, context)
+            })
         setOwnedTasks([:])
     }
 
-    private static func wireSubtopology(_ part: StreamsCore.Subtopology, _ context: InstanceContext) throws
+    private static func wireSubtopology(_ part: StreamsCore.Subtopology, _ context: InstanceContext)
+        throws
         -> Subtopology
     {
         let repartitions = part.repartitionSourceTopics.map(\.name)
@@ -69,7 +72,9 @@ extension StreamsGroupHeartbeatRequest {
                         partitions: $0.value.map(\.partition).sorted())
                 }
         }
-        (activeTasks, standbyTasks, warmupTasks) = (taskIDs(.active), taskIDs(.standby), taskIDs(.warmup))
+        (activeTasks, standbyTasks, warmupTasks) = (
+            taskIDs(.active), taskIDs(.standby), taskIDs(.warmup)
+        )
     }
 
     mutating func setTaskOffsets(_ tasks: [TaskOffsets]) {
@@ -79,7 +84,8 @@ extension StreamsGroupHeartbeatRequest {
                 offset: offset)
         }
         taskOffsets = tasks.map { taskOffset($0.task, $0.offset) }
-        taskEndOffsets = tasks.compactMap { sums in sums.endOffset.map { taskOffset(sums.task, $0) } }
+        taskEndOffsets = tasks.compactMap { sums in sums.endOffset.map { taskOffset(sums.task, $0) }
+        }
     }
 }
 

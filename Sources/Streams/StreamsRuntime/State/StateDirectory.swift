@@ -99,7 +99,8 @@ package struct StateDirectory {
     private func corruptFileError(of name: String) -> ApplicationError {
         ApplicationError(
             .stateDirectory,
-            "The file \(path)/\(name) is corrupt. Delete the file, and start the application again.")
+            "The file \(path)/\(name) is corrupt. Delete the file, and start the application again."
+        )
     }
 
     private func readFile(_ name: String) throws(ApplicationError) -> String? {
@@ -132,6 +133,7 @@ extension ApplicationError {
     init(_ error: FileError) {
         self.init(
             .stateDirectory,
-            "The state directory is not usable: \(error). Check the directory's permissions and free space.")
+            "The state directory is not usable: \(error). Check the directory's permissions and free space."
+        )
     }
 }

@@ -63,7 +63,8 @@ final class TaskStateTable {
         else {
             return try TaskState(stores: stores, persistentBackend: nil)
         }
-        try context.environment.fileSystem.createDirectory(taskDirectory(of: id), withParents: false)
+        try context.environment.fileSystem.createDirectory(
+            taskDirectory(of: id), withParents: false)
         let backend = try backends.openBackend(in: taskDirectory(of: id))
         do {
             return try TaskState(stores: stores, persistentBackend: backend)
@@ -132,7 +133,8 @@ final class TaskStateTable {
                 try removeDirectory(of: id)
                 log.write(
                     .info,
-                    "Deleted the local state of task \(id), which is no longer assigned to this instance.")
+                    "Deleted the local state of task \(id), which is no longer assigned to this instance."
+                )
             }
         } catch {
             log.warn(about: "cleanup", "Obsolete task state could not be deleted: \(error)")
@@ -177,7 +179,9 @@ final class TaskStateTable {
         }
     }
 
-    private func unlockTaskDirectory(_ id: StreamTaskID) { context.status.update { $0.stateOwners[id] = nil } }
+    private func unlockTaskDirectory(_ id: StreamTaskID) {
+        context.status.update { $0.stateOwners[id] = nil }
+    }
 }
 
 extension StreamTaskID {

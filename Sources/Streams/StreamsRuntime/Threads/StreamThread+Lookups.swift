@@ -145,7 +145,9 @@ extension StreamThread {
     private func fetchCommittedOffsets() {
         let waiting = tasks.filter { $0.phase == .awaitingCommittedOffsets }
         guard !waiting.isEmpty else { return }
-        let done = makeLookupCompletion(of: .committedOffsets, action: "fetch the committed offsets") {
+        let done = makeLookupCompletion(
+            of: .committedOffsets, action: "fetch the committed offsets"
+        ) {
             (thread, offsets: [TopicPartition: CommittedOffset]) in
             for task in waiting {
                 task.setCommitted(offsets)
@@ -183,7 +185,9 @@ extension StreamThread {
             groups.append((nil, global.cursors))
         }
         guard !groups.isEmpty else { return }
-        let done = makeLookupCompletion(of: .endOffsets, action: "fetch the end offsets of changelogs") {
+        let done = makeLookupCompletion(
+            of: .endOffsets, action: "fetch the end offsets of changelogs"
+        ) {
             (thread, offsets: [TopicPartition: Int64]) in
             var delay = Duration.zero
             for (task, cursors) in groups {
@@ -245,7 +249,8 @@ extension StreamThread {
                 "Global topics \(global.task.topics.filter { !known.contains($0) }) are missing or unreachable."
             guard now - global.openTime < options.missingTopicTimeout else {
                 throw ApplicationError(
-                    .missingTopics, "\(problem) Create the topics, and start the application again.")
+                    .missingTopics, "\(problem) Create the topics, and start the application again."
+                )
             }
             log.warn(about: "global", problem)
         }

@@ -7,11 +7,15 @@ extension StreamThread {
         _ name: String, task id: StreamTaskID?, options query: QueryOptions,
         read: (Store) throws -> Value
     ) throws -> QueryResult<Value> {
-        func queryStore(_ subtopology: Subtopology, _ state: TaskState, mode: StoreAccess.Mode) throws
+        func queryStore(_ subtopology: Subtopology, _ state: TaskState, mode: StoreAccess.Mode)
+            throws
             -> Value
         {
             guard let store: Store = subtopology.store(named: name, in: state, mode: mode) else {
-                throw QueryError(.unknownStore, "Store \(name) is not a \(Store.self). Use the types with which the store was defined.")
+                throw QueryError(
+                    .unknownStore,
+                    "Store \(name) is not a \(Store.self). Use the types with which the store was defined."
+                )
             }
             return try read(store)
         }
@@ -58,7 +62,8 @@ extension StreamThread {
             guard query.allowsStaleReads else {
                 throw task.role == .active
                     ? QueryError(
-                        .restoring, "\(subject) is restoring. Retry the query later, or allow stale reads.")
+                        .restoring,
+                        "\(subject) is restoring. Retry the query later, or allow stale reads.")
                     : QueryError(
                         .standby,
                         "\(subject) is a standby. Query the active host, or allow stale reads.")
@@ -68,7 +73,8 @@ extension StreamThread {
                     || task.state.store(named: store)?.descriptor.changelogTopic != nil
             else {
                 throw QueryError(
-                    .notPresent, "\(subject) has no changelog, so only the active host has its contents.")
+                    .notPresent,
+                    "\(subject) has no changelog, so only the active host has its contents.")
             }
             if let limit = query.maxLag,
                 task.cursors.contains(where: { $0.progress.lag ?? .max > limit })
@@ -81,7 +87,8 @@ extension StreamThread {
         where bound.partition == task.id.partition && topics.contains(bound.topic) {
             guard position.contains(where: { $0.topic == bound.topic && $0.offset >= bound.offset })
             else {
-                throw QueryError(.notUpToBound, "\(subject) has not reached the required position \(bound).")
+                throw QueryError(
+                    .notUpToBound, "\(subject) has not reached the required position \(bound).")
             }
         }
     }

@@ -96,7 +96,9 @@ extension StreamThread {
         try task.active?.close()
     }
 
-    func emitChangelogEvents(_ event: (ChangelogProgress) -> StreamsEvent, for cursors: [ChangelogCursor]) {
+    func emitChangelogEvents(
+        _ event: (ChangelogProgress) -> StreamsEvent, for cursors: [ChangelogCursor]
+    ) {
         for cursor in cursors { options.onEvent(event(cursor.progress)) }
     }
 
@@ -119,7 +121,9 @@ extension StreamThread {
             }
             let cursors = task.cursors.filter { cursor in advanced.contains { $0 === cursor } }
             if task.role == .active {
-                if task.phase == .restoring { emitChangelogEvents(StreamsEvent.batchRestored, for: cursors) }
+                if task.phase == .restoring {
+                    emitChangelogEvents(StreamsEvent.batchRestored, for: cursors)
+                }
                 continue
             }
             for cursor in isTick ? task.cursors : cursors where !cursor.isBounded {

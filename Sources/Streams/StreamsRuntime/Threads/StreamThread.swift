@@ -140,7 +140,8 @@ final class StreamThread {
         guard phase != .stopped, deadline < timer?.deadline ?? .distantFuture else { return }
         if let timer { runtime.loop.cancelTimer(timer.id) }
         timer = (
-            runtime.loop.scheduleTimer(at: deadline) { [weak self] in self?.runLoopIteration() }, deadline
+            runtime.loop.scheduleTimer(at: deadline) { [weak self] in self?.runLoopIteration() },
+            deadline
         )
     }
 

@@ -57,8 +57,9 @@ extension StreamsMetrics {
             },
             metricFamily("dead_letters_total", "Dead-letter records.") { $0.totals.deadLetters },
             metricFamily("punctuations_total", "Punctuator calls.") { $0.totals.punctuations },
-            metricFamily("enforced_processing_total", "Records processed while another input was empty.")
-            {
+            metricFamily(
+                "enforced_processing_total", "Records processed while another input was empty."
+            ) {
                 $0.totals.enforcedProcessing
             },
             metricFamily("restored_records_total", "Applied changelog records.") {
@@ -83,8 +84,9 @@ extension StreamsMetrics {
     }
 
     private var taskFamilies: [MetricFamily] {
-        func metricFamily(_ name: String, _ help: String, _ samples: (TaskMetrics) -> [MetricSample]) -> MetricFamily
-        {
+        func metricFamily(
+            _ name: String, _ help: String, _ samples: (TaskMetrics) -> [MetricSample]
+        ) -> MetricFamily {
             let all = tasks.flatMap { task in
                 samples(task).map {
                     (
@@ -102,17 +104,21 @@ extension StreamsMetrics {
             metricFamily("task_dropped_records_total", "Late, invalid and skipped records.") {
                 [([], $0.totals.droppedRecords)]
             },
-            metricFamily("task_max_lateness_seconds", "The most that a record was behind stream time.") {
+            metricFamily(
+                "task_max_lateness_seconds", "The most that a record was behind stream time."
+            ) {
                 [([], $0.maxLateness / .seconds(1))]
             },
             metricFamily("task_end_to_end_latency_seconds", "Wall-clock time minus stream time.") {
                 task in
                 task.endToEndLatency.map { [([], $0 / .seconds(1))] } ?? []
             },
-            metricFamily("task_input_lag", "Input offsets that the task has not processed yet.") { task in
+            metricFamily("task_input_lag", "Input offsets that the task has not processed yet.") {
+                task in
                 task.inputLag.sorted { $0.key < $1.key }.map { ([("topic", $0.key)], $0.value) }
             },
-            metricFamily("task_changelog_lag", "Changelog offsets that are not applied yet.") { task in
+            metricFamily("task_changelog_lag", "Changelog offsets that are not applied yet.") {
+                task in
                 task.changelogs.compactMap { log in
                     log.lag.map {
                         ([("store", log.store), ("partition", String(log.partition))], $0)

@@ -56,7 +56,7 @@ async function sendRequest(url, { signal, isFile, ...options }) {
 
 /** Sends a GET request. Aborting `signal` cancels it. */
 export function get(path, parameters, signal) {
-  return sendRequest(apiURL(path, parameters), { signal }).then(parse);
+  return sendRequest(apiURL(path, parameters), { signal }).then(parseJSONBody);
 }
 
 /** Sends a GET request, and returns the response's `headers` and its `body` as a Blob. */
@@ -71,7 +71,7 @@ export async function post(path, body = {}) {
       method: 'POST',
       headers: { 'Content-Type': 'application/json', 'X-CSRF-Token': session.csrfToken },
       body: JSON.stringify(body),
-    }).then(parse);
+    }).then(parseJSONBody);
   try {
     return await attempt();
   } catch (error) {

@@ -84,7 +84,7 @@ function updateChildren(parent, previous, next, update) {
 
 function runRemovalCallbacks(description) {
   description.cleanUp?.();
-  description.children.forEach(cleanUp);
+  description.children.forEach(runRemovalCallbacks);
 }
 
 function updateNode(parent, old, description, update) {

@@ -18,7 +18,7 @@ function decodePathSegment(segment) {
 
 function readLocation() {
   const [, path, query] = location.hash.match(/^#?([^?]*)\??(.*)$/s);
-  route.path = path.split('/').filter(Boolean).map(decode);
+  route.path = path.split('/').filter(Boolean).map(decodePathSegment);
   route.query = new URLSearchParams(query);
   redraw();
 }

@@ -74,13 +74,13 @@ async function readCertificate() {
 const submitLogin = async ({ files, ...values }) => logIn(files ? { ...values, ...(await readCertificate()) } : values);
 
 export function loginPage() {
-  const form = retain('login form', () => submission(submit));
+  const form = retain('login form', () => submission(submitLogin));
   const mechanism = form.mechanism ?? session.mechanisms[0];
   return h(
     'main.centered',
     h(
       'form.card.login',
-      { onsubmit: form.onsubmit, mounted: prepare },
+      { onsubmit: form.onsubmit, mounted: prepareLoginPage },
       h('img', { src: 'assets/logo.svg', alt: '' }),
       h(
         'div',

@@ -64,7 +64,9 @@ function currentPage(section) {
       button('Reload', () => location.reload()),
     );
   }
-  return whenLoaded(module, (loaded) => h('div.page', { key: href(route.path), mounted: enter }, renderPageOrError(loaded, name)));
+  return whenLoaded(module, (loaded) =>
+    h('div.page', { key: href(route.path), mounted: resetScrollAndFocus }, renderPageOrError(loaded, name)),
+  );
 }
 
 /** Renders a page, or an error message if the page throws, so that a bug leaves the navigation usable. */

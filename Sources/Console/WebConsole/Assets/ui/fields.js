@@ -17,7 +17,10 @@ function labelledField(label, control, { hint, error }) {
 }
 
 export function textField(label, name, { hint, error, ...attributes } = {}) {
-  return labelledField(label, h('input', { name, autocomplete: 'off', spellcheck: 'false', ...attributes }), { hint, error });
+  return labelledField(label, h('input', { name, autocomplete: 'off', spellcheck: 'false', ...attributes }), {
+    hint,
+    error,
+  });
 }
 
 export function numberField(label, name, attributes = {}) {
@@ -25,7 +28,10 @@ export function numberField(label, name, attributes = {}) {
 }
 
 export function textArea(label, name, { hint, error, ...attributes } = {}) {
-  return labelledField(label, h('textarea.mono', { name, rows: 3, spellcheck: 'false', ...attributes }), { hint, error });
+  return labelledField(label, h('textarea.mono', { name, rows: 3, spellcheck: 'false', ...attributes }), {
+    hint,
+    error,
+  });
 }
 
 /** Returns a <select>. `options` is an array of values, or of `[value, label]` pairs. */

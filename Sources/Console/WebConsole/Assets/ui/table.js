@@ -72,7 +72,8 @@ export function table({ label, rows, columns, key, search, controls, empty, pref
           ),
         ),
       ),
-    pageCount > 1 && pagingControls({ page, pageCount, pageSize, total: matching.length }, (to) => state.update('page', to)),
+    pageCount > 1 &&
+      pagingControls({ page, pageCount, pageSize, total: matching.length }, (to) => state.update('page', to)),
   ];
 }
 

@@ -154,7 +154,8 @@ package final class OrderedByteMap<Value> {
             into result: inout [(key: [UInt8], value: Value)]
         ) {
             let lower = KeyPrefix(range.lower)
-            let start = isLeaf ? binarySearch(range.lower, lower).index : childIndex(range.lower, lower)
+            let start =
+                isLeaf ? binarySearch(range.lower, lower).index : childIndex(range.lower, lower)
             let bound = range.upper.map { binarySearch($0, KeyPrefix($0)).index } ?? keys.count
             let end = isLeaf ? bound : bound + 1
             for step in 0..<max(end - start, 0) {
@@ -163,7 +164,8 @@ package final class OrderedByteMap<Value> {
                 if isLeaf {
                     result.append((keys[index], values[index]))
                 } else {
-                    children[index].collectEntries(range, reversed: reversed, limit: limit, into: &result)
+                    children[index].collectEntries(
+                        range, reversed: reversed, limit: limit, into: &result)
                 }
             }
         }
@@ -187,7 +189,9 @@ private struct KeyPrefix {
             for index in start..<start &+ available { word = word &<< 8 | UInt64(key[index]) }
             return word &<< UInt64(truncatingIfNeeded: 64 &- 8 &* available)
         }
-        (first, second, third, count) = (bigEndianWord(at: 0), bigEndianWord(at: 8), bigEndianWord(at: 16), key.count)
+        (first, second, third, count) = (
+            bigEndianWord(at: 0), bigEndianWord(at: 8), bigEndianWord(at: 16), key.count
+        )
     }
 
     /// Returns the order of the two keys, or nil if it depends on the bytes after the prefix.

@@ -67,7 +67,8 @@ package final class ByteStore {
     {
         try checkOpen()
         if !committedOnly, let entry = cache?.entries.value(for: key) { return entry.value }
-        return try keyspace.value(for: key, in: visibleLayers(from: time, committedOnly: committedOnly))
+        return try keyspace.value(
+            for: key, in: visibleLayers(from: time, committedOnly: committedOnly))
     }
 
     /// Reads one page of a key range. The page may omit windows and sessions before `firstTime`.
@@ -138,7 +139,9 @@ package final class ByteStore {
         let localKey = key.encoded(in: segments)
         if cache != nil { return try set(value, for: localKey) }
         keyspace.set(value, for: localKey)
-        if loggedTopic != nil { try writeToChangelog(key.changelogKey(isSession: isSession), value) }
+        if loggedTopic != nil {
+            try writeToChangelog(key.changelogKey(isSession: isSession), value)
+        }
     }
 
     /// Writes a tombstone for a window to the changelog, and leaves the store's entries unchanged. As in Kafka, the

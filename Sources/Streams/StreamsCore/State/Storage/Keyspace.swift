@@ -51,7 +51,9 @@ final class Keyspace {
         var page = ScanPage(
             entries: [], lastKey: committed.count < limit ? nil : committed.last?.key)
         page.entries.reserveCapacity(committed.count)
-        for entry in committed { page.entries.append((entry.key, try decodeStoredValue(entry.value))) }
+        for entry in committed {
+            page.entries.append((entry.key, try decodeStoredValue(entry.value)))
+        }
         if layers != .committed {
             let writes = pending.entries(in: range, reversed: reversed, limit: limit)
             page.overlay(writes, reversed: reversed, limit: limit)
@@ -107,7 +109,9 @@ final class Keyspace {
                 + "the changelog.")
     }
 
-    private func decodeStoredValue(_ encoded: consuming [UInt8]) throws(StateStoreError) -> StoredValue {
+    private func decodeStoredValue(_ encoded: consuming [UInt8]) throws(StateStoreError)
+        -> StoredValue
+    {
         guard let value = StoredValue.decode(encoded) else { throw corruption }
         return value
     }

@@ -49,7 +49,9 @@ struct StoredValue {
             guard (0...headersEnd).contains(end) else { return nil }
             var reader = BigEndianReader(encoded, position: end)
             while reader.position < headersEnd {
-                guard case let key?? = reader.readLengthPrefixedBytes(), let value = reader.readLengthPrefixedBytes() else {
+                guard case let key?? = reader.readLengthPrefixedBytes(),
+                    let value = reader.readLengthPrefixedBytes()
+                else {
                     return nil
                 }
                 headers.append(
@@ -79,7 +81,8 @@ struct ScanPage {
             reversed ? compareBytes(b, a) : compareBytes(a, b)
         }
         // If `writes` was cut off by the limit, the page must end at the last write, or it could miss later writes.
-        if writes.count == limit, lastKey.map({ compareInScanOrder(lastWrite.key, $0) < 0 }) ?? true {
+        if writes.count == limit, lastKey.map({ compareInScanOrder(lastWrite.key, $0) < 0 }) ?? true
+        {
             lastKey = lastWrite.key
         }
         var merged: [(key: [UInt8], value: StoredValue)] = []
@@ -96,7 +99,9 @@ struct ScanPage {
         }
         merged.append(contentsOf: entries[next...])
         if let lastKey {
-            while let last = merged.last, compareInScanOrder(last.key, lastKey) > 0 { merged.removeLast() }
+            while let last = merged.last, compareInScanOrder(last.key, lastKey) > 0 {
+                merged.removeLast()
+            }
         }
         entries = merged
     }

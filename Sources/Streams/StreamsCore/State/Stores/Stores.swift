@@ -87,7 +87,9 @@ public struct StoreDefinition<Store>: AnyStoreDefinition {
 
     /// Combines repeated writes to a key until the next commit, or until the cache is full. Versioned stores and
     /// stores that retain duplicates ignore this setting.
-    public func withCaching(_ isCached: Bool = true) -> Self { modifyingConfiguration { $0.isCached = isCached } }
+    public func withCaching(_ isCached: Bool = true) -> Self {
+        modifyingConfiguration { $0.isCached = isCached }
+    }
 
     /// Enables the changelog, and overrides settings of its topic.
     public func withLogging(topicConfigs: [String: String] = [:]) -> Self {

@@ -85,7 +85,9 @@ public final class VersionedStore<Key, Value> {
         let version =
             try codec.encode(value, timestamp: timestamp, headers: nil)
             ?? StoredValue(bytes: [], timestamp: timestamp, isTombstone: true)
-        guard try access.requireWritableStore().setVersion(version, for: key) else { return .expired }
+        guard try access.requireWritableStore().setVersion(version, for: key) else {
+            return .expired
+        }
         return try nextTimestamp(of: key, after: timestamp).map { .superseded(validTo: $0) }
             ?? .latest
     }

@@ -55,7 +55,8 @@ export default function aclsPage() {
     pageHeader({
       title: 'ACLs',
       description: 'A Deny entry takes precedence over any Allow entry.',
-      actions: resource.data?.enabled && button('Add ACL', openCreation, writes({ symbol: 'plus', kind: 'primary' })),
+      actions:
+        resource.data?.enabled && button('Add ACL', openCreateAclDialog, writes({ symbol: 'plus', kind: 'primary' })),
     }),
     card(
       {},
@@ -64,8 +65,8 @@ export default function aclsPage() {
           label: 'ACLs',
           rows: acls,
           columns: COLUMNS,
-          key: sentence,
-          search: sentence,
+          key: aclSentence,
+          search: aclSentence,
           empty: enabled
             ? emptyState('shield', 'No ACLs', 'Add an ACL to grant a principal access to a resource.')
             : emptyState('shield', 'Authorization is off', [

@@ -30,7 +30,7 @@ function quotaEntityText({ entity }) {
 const COLUMNS = [
   {
     label: 'Applies to',
-    value: describe,
+    value: quotaEntityText,
     cell: ({ entity }) =>
       h(
         'span.inline-list',
@@ -68,8 +68,8 @@ export default function quotasPage() {
           label: 'quotas',
           rows: quotas,
           columns: COLUMNS,
-          key: describe,
-          search: describe,
+          key: quotaEntityText,
+          search: quotaEntityText,
           empty: emptyState('gauge', 'No quotas', 'Add a quota to limit a user, a client ID or an IP address.'),
         }),
       ),

@@ -19,7 +19,12 @@ const COLUMNS = [
   { label: 'Access', cell: (row) => h('a', { href: href(['acls'], { q: `User:${row.name} ` }) }, 'Show ACLs') },
   {
     cell: (row) => [
-      iconButton(`Change the ${row.mechanism} password of ${row.name}`, 'edit', () => openPasswordDialog(row), writes()),
+      iconButton(
+        `Change the ${row.mechanism} password of ${row.name}`,
+        'edit',
+        () => openPasswordDialog(row),
+        writes(),
+      ),
       iconButton(
         `Delete the ${row.mechanism} credential of ${row.name}`,
         'trash',

@@ -40,7 +40,14 @@ function brokerPageContent(broker) {
           card({ title: 'Log directories' }, directoryTable(logDirs)),
           card({ title: 'Configuration' }, configTable(configs)),
         ])
-      : card({}, emptyState('bad', 'The broker is down', 'The disks and the configuration appear when the broker is up again.')),
+      : card(
+          {},
+          emptyState(
+            'bad',
+            'The broker is down',
+            'The disks and the configuration appear when the broker is up again.',
+          ),
+        ),
   ];
 }
 

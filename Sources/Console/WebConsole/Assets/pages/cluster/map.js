@@ -33,7 +33,7 @@ function createMapState() {
 
 /** Returns the partition map. `lags` holds the replicas outside the ISR, from `GET /api/catch-up`. */
 export function partitionMap(cluster, lags) {
-  const state = retain('partition map', createState);
+  const state = retain('partition map', createMapState);
   const [filter, showsInternal] = [param('topic'), param('internal') === 'true'];
   const topics = memoize('mapped topics', [cluster.topics, filter, showsInternal], () =>
     cluster.topics.filter((topic) => (showsInternal || !isInternal(topic)) && topic.name.includes(filter.trim())),

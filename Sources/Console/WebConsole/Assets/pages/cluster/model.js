@@ -18,7 +18,7 @@ export const partitionName = (topic, index) => `${topic}-${index}`;
 export function liveCluster() {
   return live('cluster', 1, async (signal, previous) => {
     const cluster = await get('cluster', { since: previous?.version }, signal);
-    const topics = cluster.topics?.map(expand) ?? previous.topics;
+    const topics = cluster.topics?.map(withPartitionObjects) ?? previous.topics;
     const moves = previous ? recentLeaderMoves(previous, topics, cluster.time) : new Map();
     return { ...cluster, topics, moves, underMinIsr: underMinIsr(topics, cluster.minInSync) };
   });

@@ -10,7 +10,7 @@ import { bar, emptyState, stateBadge, tag, whenLoaded } from '../../ui/status.js
 import { numberColumn, table } from '../../ui/table.js';
 
 export default function groupsPage() {
-  return [pageHeader({ title: 'Groups' }), whenLoaded(poll('groups', {}, 3), content)];
+  return [pageHeader({ title: 'Groups' }), whenLoaded(poll('groups', {}, 3), groupListContent)];
 }
 
 function groupListContent({ groups, sampledAt }) {

@@ -162,7 +162,9 @@ function recordResults(reader) {
   const isNewestFirst = query.from === 'newest' || activity === 'following';
   const canContinue = activity !== 'following' && !reader.isAtEnd && (!isNewestFirst || Boolean(reader.error));
   return [
-    records.length > 0 ? recordTable(query.topic, isNewestFirst ? records.toReversed() : records) : emptyResultsPlaceholder(reader),
+    records.length > 0
+      ? recordTable(query.topic, isNewestFirst ? records.toReversed() : records)
+      : emptyResultsPlaceholder(reader),
     activity === 'idle' &&
       query.from === 'newest' &&
       isSearch(query) &&

@@ -39,7 +39,7 @@ export default function topicsPage() {
         button('Create topic', openCreateTopic, writes({ symbol: 'plus', kind: 'primary' })),
       ],
     }),
-    whenLoaded(poll('topics', {}, 3), content),
+    whenLoaded(poll('topics', {}, 3), topicListContent),
   ];
 }
 
