@@ -147,7 +147,7 @@ final class ExtractNewRecordState: Transformation {
             return keepsTombstones ? record : nil
         }
         guard let envelope = record.value.value.struct,
-            let plan = try plans.entry(for: envelope.schema, compute: plan)
+            let plan = try plans.entry(for: envelope.schema, compute: extractionPlan)
         else {
             return record
         }

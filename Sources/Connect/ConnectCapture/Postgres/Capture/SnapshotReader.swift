@@ -180,7 +180,7 @@ final class SnapshotReader {
         let names = relation.columns.map(\.name)
         let query = try SnapshotQuery(
             table: table, request: request, settings: settings, connection: catalog.connection)
-        let isOrdered = order.allSatisfy(query.provides)
+        let isOrdered = order.allSatisfy(query.returnsColumn)
         let scan = TableScan(
             table: try catalog.capturedTable(relation, definition: definition),
             keyIndexes: isOrdered ? order.compactMap(names.firstIndex) : [])

@@ -148,7 +148,7 @@ struct RowConverter {
         case .microsecondsText: return instant.epochMicroseconds.map { .string(String($0)) }
         case .nanosecondsText: return nanoseconds.map { .string(String($0)) }
         case .microsecondsISO, .nanosecondsISO:
-            let local = database.local(instant, for: .timestamp)
+            let local = database.localDateTime(instant, for: .timestamp)
             var text: [UInt8] = []
             local.appendDate(to: &text)
             text.append(UInt8(ascii: "T"))

@@ -162,7 +162,7 @@ final class TablePoller {
             throw ConnectError(.failed, "The database did not return its current time.")
         }
         func formatTimestamp(_ instant: SQLDateTime) -> String {
-            settings.database.local(instant, for: kind).sqlText(
+            settings.database.localDateTime(instant, for: kind).sqlText(
                 hasDate: true, hasTime: true, digits: product == .sqlite ? 3 : 6)
         }
         let initial = Int64(settings[Keys.initialTimestamp])

@@ -167,7 +167,7 @@ struct AvroReaderBuilder {
     {
         if let known = connectDefaults[id] { return known }
         let value = try mappingPayloadError { () throws(PayloadError) in
-            try defaultDecoder.connectValue(json, as: id)
+            try defaultDecoder.value(json, as: id)
         }
         connectDefaults[id] = value
         return value

@@ -53,7 +53,7 @@ struct JSONSchemaReaderBuilder {
         var (builder, shape) =
             branches.isEmpty
             ? try schemaAndShape(of: node, depth: depth + 1)
-            : try unionSchemaAndShape(branches.map(node.child), depth: depth + 1)
+            : try unionSchemaAndShape(branches.map(node.childNode), depth: depth + 1)
         builder.isOptional = builder.isOptional || isOptional
         builder.name = builder.name ?? node.json["title"]?.string
         builder.doc = node.json["description"]?.string
@@ -61,7 +61,7 @@ struct JSONSchemaReaderBuilder {
         var reader = JSONSchemaReader(schema: builder.build(), shape: shape)
         if let json = node.json["default"], builder.kind.isPrimitive {
             do {
-                builder.defaultValue = try reader.value(json, &defaultExpansion)
+                builder.defaultValue = try reader.connectValue(json, &defaultExpansion)
                 reader.schema = builder.build()
             } catch {
                 // JSON Schema does not require a default to be valid, so an invalid default is ignored.

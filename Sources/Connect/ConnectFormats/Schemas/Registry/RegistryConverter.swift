@@ -116,7 +116,7 @@ final class RegistryConverter<Format: RegistryFormat>: Converter {
             LocalSchema(
                 SchemaDefinition(type: Format.type, text: try format.schemaText(for: schema)))
         }
-        if let schema { return try localSchemas.entry(for: schema, compute: derive) }
+        if let schema { return try localSchemas.entry(for: schema, compute: deriveLocalSchema) }
         if let schemaless { return schemaless }
         let derived = try deriveLocalSchema(nil)
         schemaless = derived
