@@ -114,7 +114,7 @@ struct ConverterLimitTests {
         let writer = AvroValueWriter(
             schema: schema, options: AvroOptions(writesMetadata: true, isEnhanced: false))
         let error = #expect(throws: ConnectError.self) {
-            _ = try writer.value(.int8(1), nil, as: schema.root)
+            _ = try writer.avroValue(.int8(1), nil, as: schema.root)
         }
         #expect(error?.message.contains("levels deep") == true)
     }
@@ -126,7 +126,7 @@ struct ConverterLimitTests {
         let options = ProtobufOptions(try ProtobufOptions.definition.parse([:]))
         let writer = ProtobufValueWriter(types: file.types, options: options)
         #expect(throws: ConnectError.self) {
-            _ = try writer.fields(.boolean(true), as: file.messages[0])
+            _ = try writer.messageFields(.boolean(true), as: file.messages[0])
         }
     }
 

@@ -215,7 +215,7 @@ struct HealthTrackerTests {
         }
         #expect(try watched() == .all)
         #expect(try watched("--topic", "a.b").selection == .named(["a.b"]))
-        let isWatched = try watched("--include", "a.*", "--group", "g").predicate()
+        let isWatched = try watched("--include", "a.*", "--group", "g").makeTopicNameFilter()
         #expect(["ab", "b", "__consumer_offsets"].map(isWatched) == [true, false, true])
     }
 }
