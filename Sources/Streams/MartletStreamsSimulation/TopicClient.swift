@@ -46,7 +46,8 @@ final class TopicClient: @unchecked Sendable {
         return try result.get()
     }
 
-    /// Runs a request like `waitForCompletion`, but saves an error and returns nil. The caller polls until its own deadline.
+    /// Runs a request like `waitForCompletion`, but saves an error and returns nil. The caller polls until its own
+    /// deadline.
     private func attemptRequest<Value>(
         _ start: @escaping (@escaping (Result<Value, ClientError>) -> Void) -> Void
     ) -> Value? {

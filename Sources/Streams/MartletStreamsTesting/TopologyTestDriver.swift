@@ -159,7 +159,8 @@ public final class TopologyTestDriver {
                 count += 1
                 guard count <= recordLimit else {
                     throw TopologyError(
-                        "One input caused more than \(recordLimit) records. Check whether the topology reads its own output."
+                        "One input caused more than \(recordLimit) records. "
+                            + "Check whether the topology reads its own output."
                     )
                 }
             }

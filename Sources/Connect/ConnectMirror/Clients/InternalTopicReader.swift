@@ -111,7 +111,8 @@ extension TaskConsumer {
         case .failed(.topicRecreated(let partition)):
             throw ConnectError(
                 .fatal,
-                "Topic \(partition.topic) was deleted and created again in cluster \(cluster.alias). The old topic's last "
+                "Topic \(partition.topic) was deleted and created again in cluster \(cluster.alias). "
+                    + "The old topic's last "
                     + "records may not have been mirrored.",
                 remedy: "To mirror the new topic, set the consumer's auto.offset.reset to earliest."
             )

@@ -31,7 +31,8 @@ final class OffsetStore: Sendable {
             throw ConnectError(
                 .fatal, "The offsets file \(path) is corrupt.",
                 remedy:
-                    "Restore the file from a backup, or delete the file to make all source connectors start from the beginning."
+                    "Restore the file from a backup, or delete the file to make all source "
+                    + "connectors start from the beginning."
             )
         }
         // Writing now detects a directory that is missing or read-only before any record is produced.

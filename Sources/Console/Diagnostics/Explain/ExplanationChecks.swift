@@ -111,7 +111,8 @@ enum ExplanationChecks {
             remedy: isThrottled
                 ? "wait, repeat the command that started the move with a higher --throttle, or raise "
                     + "leader.replication.throttled.rate and follower.replication.throttled.rate"
-                : "wait if the follower's offset advances; otherwise read the log of broker \(id), and check its disks and its "
+                : "wait if the follower's offset advances; otherwise read the log of broker "
+                    + "\(id), and check its disks and its "
                     + "network path to the leaders")
     }
 

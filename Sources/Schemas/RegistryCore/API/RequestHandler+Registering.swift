@@ -204,7 +204,8 @@ extension RequestHandler {
         RegistryError(
             .schemaTooLarge,
             "Register operation failed because the schema is too large. The limit is "
-                + "\(settings.schemaBytesMax) bytes (schema.max.bytes). Split the schema into smaller schemas that reference each other."
+                + "\(settings.schemaBytesMax) bytes (schema.max.bytes). "
+                + "Split the schema into smaller schemas that reference each other."
         )
     }
 

@@ -63,8 +63,8 @@ protocol AggregationKind<Key, ResultKey>: Sendable {
     ) throws -> RecordHandler<Key, Value>
 }
 
-/// The `makeRecordHandler` method of an ``AggregationKind``. Operators pass it on as a closure, because the compiler cannot
-/// specialize a call through the protocol for the application's types.
+/// The `makeRecordHandler` method of an ``AggregationKind``. Operators pass it on as a closure, because the compiler
+/// cannot specialize a call through the protocol for the application's types.
 typealias AggregationHandlerFactory<Key, Value, ResultKey, Aggregate> =
     @Sendable (
         Aggregator<Key, Value, Aggregate>, StoreSpec<Key, Aggregate>,

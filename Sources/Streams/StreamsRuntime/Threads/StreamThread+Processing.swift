@@ -5,8 +5,8 @@ internal import StreamsCore
 
 /// The methods with which a thread processes records and commits its tasks.
 extension StreamThread {
-    /// The limits on one iteration of the thread's loop, after which the event loop handles network events. A slice is a run of
-    /// records from one task.
+    /// The limits on one iteration of the thread's loop, after which the event loop handles network events. A slice is
+    /// a run of records from one task.
     private static let turnTimeMax = Duration.milliseconds(10)
     private static let turnSlicesMax = 256
     private static let sliceSizeMax = 512
@@ -23,7 +23,8 @@ extension StreamThread {
         }
     }
 
-    /// Processes slices of the running tasks in rotation, until no task can proceed or the iteration's limit is reached.
+    /// Processes slices of the running tasks in rotation, until no task can proceed or the iteration's limit is
+    /// reached.
     func processActiveTasks(_ producer: ThreadProducer) throws {
         guard !isPaused, !tasks.isEmpty,
             !tasks.contains(where: { $0.phase == .running && isRevoked($0) })

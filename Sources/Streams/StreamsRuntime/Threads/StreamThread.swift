@@ -19,8 +19,8 @@ enum ThreadReport: Sendable {
 
 /// A processing thread, which runs the tasks of one group member on its own event loop (Kafka's `StreamThread`).
 ///
-/// All work happens in `runLoopIteration`. Network callbacks only store their results and call `wake`, so a callback never sees
-/// a task in the middle of a record or a commit.
+/// All work happens in `runLoopIteration`. Network callbacks only store their results and call `wake`, so a callback
+/// never sees a task in the middle of a record or a commit.
 final class StreamThread {
     /// The legal transitions are `running ⇄ failed`, and from both to `stopping → stopped`.
     enum Phase { case running, failed, stopping, stopped }

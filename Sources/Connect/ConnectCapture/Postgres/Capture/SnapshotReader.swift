@@ -124,7 +124,8 @@ final class SnapshotReader {
                 : .row(bytes: 0)
         case .message:
             incoming.splitColumns()
-            // The query ends with an extra column, because a row without columns would look like a row with an empty string.
+            // The query ends with an extra column, because a row without columns would look like a row with an empty
+            // string.
             guard incoming.tuple.cells.popLast() != nil,
                 scan.keyIndexes.allSatisfy({ $0 < incoming.tuple.cells.count })
             else { throw PostgresConnection.unexpectedResult }

@@ -39,7 +39,8 @@ extension Herder {
         else {
             return RequestError(
                 400,
-                "Only workers may call this internal endpoint. The request needs a \(SessionKey.signatureAlgorithm) signature."
+                "Only workers may call this internal endpoint. "
+                    + "The request needs a \(SessionKey.signatureAlgorithm) signature."
             )
         }
         guard let key = config.sessionKey else {

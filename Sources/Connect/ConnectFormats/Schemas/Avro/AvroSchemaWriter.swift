@@ -3,8 +3,8 @@ internal import TextFormats
 
 /// The derivation of an Avro schema from a Connect schema.
 ///
-/// The writer emits the same attributes in the same order as Confluent's converter. The registry compares both to find a
-/// schema, so a connector that moves from a JVM worker keeps its schema IDs.
+/// The writer emits the same attributes in the same order as Confluent's converter. The registry compares both to find
+/// a schema, so a connector that moves from a JVM worker keeps its schema IDs.
 struct AvroSchemaWriter {
     private typealias Members = [JSONValue.Member]
 

@@ -138,7 +138,8 @@ struct SchemaCompiler {
     private mutating func registerIDAndAnchors(
         _ node: NodeID, _ source: KeywordReader, json: JSONValue, enclosing: Int
     ) throws(SchemaError) -> Int {
-        // Only four fields of the enclosing resource are copied. A copy of the whole resource would force a copy of its anchors at each change.
+        // Only four fields of the enclosing resource are copied. A copy of the whole resource would force a copy of its
+        // anchors at each change.
         let parent = (
             uri: resources[enclosing].uri, location: resources[enclosing].location,
             draft: resources[enclosing].draft, validates: resources[enclosing].validates

@@ -1,7 +1,7 @@
 /// The writes to one store that have not yet reached its changelog or its downstream processors.
 ///
-/// Unlike Kafka's `NamedCache`, this cache holds no clean entries. Reads of clean entries go to the uncommitted writes, the
-/// writes of the last commit or the backend's own cache.
+/// Unlike Kafka's `NamedCache`, this cache holds no clean entries. Reads of clean entries go to the uncommitted writes,
+/// the writes of the last commit or the backend's own cache.
 final class RecordCache {
     final class Entry {
         var value: StoredValue?

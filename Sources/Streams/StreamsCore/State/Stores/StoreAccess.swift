@@ -31,7 +31,8 @@ package struct StoreAccess {
         guard mode == .readWrite else {
             throw StateStoreError(
                 .unsupported,
-                "Store \(store.name) is read-only for this caller. Only the processors that own a store can write to it."
+                "Store \(store.name) is read-only for this caller. "
+                    + "Only the processors that own a store can write to it."
             )
         }
         return store
