@@ -234,7 +234,9 @@ class HTTPSink(SinkTestCase):
     def test_malformed_settings_are_rejected(self):
         self.assert_rejected(self.config("t", "file:///etc/passwd"), "http.api.url")
         self.assert_rejected(self.config("t", "http://host", headers="no colon"), "name:value")
-        self.assert_rejected(self.config("t", "http://host", headers="content-length: 0"), "Remove Content-Length")
+        self.assert_rejected(
+            self.config("t", "http://host", headers="content-length: 0"), "Remove the header Content-Length"
+        )
         self.assert_rejected(self.config("t", "http://host", retry_on_status_codes="5xx"), "status code")
 
 

@@ -514,7 +514,7 @@ class S3Sink(SinkTestCase):
             ({"s3_sse_customer_key": "k"}, "not supported"),
             ({"timezone": "Mars"}, "time zone"),
             ({"partitioner_class": "FieldPartitioner"}, "partition.field.name"),
-            ({"partitioner_class": "com.example.DailyPartitioner"}, "one of Confluent's"),
+            ({"partitioner_class": "com.example.DailyPartitioner"}, "one of these Confluent classes"),
             ({"s3_schema_partition_affix_type": "PREFIX"}, "Only the value NONE"),
             ({"format_json_schema_enable": "true"}, "Only the value false"),
             ({"rotate_file_on_partition_change": "false"}, "Only the value true"),

@@ -223,7 +223,7 @@ class ExistingTopic(unittest.TestCase):
             for settings, message in [
                 ({}, "Set cleanup.policy=compact"),
                 ({"authentication.roles": "admin"}, "not supported"),
-                ({"authentication.method": "BASIC"}, "no listener with SASL"),
+                ({"authentication.method": "BASIC"}, "no broker listener with SASL"),
             ]:
                 done = run("schema-registry-start", Registry(cluster, **settings).file, check=False)
                 self.assertEqual(done.returncode, 1)

@@ -201,7 +201,7 @@ class Truncation(SetAsideCase):
         self.wait_for_isr("orders", 2)
         [entry] = entries(old, "orders")
         self.assertEqual((entry["impact"], exported(old, entry)[-1]), ("possibly-committed", 5))
-        wait("the note", lambda: "cannot prove" in self.admin("status", check=False).stdout)
+        wait("the note", lambda: "may have been acknowledged" in self.admin("status", check=False).stdout)
         self.assertEqual(self.admin("status", check=False).returncode, 0)
 
 

@@ -22,7 +22,7 @@ extension Serde where Value: Codable & SendableMetatype {
     ///   - references: The registered schemas that define the other named types in `schema`.
     ///   - registry: The client with which the serde registers and fetches schemas.
     ///   - settings: The rules that select the subject and the schema ID of a written record.
-    public static func requireAvroSchema(
+    public static func avro(
         schema: String?, references: [SchemaReference] = [], registry: SchemaRegistryClient,
         settings: SerializerSettings = SerializerSettings()
     ) -> Serde {

@@ -107,7 +107,7 @@ struct ProbeRoundTests {
             $0.quorum = .failure(Self.timeout)
         }
         let evidence = ClusterChecks.checkListeners(snapshot).map(\.evidence)
-        #expect(evidence == ["it was fenced before the quorum lost its leader (h:9092)"])
+        #expect(evidence == ["the broker was fenced before the quorum lost its leader (h:9092)"])
     }
 
     @Test
