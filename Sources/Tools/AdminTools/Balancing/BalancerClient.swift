@@ -50,9 +50,7 @@ struct BalancerClient {
     }
 
     static func registeredBrokers(_ admin: Admin) async throws(ToolFailure) -> [NodeDescription] {
-        try await mapClientError { () async throws(ClientError) in
-            try await admin.describeCluster(includingFenced: true).nodes
-        }
+        try await requireSuccess(await admin.describeCluster(includingFenced: true).nodes)
     }
 
     /// Reads the configs. The result is empty if all brokers run Apache Kafka, which hides configs that it does not
@@ -104,15 +102,13 @@ struct BalancerClient {
     /// because a Kafka broker rejects APPEND and SUBTRACT for configs that it does not know.
     func write(_ changes: [ConfigChange]) async throws(ToolFailure) {
         guard !changes.isEmpty else { return }
-        try await mapClientError { () async throws(ClientError) in
-            try await admin.alterConfigs(
-                of: ConfigResource(.broker, ""), changes, through: readers.first)
-        }
+        try await requireSuccess(
+            await admin.alterConfigs(
+                of: ConfigResource(.broker, ""), changes, through: readers.first))
     }
 
     func describeQuorum() async throws(ToolFailure) -> QuorumDescription {
-        try await mapClientError { () async throws(ClientError) in try await admin.describeQuorum()
-        }
+        try await requireSuccess(await admin.describeQuorum())
     }
 
     /// Returns true if the active controller has a balancer. Any other controller does not know that the balancer's
@@ -145,7 +141,7 @@ struct BalancerClient {
 
 extension BalancerClient {
     func topics() async throws(ToolFailure) -> [TopicDescription] {
-        try await mapClientError { () async throws(ClientError) in try await admin.listTopics() }
+        try await requireSuccess(await admin.listTopics())
     }
 
     /// Returns the planner's input, as the controller would build it. A fenced broker counts as offline, never as dead.
@@ -193,10 +189,9 @@ extension BalancerClient {
         _ node: NodeDescription, addingTo usage: inout DiskUsage
     ) async throws(ToolFailure) -> ClusterLayout.Broker {
         guard !node.isFenced else { return .init(id: node.id, rack: node.rack, liveness: .offline) }
-        let directories = try await mapClientError("Broker \(node.id.rawValue): ") {
-            () async throws(ClientError) in
-            try await admin.describeLogDirectories(of: node.id).filter { $0.error == .none }
-        }
+        let directories = try await requireSuccess(
+            await admin.describeLogDirectories(of: node.id).filter { $0.error == .none },
+            errorPrefix: "Broker \(node.id.rawValue): ")
         for directory in directories {
             if !directory.isCordoned {
                 usage.addDirectory(on: node.id, usableBytes: directory.usableBytes ?? -1)

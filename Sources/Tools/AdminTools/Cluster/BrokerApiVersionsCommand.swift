@@ -18,9 +18,7 @@ package enum BrokerApiVersionsCommand: Tool {
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let admin = try await host.admin(arguments)
-        let cluster = try await mapClientError { () async throws(ClientError) in
-            try await admin.describeCluster()
-        }
+        let cluster = try await requireSuccess(await admin.describeCluster())
         var code = ExitCode.success
         var nodes: [JSONValue] = []
         for node in cluster.nodes {

@@ -74,14 +74,11 @@ package enum ClusterTool: Tool {
         if let unregistered, word == "unregister-controller" {
             try await unregisterController(unregistered, admin, on: host)
         } else if let unregistered {
-            try await mapClientError { () async throws(ClientError) in
-                try await admin.unregisterBroker(unregistered)
-            }
+            try await requireSuccess(await admin.unregisterBroker(unregistered))
             host.output.line("Broker \(unregistered.rawValue) is no longer registered.")
         } else {
-            let cluster = try await mapClientError { () async throws(ClientError) in
-                try await admin.describeCluster(includingFenced: isWithFenced)
-            }
+            let cluster = try await requireSuccess(
+                await admin.describeCluster(includingFenced: isWithFenced))
             let lines: [String]
             if word == "cluster-id" {
                 let document: JSONValue = ["clusterId": cluster.clusterID]

@@ -61,9 +61,8 @@ extension FeatureCommand {
     ) async throws(ToolFailure) -> Int32 {
         let node = try arguments.number("node-id", in: 0...Int64(Int32.max))
         let admin = try await host.admin(arguments)
-        let versions = try await mapClientError { () async throws(ClientError) in
-            try await admin.apiVersions(of: node.map { BrokerID(Int32($0)) })
-        }
+        let versions = try await requireSuccess(
+            await admin.apiVersions(of: node.map { BrokerID(Int32($0)) }))
         if arguments.isJSON {
             host.output.json(json(versions))
         } else {
@@ -121,9 +120,8 @@ extension FeatureCommand {
         let updates = try updates(change, arguments)
         let isDryRun = arguments.has("dry-run")
         let admin = try await host.admin(arguments)
-        let results = try await mapClientError { () async throws(ClientError) in
-            try await admin.updateFeatures(updates, validateOnly: isDryRun)
-        }
+        let results = try await requireSuccess(
+            await admin.updateFeatures(updates, validateOnly: isDryRun))
         await admin.close()
         return report(results, change, isDryRun: isDryRun, on: host.output)
     }

@@ -28,9 +28,7 @@ package enum LeaderElectionCommand: Tool {
         let type = try electionType(arguments)
         let partitions = try partitions(arguments, host)
         let admin = try await host.admin(arguments)
-        let results = try await mapClientError { () async throws(ClientError) in
-            try await admin.electLeaders(type, of: partitions)
-        }
+        let results = try await requireSuccess(await admin.electLeaders(type, of: partitions))
         await admin.close()
         return report(results, type, on: host.output)
     }

@@ -25,9 +25,7 @@ package enum LogDirsCommand: Tool {
         let topics = Set(splitOnCommas(arguments.value("topic-list")).map(Identifier.init))
         let wanted = try brokers(arguments.value("broker-list"), of: "broker-list")
         let admin = try await host.admin(arguments)
-        let known = try await mapClientError { () async throws(ClientError) in
-            try await admin.describeCluster().nodes.map(\.id)
-        }
+        let known = try await requireSuccess(await admin.describeCluster().nodes.map(\.id))
         let missing = wanted.filter { !known.contains($0) }
         guard missing.isEmpty else {
             throw .failed(
@@ -40,9 +38,8 @@ package enum LogDirsCommand: Tool {
         }
         var found: [(BrokerID, [LogDirectoryDescription])] = []
         for broker in queried {
-            let directories = try await mapClientError { () async throws(ClientError) in
-                try await admin.describeLogDirectories(of: broker)
-            }
+            let directories = try await requireSuccess(
+                await admin.describeLogDirectories(of: broker))
             found.append((broker, directories))
         }
         await admin.close()

@@ -27,11 +27,10 @@ extension MetadataQuorumCommand {
             .joined(separator: ", ")
         let admin = try await host.admin(arguments)
         if !arguments.has("dry-run") {
-            try await mapClientError { () async throws(ClientError) in
-                try await admin.addVoter(
+            try await requireSuccess(
+                await admin.addVoter(
                     newController.id, directory: newController.directory,
-                    endpoints: newController.endpoints)
-            }
+                    endpoints: newController.endpoints))
         }
         host.output.line((arguments.has("dry-run") ? "DRY RUN of adding " : "Added ") + line)
         await admin.close()

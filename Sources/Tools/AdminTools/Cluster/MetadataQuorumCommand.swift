@@ -63,13 +63,9 @@ package enum MetadataQuorumCommand: Tool {
             throw .failed("--human-readable is only available with --replication")
         }
         let admin = try await host.admin(arguments)
-        let quorum = try await mapClientError { () async throws(ClientError) in
-            try await admin.describeQuorum()
-        }
+        let quorum = try await requireSuccess(await admin.describeQuorum())
         if arguments.has("status") || arguments.isJSON {
-            let cluster = try await mapClientError { () async throws(ClientError) in
-                try await admin.describeCluster()
-            }
+            let cluster = try await requireSuccess(await admin.describeCluster())
             let lines =
                 arguments.isJSON
                 ? [json(quorum, clusterID: cluster.clusterID).rendered]

@@ -75,9 +75,7 @@ package enum ClientMetricsCommand: Tool {
     private static func names(
         _ action: String, _ name: String?, _ admin: Admin
     ) async throws(ToolFailure) -> [String] {
-        let known = try await mapClientError { () async throws(ClientError) in
-            try await admin.listConfigResources(.clientMetrics)
-        }
+        let known = try await requireSuccess(await admin.listConfigResources(.clientMetrics))
         guard action != "list", let name else { return known.map(\.text) }
         guard action == "alter" || known.contains(Identifier(name)) else {
             throw .failed(
@@ -91,9 +89,8 @@ package enum ClientMetricsCommand: Tool {
     private static func configs(
         of name: String, includingDefaults: Bool = false, _ admin: Admin
     ) async throws(ToolFailure) -> [ConfigEntry] {
-        let described = try await mapClientError { () async throws(ClientError) in
-            try await admin.describeConfigs([ConfigResource(.clientMetrics, Identifier(name))])
-        }
+        let described = try await requireSuccess(
+            await admin.describeConfigs([ConfigResource(.clientMetrics, Identifier(name))]))
         return (described.first?.entries ?? []).filter {
             includingDefaults || $0.source == .dynamicClientMetrics
         }
@@ -148,8 +145,6 @@ package enum ClientMetricsCommand: Tool {
     private static func change(
         _ resource: ConfigResource, _ changes: [ConfigChange], _ admin: Admin
     ) async throws(ToolFailure) {
-        try await mapClientError { () async throws(ClientError) in
-            try await admin.alterConfigs(of: resource, changes)
-        }
+        try await requireSuccess(await admin.alterConfigs(of: resource, changes))
     }
 }

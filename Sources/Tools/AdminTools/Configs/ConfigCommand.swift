@@ -145,9 +145,7 @@ package enum ConfigCommand: Tool {
         for name in selectedNames {
             if checksTopic, entity.name != nil { try await checkTopic(name, admin) }
             let resource = ConfigResource(entity.kind, name)
-            let described = try await mapClientError { () async throws(ClientError) in
-                try await admin.describeConfigs([resource])
-            }
+            let described = try await requireSuccess(await admin.describeConfigs([resource]))
             let entries = described.first?.entries ?? []
             if arguments.isJSON {
                 entities.append([
@@ -173,9 +171,8 @@ package enum ConfigCommand: Tool {
             return known.isComplete && !known.names.contains(name)
         }
         guard kind == .clientMetrics else { return false }
-        return try await mapClientError { () async throws(ClientError) in
-            try await !admin.listConfigResources(.clientMetrics).contains(name)
-        }
+        return try await requireSuccess(
+            await !admin.listConfigResources(.clientMetrics).contains(name))
     }
 
     /// Returns the sorted IDs of the groups that exist or have dynamic configs. `isComplete` is false if listing the
@@ -183,9 +180,7 @@ package enum ConfigCommand: Tool {
     private static func groupNames(
         _ admin: Admin
     ) async throws(ToolFailure) -> (names: [Identifier], isComplete: Bool) {
-        let existing = try await mapClientError { () async throws(ClientError) in
-            try await admin.listGroups().map(\.id)
-        }
+        let existing = try await requireSuccess(await admin.listGroups().map(\.id))
         do {
             let configured = try await admin.listConfigResources(.group)
             return (Set(existing + configured).sorted(), true)
@@ -199,9 +194,7 @@ package enum ConfigCommand: Tool {
     private static func checkTopic(
         _ name: Identifier, _ admin: Admin
     ) async throws(ToolFailure) {
-        let topics = try await mapClientError { () async throws(ClientError) in
-            try await admin.describeTopics([name])
-        }
+        let topics = try await requireSuccess(await admin.describeTopics([name]))
         if case .failure? = topics.first?.result {
             throw .failed("The topic '\(name)' doesn't exist and doesn't have dynamic config.")
         }
@@ -214,19 +207,13 @@ package enum ConfigCommand: Tool {
         switch entity.kind {
         // List topics with a Metadata request, which older brokers also support.
         case .topic where entity.name == nil && usesMetadataRequest:
-            return try await mapClientError { () async throws(ClientError) in
-                try await admin.listTopics().map(\.name)
-            }
+            return try await requireSuccess(await admin.listTopics().map(\.name))
         case .topic, .clientMetrics, .group:
             if let name = entity.name { return [Identifier(name)] }
-            return try await mapClientError { () async throws(ClientError) in
-                try await admin.listConfigResources(entity.kind)
-            }
+            return try await requireSuccess(await admin.listConfigResources(entity.kind))
         case .broker, .brokerLogger:
             if entity.name == "" { return [""] }
-            let cluster = try await mapClientError { () async throws(ClientError) in
-                try await admin.describeCluster()
-            }
+            let cluster = try await requireSuccess(await admin.describeCluster())
             let ids = cluster.nodes.map { Identifier(node: $0.id) }
             if let name = entity.name.map(Identifier.init) {
                 // Only the broker itself can describe its configs, and a request to an absent broker would wait until
@@ -293,9 +280,8 @@ package enum ConfigCommand: Tool {
                     + entity.plural)
         }
         if checksTopic { try await checkTopic(Identifier(name), admin) }
-        try await mapClientError { () async throws(ClientError) in
-            try await admin.alterConfigs(of: ConfigResource(entity.kind, Identifier(name)), changes)
-        }
+        try await requireSuccess(
+            await admin.alterConfigs(of: ConfigResource(entity.kind, Identifier(name)), changes))
         if entity.kind == .broker {
             host.output.diagnostic(changes.compactMap { warning(aboutBrokerConfig: $0.key) })
         }

@@ -83,9 +83,7 @@ enum QuotaConfigs {
                 match: name.map { .exactly($0.isEmpty ? nil : Identifier($0)) } ?? QuotaMatch.any
             )
         }
-        return try await mapClientError { () async throws(ClientError) in
-            try await admin.describeQuotas(filter, isStrict: true)
-        }
+        return try await requireSuccess(await admin.describeQuotas(filter, isStrict: true))
     }
 
     /// The quotas of one entity as `--json` prints them. A null name stands for the default entity.
@@ -128,9 +126,7 @@ enum QuotaConfigs {
             QuotaEntityComponent(row.kind, name == "" ? nil : name.map(Identifier.init))
         }
         let limits = try limits(changes)
-        try await mapClientError { () async throws(ClientError) in
-            try await admin.alterQuotas(of: entity, limits)
-        }
+        try await requireSuccess(await admin.alterQuotas(of: entity, limits))
         return name.isEmpty
             ? "Completed updating default config for \(first.row.plural) in the cluster."
             : "Completed updating config for \(first.row.singular) \(name)."

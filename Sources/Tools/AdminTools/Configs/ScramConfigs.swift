@@ -22,9 +22,7 @@ enum ScramConfigs {
     ) async throws(ToolFailure) -> [(user: Identifier, credentials: [ScramCredentialInfo])] {
         guard subject.map(\.row.kind) == [.user], subject[0].name != "" else { return [] }
         let users = subject[0].name.map { [Identifier($0)] }
-        return try await mapClientError { () async throws(ClientError) in
-            try await admin.describeScramCredentials(of: users)
-        }
+        return try await requireSuccess(await admin.describeScramCredentials(of: users))
     }
 
     static func line(_ user: Identifier, _ credentials: [ScramCredentialInfo]) -> String {
@@ -47,9 +45,8 @@ enum ScramConfigs {
                 "SCRAM credentials require a user name. Specify --entity-name or --user.")
         }
         let credentials = try credentials(changes) { ScramDefaults.salt(entropy) }
-        try await mapClientError { () async throws(ClientError) in
-            try await admin.alterScramCredentials(of: Identifier(user), credentials)
-        }
+        try await requireSuccess(
+            await admin.alterScramCredentials(of: Identifier(user), credentials))
         return "Completed updating config for user \(user)."
     }
 

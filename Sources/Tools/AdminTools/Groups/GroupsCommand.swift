@@ -35,9 +35,7 @@ package enum GroupsCommand: Tool {
         }
         let type = try type(arguments)
         let admin = try await host.admin(arguments)
-        let groups = try await mapClientError { () async throws(ClientError) in
-            try await admin.listGroups()
-        }
+        let groups = try await requireSuccess(await admin.listGroups())
         await admin.close()
         let wanted = groups.filter { group in
             if let type, group.type.lowercased() != type { return false }

@@ -47,9 +47,7 @@ package enum ReassignPartitionsCommand: Tool {
         if action == "generate" { return try await generate(arguments, host) }
         if action == "list" {
             let admin = try await host.admin(arguments)
-            let ongoing = try await mapClientError { () async throws(ClientError) in
-                try await admin.listReassignments()
-            }
+            let ongoing = try await requireSuccess(await admin.listReassignments())
             await admin.close()
             if arguments.isJSON {
                 host.output.json(["reassignments": ongoing])
@@ -121,9 +119,7 @@ package enum ReassignPartitionsCommand: Tool {
         let wanted = try LogDirsCommand.brokers(
             try arguments.required("broker-list"), of: "broker-list")
         let admin = try await host.admin(arguments)
-        let nodes = try await mapClientError { () async throws(ClientError) in
-            try await admin.describeCluster().nodes
-        }
+        let nodes = try await requireSuccess(await admin.describeCluster().nodes)
         let described = try await describe(topics, admin)
         var brokers: [(id: BrokerID, rack: Identifier?)] = []
         for id in wanted {
@@ -201,9 +197,7 @@ package enum ReassignPartitionsCommand: Tool {
     static func describe(
         _ topics: [Identifier], _ admin: Admin, skipsMissingTopics: Bool = false
     ) async throws(ToolFailure) -> [TopicDescription] {
-        let results = try await mapClientError { () async throws(ClientError) in
-            try await admin.describeTopics(topics)
-        }
+        let results = try await requireSuccess(await admin.describeTopics(topics))
         var found: [TopicDescription] = []
         for (name, result) in results {
             switch result {

@@ -33,9 +33,7 @@ struct ReassignmentExecutor {
     }
 
     private func ongoing() async throws(ToolFailure) -> [TopicPartition: OngoingReassignment] {
-        let all = try await mapClientError { () async throws(ClientError) in
-            try await admin.listReassignments()
-        }
+        let all = try await requireSuccess(await admin.listReassignments())
         return Dictionary(uniqueKeysWithValues: all.map { ($0.partition, $0) })
     }
 }
@@ -82,20 +80,18 @@ extension ReassignmentExecutor {
     }
 
     private func checkBrokers() async throws(ToolFailure) {
-        let known = try await mapClientError { () async throws(ClientError) in
-            try await admin.describeCluster(includingFenced: false).nodes.map(\.id)
-        }
+        let known = try await requireSuccess(
+            await admin.describeCluster(includingFenced: false).nodes.map(\.id))
         for id in Set(plan.entries.flatMap(\.replicas)).sorted() where !known.contains(id) {
             throw .failed("Unknown broker id \(id.rawValue)")
         }
     }
 
     private func begin(mayChangeFactor: Bool) async throws(ToolFailure) {
-        let results = try await mapClientError { () async throws(ClientError) in
-            try await admin.alterReassignments(
+        let results = try await requireSuccess(
+            await admin.alterReassignments(
                 plan.entries.map { ($0.partition, $0.replicas) },
-                allowsReplicationFactorChange: mayChangeFactor)
-        }
+                allowsReplicationFactorChange: mayChangeFactor))
         let failed = results.filter { $0.failure != nil }
         guard failed.isEmpty else {
             let lines = failed.map { "\($0.partition): \($0.failure?.description ?? "")" }
@@ -131,9 +127,8 @@ extension ReassignmentExecutor {
         var failures: [(TopicPartition, ClientError)] = []
         for broker in Set(left.map(\.broker)).sorted() {
             let mine = left.filter { $0.broker == broker }
-            let results = try await mapClientError { () async throws(ClientError) in
-                try await admin.moveReplicas(on: broker, mine.map { ($0.partition, $0.path) })
-            }
+            let results = try await requireSuccess(
+                await admin.moveReplicas(on: broker, mine.map { ($0.partition, $0.path) }))
             for (move, result) in zip(mine, results) {
                 if let failure = result.failure {
                     failures.append((move.partition, failure))
@@ -189,9 +184,8 @@ extension ReassignmentExecutor {
     private func logDirMoveStatuses() async throws(ToolFailure) -> [(String, Bool)] {
         var lines: [(String, Bool)] = []
         for broker in Set(logDirMoves.map(\.broker)).sorted() {
-            let directories = try await mapClientError { () async throws(ClientError) in
-                try await admin.describeLogDirectories(of: broker)
-            }
+            let directories = try await requireSuccess(
+                await admin.describeLogDirectories(of: broker))
             for move in logDirMoves where move.broker == broker {
                 lines.append(Self.logDirMoveStatus(of: move, in: directories))
             }
@@ -243,9 +237,8 @@ extension ReassignmentExecutor {
         if active.isEmpty {
             output.line("None of the specified partition reassignments are active.")
         } else {
-            let results = try await mapClientError { () async throws(ClientError) in
-                try await admin.alterReassignments(active.map { ($0, nil) })
-            }
+            let results = try await requireSuccess(
+                await admin.alterReassignments(active.map { ($0, nil) }))
             let failed = results.filter { $0.failure != nil }
             guard failed.isEmpty else {
                 let lines = failed.map { "\($0.partition): \($0.failure?.description ?? "")" }
@@ -270,9 +263,8 @@ extension ReassignmentExecutor {
         guard !logDirMoves.isEmpty else { return }
         var cancelled: [String] = []
         for broker in Set(logDirMoves.map(\.broker)).sorted() {
-            let directories = try await mapClientError { () async throws(ClientError) in
-                try await admin.describeLogDirectories(of: broker)
-            }
+            let directories = try await requireSuccess(
+                await admin.describeLogDirectories(of: broker))
             let futures = Set(directories.flatMap(\.replicas).filter(\.isFuture).map(\.partition))
             let homes = directories.flatMap { directory in
                 directory.replicas.filter { !$0.isFuture && futures.contains($0.partition) }
@@ -282,9 +274,7 @@ extension ReassignmentExecutor {
                 logDirMoves.contains { $0.broker == broker && $0.partition == home.partition }
             }
             guard !own.isEmpty else { continue }
-            let results = try await mapClientError { () async throws(ClientError) in
-                try await admin.moveReplicas(on: broker, own)
-            }
+            let results = try await requireSuccess(await admin.moveReplicas(on: broker, own))
             for result in results where result.failure == nil {
                 cancelled.append("\(result.partition)-\(broker.rawValue)")
             }

@@ -50,9 +50,7 @@ struct ReassignmentThrottler {
     /// Clears the throttles of the plan's topics and of all brokers, because the source brokers of a finished
     /// reassignment are no longer known.
     func end(_ plan: ReassignmentPlan) async throws(ToolFailure) {
-        let running = try await mapClientError { () async throws(ClientError) in
-            try await admin.describeCluster().nodes.map(\.id)
-        }
+        let running = try await requireSuccess(await admin.describeCluster().nodes.map(\.id))
         let brokers = Set(running + plan.entries.flatMap(\.replicas)).sorted()
         let topics = plan.topics
         output.line(
@@ -85,9 +83,7 @@ struct ReassignmentThrottler {
     private func alter(
         _ resource: ConfigResource, _ changes: [ConfigChange]
     ) async throws(ToolFailure) {
-        try await mapClientError { () async throws(ClientError) in
-            try await admin.alterConfigs(of: resource, changes)
-        }
+        try await requireSuccess(await admin.alterConfigs(of: resource, changes))
     }
 
     // MARK: Throttled replicas

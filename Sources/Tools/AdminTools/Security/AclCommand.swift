@@ -96,9 +96,7 @@ package enum AclCommand: Tool {
             output.line("Adding ACLs for resource `\(part.resource.text)`: ")
             for line in lines(ofEntries: added) { output.line(line) }
             output.line("")
-            try await mapClientError { () async throws(ClientError) in
-                try await admin.createAcls(added)
-            }
+            try await requireSuccess(await admin.createAcls(added))
         }
     }
 
@@ -112,9 +110,7 @@ package enum AclCommand: Tool {
     ) async throws(ToolFailure) {
         for part in plan {
             // Delete the ACLs in one request, because one of them may authorize this client to delete the others.
-            _ = try await mapClientError { () async throws(ClientError) in
-                try await admin.deleteAcls(part.filters)
-            }
+            _ = try await requireSuccess(await admin.deleteAcls(part.filters))
         }
     }
 
@@ -139,9 +135,7 @@ package enum AclCommand: Tool {
     ) async throws(ToolFailure) {
         var found: Set<AclBinding> = []
         for filter in request.listFilters {
-            let rules = try await mapClientError { () async throws(ClientError) in
-                try await admin.describeAcls(filter)
-            }
+            let rules = try await requireSuccess(await admin.describeAcls(filter))
             found.formUnion(rules)
         }
         if isJSON {

@@ -123,10 +123,9 @@ package enum DelegationTokenCommand: Tool {
         output.line(
             "Calling create token operation with renewers :\(list(renewers)) , "
                 + "max-life-time-period :\(lifetime?.inMilliseconds ?? -1)")
-        let token = try await mapClientError { () async throws(ClientError) in
-            try await admin.createDelegationToken(
-                for: owner, renewers: renewers, lifetime: lifetime)
-        }
+        let token = try await requireSuccess(
+            await admin.createDelegationToken(
+                for: owner, renewers: renewers, lifetime: lifetime))
         output.line("Created delegation token with tokenId : \(token.id)")
         output.line("")
         for line in table([token]) { output.line(line) }
@@ -141,9 +140,8 @@ package enum DelegationTokenCommand: Tool {
                     ? "Calling describe token operation for current user."
                     : "Calling describe token operation for owners: \(list(owners))")
         }
-        let tokens = try await mapClientError { () async throws(ClientError) in
-            try await admin.describeDelegationTokens(of: owners.isEmpty ? nil : owners)
-        }
+        let tokens = try await requireSuccess(
+            await admin.describeDelegationTokens(of: owners.isEmpty ? nil : owners))
         if isJSON {
             output.json(["tokens": tokens])
             return

@@ -23,9 +23,7 @@ package enum DeleteRecordsCommand: Tool {
         let wanted = try offsets(try host.text(ofFile: path), of: path)
         let admin = try await host.admin(arguments)
         host.output.line("Executing records delete operation")
-        let results = try await mapClientError { () async throws(ClientError) in
-            try await admin.deleteRecords(wanted)
-        }
+        let results = try await requireSuccess(await admin.deleteRecords(wanted))
         await admin.close()
         host.output.line("Records delete operation completed:")
         for (partition, result) in results {

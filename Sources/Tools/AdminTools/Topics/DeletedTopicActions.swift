@@ -71,9 +71,7 @@ enum DeletedTopicActions {
         _ arguments: Arguments, _ admin: Admin, _ host: ToolContext
     ) async throws(ToolFailure) {
         for topic in try await selectedTopics(arguments, admin) {
-            try await mapClientError { () async throws(ClientError) in
-                try await admin.purgeDeletedTopic(id: topic.id)
-            }
+            try await requireSuccess(await admin.purgeDeletedTopic(id: topic.id))
             host.output.line("Purged deleted topic \(topic.name) with topic ID \(topic.id).")
         }
     }
@@ -87,9 +85,7 @@ enum DeletedTopicActions {
     private static func deletedTopics(
         _ admin: Admin
     ) async throws(ToolFailure) -> [DeletedTopicDescription] {
-        try await mapClientError { () async throws(ClientError) in
-            try await admin.listDeletedTopics()
-        }
+        try await requireSuccess(await admin.listDeletedTopics())
     }
 
     /// Returns the deletions that `--topic` and `--topic-id` select, the latest first. Throws if there is none.

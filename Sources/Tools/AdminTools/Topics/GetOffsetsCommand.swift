@@ -34,9 +34,7 @@ package enum GetOffsetsCommand: Tool {
         let spec = try spec(arguments.value("time") ?? "latest")
         let filter = try PartitionFilter(arguments)
         let admin = try await host.admin(arguments)
-        let topics = try await mapClientError { () async throws(ClientError) in
-            try await admin.listTopics()
-        }
+        let topics = try await requireSuccess(await admin.listTopics())
         let wanted = topics.flatMap { topic -> [TopicPartition] in
             if arguments.has("exclude-internal-topics"), topic.isInternal { return [] }
             return topic.partitions.map { TopicPartition(topic.name, $0.partition) }
@@ -47,9 +45,8 @@ package enum GetOffsetsCommand: Tool {
             throw .failed(
                 "Error occurred: Could not match any topic-partitions with the specified filters")
         }
-        let found = try await mapClientError { () async throws(ClientError) in
-            try await admin.listOffsets(wanted.map { (partition: $0, spec: spec) })
-        }
+        let found = try await requireSuccess(
+            await admin.listOffsets(wanted.map { (partition: $0, spec: spec) }))
         if arguments.isJSON {
             await admin.close()
             return printJSON(found, host.output)

@@ -97,9 +97,7 @@ enum TopicActions {
     ) async throws(ToolFailure) {
         let topics = try await selectedTopics(arguments, admin)
         guard !topics.isEmpty else { return }
-        try await mapClientError { () async throws(ClientError) in
-            try await admin.deleteTopics(topics.map(\.name))
-        }
+        try await requireSuccess(await admin.deleteTopics(topics.map(\.name)))
     }
 
     static func alter(
@@ -113,10 +111,9 @@ enum TopicActions {
         for topic in try await selectedTopics(arguments, admin) {
             // The assignment lists all partitions, but existing partitions keep their replicas.
             let new = placed.map { Array($0.dropFirst(topic.partitions.count)) }
-            try await mapClientError { () async throws(ClientError) in
-                try await admin.createPartitions(
-                    of: topic.name, count: count, assignment: new)
-            }
+            try await requireSuccess(
+                await admin.createPartitions(
+                    of: topic.name, count: count, assignment: new))
         }
     }
 

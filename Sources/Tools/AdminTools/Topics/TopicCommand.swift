@@ -169,9 +169,7 @@ package enum TopicCommand: Tool {
     ) async throws(ToolFailure) -> [TopicDescription] {
         var pattern: TopicPattern?
         if let text = arguments.value("topic") { pattern = try TopicPattern(text) }
-        let topics = try await mapClientError { () async throws(ClientError) in
-            try await admin.listTopics()
-        }
+        let topics = try await requireSuccess(await admin.listTopics())
         return topics.filter { topic in
             if arguments.has("exclude-internal"), topic.isInternal { return false }
             return pattern?.matches(topic.name.text) ?? true

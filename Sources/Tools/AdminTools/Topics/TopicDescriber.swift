@@ -53,9 +53,8 @@ struct TopicDescriber {
             if arguments.isJSON { host.output.json(["topics": JSONValue.array([])]) }
             return
         }
-        let described = try await mapClientError { () async throws(ClientError) in
-            try await admin.describeTopics(names, partitionsPerResponse: partitionsPerResponse)
-        }
+        let described = try await requireSuccess(
+            await admin.describeTopics(names, partitionsPerResponse: partitionsPerResponse))
         let moves = isStale ? [:] : await reassignments(admin, host.output)
         let needsConfigs =
             arguments.has("under-min-isr-partitions")
@@ -114,9 +113,8 @@ struct TopicDescriber {
     private func configs(
         of topic: Identifier, _ admin: Admin
     ) async throws(ToolFailure) -> [ConfigEntry] {
-        let described = try await mapClientError { () async throws(ClientError) in
-            try await admin.describeConfigs([ConfigResource(.topic, topic)])
-        }
+        let described = try await requireSuccess(
+            await admin.describeConfigs([ConfigResource(.topic, topic)]))
         return described.first?.entries ?? []
     }
 

@@ -46,9 +46,7 @@ extension TransactionsCommand {
         let now = await admin.wallTime()
         var suspects: [HangingCandidate] = []
         for partition in try await partitions(scope, admin) {
-            let producers = try await mapClientError { () async throws(ClientError) in
-                try await admin.describeProducers(of: partition)
-            }
+            let producers = try await requireSuccess(await admin.describeProducers(of: partition))
             for producer in producers {
                 guard let start = producer.transactionStart,
                     now - producer.lastTimestamp > .minutes(scope.minutes)
@@ -85,9 +83,7 @@ extension TransactionsCommand {
     private static func partitions(
         _ scope: HangingTransactionFilter, _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition] {
-        let topics = try await mapClientError { () async throws(ClientError) in
-            try await admin.listTopics()
-        }
+        let topics = try await requireSuccess(await admin.listTopics())
         return topics.flatMap { topic in
             topic.partitions.compactMap { found in
                 let partition = TopicPartition(topic.name, found.partition)
@@ -102,14 +98,10 @@ extension TransactionsCommand {
     ) async throws(ToolFailure) -> [HangingCandidate] {
         guard !suspects.isEmpty else { return [] }
         let ids = Set(suspects.map(\.producer.id)).sorted()
-        let listed = try await mapClientError { () async throws(ClientError) in
-            try await admin.listTransactions(producers: ids)
-        }
+        let listed = try await requireSuccess(await admin.listTransactions(producers: ids))
         var known: [ProducerID: Set<TopicPartition>] = [:]
         for transaction in listed {
-            let found = try await mapClientError { () async throws(ClientError) in
-                try await admin.describeTransaction(transaction.id)
-            }
+            let found = try await requireSuccess(await admin.describeTransaction(transaction.id))
             known[found.producerID] = Set(found.partitions)
         }
         return suspects.filter { known[$0.producer.id]?.contains($0.partition) != true }

@@ -63,9 +63,8 @@ package enum TransactionsCommand: Tool {
         case "forceTerminateTransaction":
             let id = try arguments.required("transactionalId")
             let failure = "Failed to force terminate transactionalId `\(id)`: "
-            try await mapClientError(failure) { () async throws(ClientError) in
-                try await admin.forceTerminateTransaction(of: Identifier(id))
-            }
+            try await requireSuccess(
+                await admin.forceTerminateTransaction(of: Identifier(id)), errorPrefix: failure)
             report = nil
         default:
             try await abort(arguments, admin)
@@ -99,11 +98,10 @@ package enum TransactionsCommand: Tool {
         _ arguments: Arguments, _ admin: Admin
     ) async throws(ToolFailure) -> Report {
         let length = try arguments.number("duration-filter", in: 0...Int64.max)
-        let found = try await mapClientError { () async throws(ClientError) in
-            try await admin.listTransactions(
+        let found = try await requireSuccess(
+            await admin.listTransactions(
                 longerThan: length.map { .milliseconds($0) },
-                matching: arguments.value("transactional-id-pattern"))
-        }
+                matching: arguments.value("transactional-id-pattern")))
         let rows: [[String]] =
             [["TransactionalId", "Coordinator", "ProducerId", "TransactionState"]]
             + found.map {
@@ -117,9 +115,8 @@ package enum TransactionsCommand: Tool {
     ) async throws(ToolFailure) -> Report {
         let id = try arguments.required("transactional-id")
         let failure = "Failed to describe transaction state of transactional-id `\(id)`: "
-        let found = try await mapClientError(failure) { () async throws(ClientError) in
-            try await admin.describeTransaction(Identifier(id))
-        }
+        let found = try await requireSuccess(
+            await admin.describeTransaction(Identifier(id)), errorPrefix: failure)
         let now = await admin.wallTime()
         let transactions = [found.jsonValue(now: now)]
         return (description(found, now: now), ["transactions": transactions])
@@ -164,10 +161,9 @@ package enum TransactionsCommand: Tool {
     ) async throws(ToolFailure) -> Report {
         let partition = try partition(arguments)
         let broker = try arguments.number("broker-id", in: 0...Int64(Int32.max))
-        let found = try await mapClientError { () async throws(ClientError) in
-            try await admin.describeProducers(
-                of: partition, at: broker.map { BrokerID(Int32($0)) })
-        }
+        let found = try await requireSuccess(
+            await admin.describeProducers(
+                of: partition, at: broker.map { BrokerID(Int32($0)) }))
         let header = [
             "ProducerId", "ProducerEpoch", "LatestCoordinatorEpoch", "LastSequence",
             "LastTimestamp", "CurrentTransactionStartOffset",
@@ -191,15 +187,12 @@ package enum TransactionsCommand: Tool {
         let start: Offset
         switch try AbortTarget(arguments) {
         case .producer(let id, let epoch, let coordinator):
-            return try await mapClientError { () async throws(ClientError) in
-                try await admin.abortTransaction(
-                    in: partition, producer: id, epoch: epoch, coordinatorEpoch: coordinator)
-            }
+            return try await requireSuccess(
+                await admin.abortTransaction(
+                    in: partition, producer: id, epoch: epoch, coordinatorEpoch: coordinator))
         case .startOffset(let offset): start = offset
         }
-        let found = try await mapClientError { () async throws(ClientError) in
-            try await admin.describeProducers(of: partition)
-        }
+        let found = try await requireSuccess(await admin.describeProducers(of: partition))
         guard let producer = found.first(where: { $0.transactionStart == start }) else {
             throw .failed(
                 "Could not find any open transactions starting at offset \(start.rawValue) on "

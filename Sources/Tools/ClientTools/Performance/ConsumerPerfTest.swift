@@ -89,9 +89,7 @@ package enum ConsumerPerfTest: Tool {
             throw .usage("Exactly one of --include/--topic is required.")
         }
         let pattern = arguments.has("include") ? try TopicPattern(text) : nil
-        let topics = try await mapClientError { () async throws(ClientError) in
-            try await admin.listTopics()
-        }
+        let topics = try await requireSuccess(await admin.listTopics())
         let chosen = topics.filter {
             pattern?.matches($0.name.text) ?? ($0.name == Identifier(text))
         }

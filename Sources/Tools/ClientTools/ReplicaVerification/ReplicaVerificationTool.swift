@@ -49,17 +49,13 @@ package enum ReplicaVerificationTool: Tool {
     ) async throws(ToolFailure) -> [ReplicaVerification.PartitionTarget] {
         let wanted: [Identifier]
         if names.isEmpty {
-            let all = try await mapClientError { () async throws(ClientError) in
-                try await admin.listTopics()
-            }
+            let all = try await requireSuccess(await admin.listTopics())
             wanted = all.map(\.name).filter { pattern?.matches($0.text) ?? true }
         } else {
             wanted = Set(names).sorted()
         }
         guard !wanted.isEmpty else { throw .failed("There are no topics to verify.") }
-        let described = try await mapClientError { () async throws(ClientError) in
-            try await admin.describeTopics(wanted)
-        }
+        let described = try await requireSuccess(await admin.describeTopics(wanted))
         var topics: [TopicDescription] = []
         for (name, result) in described {
             switch result {
@@ -69,9 +65,8 @@ package enum ReplicaVerificationTool: Tool {
             case .failure(let error): throw .failed("\(name): \(error.description)")
             }
         }
-        let configs = try await mapClientError { () async throws(ClientError) in
-            try await admin.describeConfigs(topics.map { ConfigResource(.topic, $0.name) })
-        }
+        let configs = try await requireSuccess(
+            await admin.describeConfigs(topics.map { ConfigResource(.topic, $0.name) }))
         var targets: [ReplicaVerification.PartitionTarget] = []
         for (topic, (_, entries)) in zip(topics, configs) {
             let policy = entries.first { $0.name == "cleanup.policy" }?.value ?? ""

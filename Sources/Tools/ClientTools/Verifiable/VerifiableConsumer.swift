@@ -48,9 +48,7 @@ package enum VerifiableConsumer: Tool {
         host.output.event("startup_complete")
         InterruptHandler.onSignal { consumer.interrupt() }
         let listener = Task { await run.printGroupEvents(consumer) }
-        try await mapClientError { () async throws(ClientError) in
-            try await consumer.subscribe(.topics([topic]))
-        }
+        try await requireSuccess(await consumer.subscribe(.topics([topic])))
         let failure = await run.read(consumer)
         await consumer.close()
         await listener.value

@@ -47,11 +47,10 @@ package enum VerifiableShareConsumer: Tool {
         let consumer = ShareConsumer(client, share: settings, runtime: try host.runtime())
         host.output.event("startup_complete")
         if let strategy {
-            try await mapClientError { () async throws(ClientError) in
-                try await admin.alterConfigs(
+            try await requireSuccess(
+                await admin.alterConfigs(
                     of: ConfigResource(.group, group),
-                    [.set("share.auto.offset.reset", strategy)])
-            }
+                    [.set("share.auto.offset.reset", strategy)]))
             host.output.event(
                 "offset_reset_strategy_set", ["offsetResetStrategy": strategy])
         }

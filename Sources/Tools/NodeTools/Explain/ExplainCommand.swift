@@ -47,9 +47,7 @@ package enum ExplainCommand: Tool {
         let admin = try await host.diagnosticAdmin(client, arguments)
         let explainer = Explainer(
             admin: admin, observation: observation ?? Explainer.defaultObservation)
-        let explanation = try await mapClientError { () async throws(ClientError) in
-            try await explainer.explain(subject)
-        }
+        let explanation = try await requireSuccess(await explainer.explain(subject))
         await admin.close()
         let lines =
             arguments.has("json")

@@ -22,3 +22,11 @@ package func mapClientError<R>(
 ) async throws(ToolFailure) -> R {
     do { return try await body() } catch { throw .failed(prefix + error.description) }
 }
+
+/// Returns the result of a single client call. Converts a `ClientError` into a `ToolFailure` whose message starts with
+/// `errorPrefix`. Use `mapClientError` for a block of several statements.
+package func requireSuccess<R>(
+    _ call: @autoclosure () async throws(ClientError) -> R, errorPrefix: String = ""
+) async throws(ToolFailure) -> R {
+    try await mapClientError(errorPrefix, call)
+}

@@ -135,18 +135,15 @@ package enum ConsumerGroupCommand: Tool {
                 arguments.identifiers("member").map { MemberToRemove.memberID($0) }
                 + arguments.identifiers("instance").map { MemberToRemove.instanceID($0) }
             if names.isEmpty {
-                let group = try await mapClientError { () async throws(ClientError) in
-                    try await admin.describeGroup(id)
-                }
+                let group = try await requireSuccess(await admin.describeGroup(id))
                 names = group.members.map { member in
                     member.instanceID.map { .instanceID($0) } ?? .memberID(member.id)
                 }
             }
             guard !names.isEmpty else { continue }
             let wanted = names
-            let results = try await mapClientError { () async throws(ClientError) in
-                try await admin.removeMembers(wanted, from: id, reason: "removed by an operator")
-            }
+            let results = try await requireSuccess(
+                await admin.removeMembers(wanted, from: id, reason: "removed by an operator"))
             for (member, failure) in results {
                 allSucceeded = allSucceeded && failure == nil
                 let name: String

@@ -86,9 +86,7 @@ struct GroupDescriber {
     private func rows(
         of group: GroupDescription, _ admin: Admin
     ) async throws(ToolFailure) -> [GroupReport.OffsetRow] {
-        let committed = try await mapClientError { () async throws(ClientError) in
-            try await admin.listGroupOffsets(group.id)
-        }
+        let committed = try await requireSuccess(await admin.listGroupOffsets(group.id))
         var rows: [GroupReport.OffsetRow] = []
         var seen: Set<TopicPartition> = []
         let busiest = group.members.sorted {
@@ -118,9 +116,8 @@ struct GroupDescriber {
     static func lookUpOffsets(
         _ partitions: [TopicPartition], _ spec: OffsetSpec, _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition: Offset] {
-        let listed = try await mapClientError { () async throws(ClientError) in
-            try await admin.listOffsets(partitions.map { (partition: $0, spec: spec) })
-        }
+        let listed = try await requireSuccess(
+            await admin.listOffsets(partitions.map { (partition: $0, spec: spec) }))
         var found: [TopicPartition: Offset] = [:]
         for (partition, result) in listed {
             if case .success(let offset) = result { found[partition] = offset.offset }

@@ -58,9 +58,8 @@ enum GroupKind: String {
             case .share: ["Share"]
             case .streams: ["Streams"]
             }
-        let groups = try await mapClientError { () async throws(ClientError) in
-            try await admin.listGroups(states: filter.states, types: types)
-        }
+        let groups = try await requireSuccess(
+            await admin.listGroups(states: filter.states, types: types))
         return self == .consumer ? groups.filter(Self.isConsumerGroup) : groups
     }
 

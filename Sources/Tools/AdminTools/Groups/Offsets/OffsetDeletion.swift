@@ -24,9 +24,8 @@ enum OffsetDeletion {
             ($0.topic, $0.partition, .rejected(.unknownTopicOrPartition, message: nil))
         }
         if !partitions.isEmpty {
-            let results = try await mapClientError("\nError: ") { () async throws(ClientError) in
-                try await admin.deleteGroupOffsets(group, of: partitions)
-            }
+            let results = try await requireSuccess(
+                await admin.deleteGroupOffsets(group, of: partitions), errorPrefix: "\nError: ")
             rows += results.map { ($0.partition.topic, $0.partition.partition, $0.failure) }
         }
         let allSucceeded = rows.allSatisfy { $0.failure == nil }

@@ -105,9 +105,9 @@ extension OffsetResetter {
     static func listOffsets(
         _ partitions: [TopicPartition], _ spec: OffsetSpec, _ admin: Admin
     ) async throws(ToolFailure) -> [TopicPartition: Offset] {
-        let results = try await mapClientError("Error: ") { () async throws(ClientError) in
-            try await admin.listOffsets(partitions.map { (partition: $0, spec: spec) })
-        }
+        let results = try await requireSuccess(
+            await admin.listOffsets(partitions.map { (partition: $0, spec: spec) }),
+            errorPrefix: "Error: ")
         var found: [TopicPartition: Offset] = [:]
         for (partition, result) in results {
             switch result {
@@ -155,9 +155,8 @@ extension OffsetResetter {
             selections.append((Identifier(String(name[..<colon])), numbers))
         }
         let topics = Set(selections.map(\.topic)).sorted()
-        let described = try await mapClientError("Error: ") { () async throws(ClientError) in
-            try await admin.describeTopics(topics)
-        }
+        let described = try await requireSuccess(
+            await admin.describeTopics(topics), errorPrefix: "Error: ")
         var counts: [Identifier: Int32] = [:]
         for (name, result) in described {
             if case .success(let topic) = result {

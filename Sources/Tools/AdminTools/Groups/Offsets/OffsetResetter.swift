@@ -146,9 +146,8 @@ package struct OffsetResetter {
             }
             return try await plannedOffsets(mine, admin)
         }
-        let committed = try await mapClientError("Error: ") { () async throws(ClientError) in
-            try await handler.committed(by: group, admin)
-        }
+        let committed = try await requireSuccess(
+            await handler.committed(by: group, admin), errorPrefix: "Error: ")
         let wanted = try await selectedPartitions(committed, admin)
         if let objection = handler.rejectionReason(for: wanted, of: group, committed: committed) {
             host.output.line("\nError: \(objection)")
@@ -190,9 +189,8 @@ package struct OffsetResetter {
         _ offsets: [TopicPartition: Offset], _ group: Identifier, _ admin: Admin
     ) async throws(ToolFailure) {
         let committed = offsets.mapValues { CommittedOffset($0) }
-        let results = try await mapClientError("Error: ") { () async throws(ClientError) in
-            try await admin.alterGroupOffsets(group, committed)
-        }
+        let results = try await requireSuccess(
+            await admin.alterGroupOffsets(group, committed), errorPrefix: "Error: ")
         for (partition, failure) in results {
             if let failure { throw .failed("Error: \(group) \(partition): \(failure.description)") }
         }

@@ -113,9 +113,8 @@ package enum ShareGroupCommand: Tool {
                 printNotice(group, host)
                 lines = ShareGroupReport.state(group, verbose: verbose)
             } else {
-                let offsets = try await mapClientError("Error: ") { () async throws(ClientError) in
-                    try await admin.listShareGroupOffsets(name)
-                }
+                let offsets = try await requireSuccess(
+                    await admin.listShareGroupOffsets(name), errorPrefix: "Error: ")
                 lines = ShareGroupReport.offsets(name, offsets, verbose: verbose)
             }
             host.output.line()
@@ -132,9 +131,8 @@ package enum ShareGroupCommand: Tool {
         let summary = GroupJSON.shareGroup(group)
         if arguments.has("members") { return summary.merging(["members": group.members]) }
         if arguments.has("state") { return summary }
-        let offsets = try await mapClientError("Error: ") { () async throws(ClientError) in
-            try await admin.listShareGroupOffsets(group.id)
-        }
+        let offsets = try await requireSuccess(
+            await admin.listShareGroupOffsets(group.id), errorPrefix: "Error: ")
         return summary.merging(["offsets": GroupJSON.shareOffsets(offsets)])
     }
 

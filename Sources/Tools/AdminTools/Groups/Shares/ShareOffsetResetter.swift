@@ -90,9 +90,8 @@ package struct ShareOffsetResetter {
     private func set(
         _ offsets: [TopicPartition: Offset], _ admin: Admin
     ) async throws(ToolFailure) {
-        let results = try await mapClientError("Error: ") { () async throws(ClientError) in
-            try await admin.alterShareGroupOffsets(group, offsets)
-        }
+        let results = try await requireSuccess(
+            await admin.alterShareGroupOffsets(group, offsets), errorPrefix: "Error: ")
         for (partition, failure) in results {
             if let failure { throw .failed("Error: \(group) \(partition): \(failure.description)") }
         }

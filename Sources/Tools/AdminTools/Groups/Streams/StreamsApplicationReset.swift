@@ -35,9 +35,7 @@ package enum StreamsApplicationReset: Tool {
         let plan = try StreamsResetPlan(arguments)
         let admin = try await host.admin(arguments)
         try await ensureGroupIsEmpty(group, plan, admin, host)
-        let topics = try await mapClientError("ERROR: ") { () async throws(ClientError) in
-            try await admin.listTopics()
-        }
+        let topics = try await requireSuccess(await admin.listTopics(), errorPrefix: "ERROR: ")
         // Validate `--internal-topics` before changing anything, because one wrong name suggests other mistakes.
         let internalTopics = topics.map(\.name).filter { plan.isInternal($0, of: group) }
         guard plan.internalTopics.allSatisfy(internalTopics.contains) else {
@@ -74,9 +72,9 @@ package enum StreamsApplicationReset: Tool {
         }
         let names = try plan.membersToRemove(from: group, output: host.output)
         guard !names.isEmpty else { return }
-        let results = try await mapClientError("ERROR: ") { () async throws(ClientError) in
-            try await admin.removeMembers(names, from: id, reason: "the application is reset")
-        }
+        let results = try await requireSuccess(
+            await admin.removeMembers(names, from: id, reason: "the application is reset"),
+            errorPrefix: "ERROR: ")
         for result in results {
             // `UNKNOWN_MEMBER_ID` means that the member has already left.
             guard let failure = result.failure, failure != .rejected(.unknownMemberId, message: nil)

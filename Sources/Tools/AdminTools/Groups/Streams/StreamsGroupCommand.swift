@@ -152,9 +152,8 @@ package enum StreamsGroupCommand: Tool {
             return try await OffsetDeletion.run(
                 of: group, in: arguments.identifiers("input-topic"), admin, host)
         }
-        let committed = try await mapClientError("\nError: ") { () async throws(ClientError) in
-            try await admin.listStreamsInputOffsets(group)
-        }
+        let committed = try await requireSuccess(
+            await admin.listStreamsInputOffsets(group), errorPrefix: "\nError: ")
         return try await OffsetDeletion.run(of: group, committed.keys.sorted(), admin, host)
     }
 }

@@ -65,9 +65,8 @@ struct StreamsGroupDescriber {
     private func rows(
         of group: StreamsGroupDescription, _ admin: Admin
     ) async throws(ToolFailure) -> [StreamsGroupReport.OffsetRow] {
-        let committed = try await mapClientError("Error: ") { () async throws(ClientError) in
-            try await admin.listGroupOffsets(group.id)
-        }
+        let committed = try await requireSuccess(
+            await admin.listGroupOffsets(group.id), errorPrefix: "Error: ")
         let sources = group.sourceTopics
         let partitions = Set(group.activePartitions).union(
             committed.keys.filter { sources.contains($0.topic) }

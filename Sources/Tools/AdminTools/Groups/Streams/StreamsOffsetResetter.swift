@@ -108,9 +108,8 @@ package struct StreamsOffsetResetter {
         _ offsets: [TopicPartition: Offset], _ admin: Admin
     ) async throws(ToolFailure) {
         let committed = offsets.mapValues { CommittedOffset($0) }
-        let results = try await mapClientError("ERROR: ") { () async throws(ClientError) in
-            try await admin.alterGroupOffsets(group, committed)
-        }
+        let results = try await requireSuccess(
+            await admin.alterGroupOffsets(group, committed), errorPrefix: "ERROR: ")
         for (partition, failure) in results {
             guard let failure else { continue }
             throw .failed(
@@ -131,9 +130,8 @@ package struct StreamsOffsetResetter {
         case .offset(let offset):
             return try await clampToLogRange(partitions.map { ($0, Offset(offset)) }, admin)
         case .shift(let count):
-            let committed = try await mapClientError("ERROR: ") { () async throws(ClientError) in
-                try await admin.listGroupOffsets(group, of: partitions)
-            }
+            let committed = try await requireSuccess(
+                await admin.listGroupOffsets(group, of: partitions), errorPrefix: "ERROR: ")
             let ends = try await OffsetResetter.listOffsets(partitions, .latest, admin)
             let shifted = partitions.map { partition in
                 let place = committed[partition]?.offset ?? ends[partition] ?? .zero
