@@ -189,19 +189,14 @@ package final class BrokerLifecycleManager {
         request.clusterID = registration.clusterID
         request.incarnationID = registration.incarnationID
         request.listeners = registration.endpoints.map {
-            var listener = BrokerRegistrationRequest.Listener()
-            listener.name = $0.listener
-            listener.host = $0.host
-            listener.port = $0.port
-            listener.securityProtocol = $0.securityProtocol.rawValue
-            return listener
+            BrokerRegistrationRequest.Listener(
+                name: $0.listener, host: $0.host, port: $0.port,
+                securityProtocol: $0.securityProtocol.rawValue)
         }
         request.features = registration.features.map {
-            var feature = BrokerRegistrationRequest.Feature()
-            feature.name = $0.name
-            feature.minSupportedVersion = $0.levels.lowerBound
-            feature.maxSupportedVersion = $0.levels.upperBound
-            return feature
+            BrokerRegistrationRequest.Feature(
+                name: $0.name, minSupportedVersion: $0.levels.lowerBound,
+                maxSupportedVersion: $0.levels.upperBound)
         }
         request.rack = registration.rack
         request.logDirs = registration.directories.map(\.uuid)

@@ -84,19 +84,14 @@ final class ControllerRegistrationManager {
         request.controllerID = node.configuration.nodeID.rawValue
         request.incarnationID = incarnationID
         request.listeners = node.boundConfiguration.advertisedControllerListeners.map {
-            var listener = ControllerRegistrationRequest.Listener()
-            listener.name = $0.listener
-            listener.host = $0.host
-            listener.port = $0.port
-            listener.securityProtocol = $0.securityProtocol.rawValue
-            return listener
+            ControllerRegistrationRequest.Listener(
+                name: $0.listener, host: $0.host, port: $0.port,
+                securityProtocol: $0.securityProtocol.rawValue)
         }
         request.features = SupportedFeatures.all.map {
-            var feature = ControllerRegistrationRequest.Feature()
-            feature.name = $0.name
-            feature.minSupportedVersion = $0.levels.lowerBound
-            feature.maxSupportedVersion = $0.levels.upperBound
-            return feature
+            ControllerRegistrationRequest.Feature(
+                name: $0.name, minSupportedVersion: $0.levels.lowerBound,
+                maxSupportedVersion: $0.levels.upperBound)
         }
         channel.send(request, versions: 0...0, timeout: .seconds(5)) { [weak self] in
             self?.handleResponse($0)

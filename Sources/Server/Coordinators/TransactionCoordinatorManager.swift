@@ -139,10 +139,7 @@ extension AddPartitionsToTxnRequest {
         transaction.producerEpoch = request.producer.epoch
         transaction.verifyOnly = verifyOnly
         transaction.topics = request.partitions.byTopic.map { name, partitions in
-            var topic = AddPartitionsToTxnTopic()
-            topic.name = name
-            topic.partitions = partitions
-            return topic
+            AddPartitionsToTxnTopic(name: name, partitions: partitions)
         }
         transactions = [transaction]
     }

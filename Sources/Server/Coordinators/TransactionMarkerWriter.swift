@@ -62,10 +62,9 @@ package enum TransactionMarkerWriter {
                 var entry = WriteTxnMarkersResponse.WritableTxnMarkerTopicResult()
                 entry.name = topic.name
                 entry.partitions = topic.partitionIndexes.map { partition in
-                    var partitionEntry = WriteTxnMarkersResponse.WritableTxnMarkerPartitionResult()
-                    partitionEntry.partitionIndex = partition
-                    partitionEntry.errorCode = next.next()?.error ?? .unknownServerError
-                    return partitionEntry
+                    WriteTxnMarkersResponse.WritableTxnMarkerPartitionResult(
+                        partitionIndex: partition,
+                        errorCode: next.next()?.error ?? .unknownServerError)
                 }
                 return entry
             }

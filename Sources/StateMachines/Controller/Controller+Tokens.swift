@@ -152,9 +152,7 @@ extension Controller {
     }
 
     private static func removalRecord(of token: DelegationTokenRecord) -> MetadataRecord {
-        var record = RemoveDelegationTokenRecord()
-        record.tokenID = token.tokenID
-        return .removeDelegationToken(record)
+        .removeDelegationToken(RemoveDelegationTokenRecord(tokenID: token.tokenID))
     }
 }
 

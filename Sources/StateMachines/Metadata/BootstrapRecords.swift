@@ -37,10 +37,7 @@ public enum BootstrapRecords {
         levels.map { name, level in
             precondition(
                 name != FeatureName.kraftVersion, "only the Raft layer stores kraft.version")
-            var record = FeatureLevelRecord()
-            record.name = name
-            record.featureLevel = level
-            return .featureLevel(record)
+            return .featureLevel(FeatureLevelRecord(name: name, featureLevel: level))
         }
     }
 

@@ -48,10 +48,7 @@ extension ClientQuotaRecord {
     public init(_ entity: QuotaEntity, _ key: String, _ value: Double?) {
         self.init()
         self.entity = entity.parts.map { part in
-            var data = EntityData()
-            data.entityType = part.type
-            data.entityName = part.name
-            return data
+            EntityData(entityType: part.type, entityName: part.name)
         }
         self.key = key
         self.value = value ?? 0

@@ -32,19 +32,14 @@ extension BrokerRegistration {
         record.incarnationID = incarnationID
         record.brokerEpoch = epoch.rawValue
         record.endPoints = endpoints.map { endpoint in
-            var point = RegisterBrokerRecord.BrokerEndpoint()
-            point.name = endpoint.listener
-            point.host = endpoint.host
-            point.port = endpoint.port
-            point.securityProtocol = endpoint.securityProtocol.rawValue
-            return point
+            RegisterBrokerRecord.BrokerEndpoint(
+                name: endpoint.listener, host: endpoint.host, port: endpoint.port,
+                securityProtocol: endpoint.securityProtocol.rawValue)
         }
         record.features = features.map { range in
-            var feature = RegisterBrokerRecord.BrokerFeature()
-            feature.name = range.name
-            feature.minSupportedVersion = range.levels.lowerBound
-            feature.maxSupportedVersion = range.levels.upperBound
-            return feature
+            RegisterBrokerRecord.BrokerFeature(
+                name: range.name, minSupportedVersion: range.levels.lowerBound,
+                maxSupportedVersion: range.levels.upperBound)
         }
         record.rack = rack
         record.fenced = isFenced
@@ -92,19 +87,14 @@ extension ControllerRegistration {
         record.incarnationID = incarnationID
         record.zkMigrationReady = isReadyToMigrate
         record.endPoints = endpoints.map { endpoint in
-            var point = RegisterControllerRecord.ControllerEndpoint()
-            point.name = endpoint.listener
-            point.host = endpoint.host
-            point.port = endpoint.port
-            point.securityProtocol = endpoint.securityProtocol.rawValue
-            return point
+            RegisterControllerRecord.ControllerEndpoint(
+                name: endpoint.listener, host: endpoint.host, port: endpoint.port,
+                securityProtocol: endpoint.securityProtocol.rawValue)
         }
         record.features = features.map { range in
-            var feature = RegisterControllerRecord.ControllerFeature()
-            feature.name = range.name
-            feature.minSupportedVersion = range.levels.lowerBound
-            feature.maxSupportedVersion = range.levels.upperBound
-            return feature
+            RegisterControllerRecord.ControllerFeature(
+                name: range.name, minSupportedVersion: range.levels.lowerBound,
+                maxSupportedVersion: range.levels.upperBound)
         }
         return record
     }

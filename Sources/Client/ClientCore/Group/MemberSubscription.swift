@@ -53,10 +53,7 @@ package enum ConsumerProtocol {
             writer.int32(generation)
             message.userData = writer.finish()
             message.ownedPartitions = byTopic(owned).map { topic, partitions in
-                var entry = ConsumerProtocolSubscription.TopicPartition()
-                entry.topic = topic
-                entry.partitions = partitions
-                return entry
+                ConsumerProtocolSubscription.TopicPartition(topic: topic, partitions: partitions)
             }
         }
         return encoded(message)
@@ -123,10 +120,7 @@ package enum ConsumerProtocol {
     static func assignment(_ partitions: [TopicPartition]) -> SharedBytes {
         var message = ConsumerProtocolAssignment()
         message.assignedPartitions = byTopic(partitions).map { topic, partitions in
-            var entry = ConsumerProtocolAssignment.TopicPartition()
-            entry.topic = topic
-            entry.partitions = partitions
-            return entry
+            ConsumerProtocolAssignment.TopicPartition(topic: topic, partitions: partitions)
         }
         return encoded(message)
     }

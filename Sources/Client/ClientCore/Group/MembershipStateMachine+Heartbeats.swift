@@ -97,10 +97,8 @@ extension MembershipStateMachine {
         ConsumerProtocol.byTopic(partitions).compactMap { topic, partitions in
             // Skip the partitions of a deleted topic.
             guard let id = metadata.topics[topic]?.id else { return nil }
-            var entry = ConsumerGroupHeartbeatRequest.TopicPartitions()
-            entry.topicID = id.uuid
-            entry.partitions = partitions
-            return entry
+            return ConsumerGroupHeartbeatRequest.TopicPartitions(
+                topicID: id.uuid, partitions: partitions)
         }
     }
 

@@ -17,10 +17,7 @@ package enum ApiVersionsExchange {
     }
 
     package static var request: ApiVersionsRequest {
-        var request = ApiVersionsRequest()
-        request.clientSoftwareName = softwareName
-        request.clientSoftwareVersion = softwareVersion
-        return request
+        ApiVersionsRequest(clientSoftwareName: softwareName, clientSoftwareVersion: softwareVersion)
     }
 
     /// Encodes the request. From v5, a broker rejects it unless it has the `expected` IDs (KIP-1242).

@@ -205,16 +205,12 @@ extension ShareConsumerStateMachine {
             var partition = ShareFetchRequest.FetchPartition()
             partition.partitionIndex = key.partition
             partition.acknowledgementBatches = batches.map { run in
-                var batch = ShareFetchRequest.AcknowledgementBatch()
-                batch.firstOffset = run.first.rawValue
-                batch.lastOffset = run.last.rawValue
-                batch.acknowledgeTypes = [run.type]
-                return batch
+                ShareFetchRequest.AcknowledgementBatch(
+                    firstOffset: run.first.rawValue, lastOffset: run.last.rawValue,
+                    acknowledgeTypes: [run.type])
             }
             if topics.last?.topicID != key.topic.uuid {
-                var topic = ShareFetchRequest.FetchTopic()
-                topic.topicID = key.topic.uuid
-                topics.append(topic)
+                topics.append(ShareFetchRequest.FetchTopic(topicID: key.topic.uuid))
             }
             topics[topics.count - 1].partitions.append(partition)
         }
@@ -229,16 +225,12 @@ extension ShareConsumerStateMachine {
             var partition = ShareAcknowledgeRequest.AcknowledgePartition()
             partition.partitionIndex = key.partition
             partition.acknowledgementBatches = batches.map { run in
-                var batch = ShareAcknowledgeRequest.AcknowledgementBatch()
-                batch.firstOffset = run.first.rawValue
-                batch.lastOffset = run.last.rawValue
-                batch.acknowledgeTypes = [run.type]
-                return batch
+                ShareAcknowledgeRequest.AcknowledgementBatch(
+                    firstOffset: run.first.rawValue, lastOffset: run.last.rawValue,
+                    acknowledgeTypes: [run.type])
             }
             if topics.last?.topicID != key.topic.uuid {
-                var topic = ShareAcknowledgeRequest.AcknowledgeTopic()
-                topic.topicID = key.topic.uuid
-                topics.append(topic)
+                topics.append(ShareAcknowledgeRequest.AcknowledgeTopic(topicID: key.topic.uuid))
             }
             topics[topics.count - 1].partitions.append(partition)
         }
@@ -251,9 +243,7 @@ extension ShareConsumerStateMachine {
         var topics: [ShareFetchRequest.ForgottenTopic] = []
         for key in partitions {
             if topics.last?.topicID != key.topic.uuid {
-                var topic = ShareFetchRequest.ForgottenTopic()
-                topic.topicID = key.topic.uuid
-                topics.append(topic)
+                topics.append(ShareFetchRequest.ForgottenTopic(topicID: key.topic.uuid))
             }
             topics[topics.count - 1].partitions.append(key.partition)
         }

@@ -137,10 +137,7 @@ extension TransactionManager {
             request.v3AndBelowProducerID = identity.id.rawValue
             request.v3AndBelowProducerEpoch = identity.epoch
             request.v3AndBelowTopics = ConsumerProtocol.byTopic(partitions).map { name, numbers in
-                var topic = AddPartitionsToTxnRequest.AddPartitionsToTxnTopic()
-                topic.name = name
-                topic.partitions = numbers
-                return topic
+                AddPartitionsToTxnRequest.AddPartitionsToTxnTopic(name: name, partitions: numbers)
             }
             return OutgoingRequest(request, versions: 0...3)
         case .addOffsets(let group):
@@ -177,12 +174,10 @@ extension TransactionManager {
             var topic = TxnOffsetCommitRequest.TxnOffsetCommitRequestTopic()
             topic.name = source.name
             topic.partitions = source.partitions.map { offset in
-                var partition = TxnOffsetCommitRequest.TxnOffsetCommitRequestPartition()
-                partition.partitionIndex = offset.partitionIndex
-                partition.committedOffset = offset.committedOffset
-                partition.committedLeaderEpoch = offset.committedLeaderEpoch
-                partition.committedMetadata = offset.committedMetadata
-                return partition
+                TxnOffsetCommitRequest.TxnOffsetCommitRequestPartition(
+                    partitionIndex: offset.partitionIndex, committedOffset: offset.committedOffset,
+                    committedLeaderEpoch: offset.committedLeaderEpoch,
+                    committedMetadata: offset.committedMetadata)
             }
             return topic
         }

@@ -29,11 +29,9 @@ extension Admin {
         guard !topics.isEmpty else { return [:] }
         var request = DescribeConfigsRequest()
         request.resources = topics.map { topic in
-            var resource = DescribeConfigsRequest.DescribeConfigsResource()
-            resource.resourceType = ConfigResource.Kind.topic.rawValue
-            resource.resourceName = topic
-            resource.configurationKeys = [key]
-            return resource
+            DescribeConfigsRequest.DescribeConfigsResource(
+                resourceType: ConfigResource.Kind.topic.rawValue, resourceName: topic,
+                configurationKeys: [key])
         }
         var values: [Identifier: String] = [:]
         for result in try await send(request).message.results where result.errorCode == .none {

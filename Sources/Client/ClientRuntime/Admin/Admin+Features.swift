@@ -36,11 +36,9 @@ extension Admin {
             request.timeoutMs = LoopAdmin.serverTimeout(remaining)
             request.validateOnly = validateOnly
             request.featureUpdates = updates.map { update in
-                var key = UpdateFeaturesRequest.FeatureUpdateKey()
-                key.feature = update.feature
-                key.maxVersionLevel = update.level
-                key.upgradeType = update.kind.rawValue
-                return key
+                UpdateFeaturesRequest.FeatureUpdateKey(
+                    feature: update.feature, maxVersionLevel: update.level,
+                    upgradeType: update.kind.rawValue)
             }
             let response = try await send(
                 request, to: .controller,

@@ -38,10 +38,7 @@ extension Admin {
             remaining throws(ClientError) -> [LogDirectoryDescription] in
             var request = DescribeLogDirsRequest()
             request.topics = topics?.map { name, partitions in
-                var topic = DescribeLogDirsRequest.DescribableLogDirTopic()
-                topic.topic = name
-                topic.partitions = partitions
-                return topic
+                DescribeLogDirsRequest.DescribableLogDirTopic(topic: name, partitions: partitions)
             }
             let response = try await send(request, to: .node(broker), within: remaining).message
             try response.errorCode.check()

@@ -71,17 +71,11 @@ extension Admin {
     ) async throws(ClientError) {
         var entry = AlterClientQuotasRequest.EntryData()
         entry.entity = entity.map { part in
-            var data = AlterClientQuotasRequest.EntityData()
-            data.entityType = part.kind.rawValue
-            data.entityName = part.name
-            return data
+            AlterClientQuotasRequest.EntityData(
+                entityType: part.kind.rawValue, entityName: part.name)
         }
         entry.ops = limits.map { key, value in
-            var operation = AlterClientQuotasRequest.OpData()
-            operation.key = key
-            operation.value = value ?? 0
-            operation.remove = value == nil
-            return operation
+            AlterClientQuotasRequest.OpData(key: key, value: value ?? 0, remove: value == nil)
         }
         var request = AlterClientQuotasRequest()
         request.entries = [entry]

@@ -88,9 +88,7 @@ extension Admin {
         for move in moves {
             let place = request.dirs.firstIndex { $0.path == move.path }
             if place == nil {
-                var directory = AlterReplicaLogDirsRequest.AlterReplicaLogDir()
-                directory.path = move.path
-                request.dirs.append(directory)
+                request.dirs.append(AlterReplicaLogDirsRequest.AlterReplicaLogDir(path: move.path))
             }
             let own = place ?? request.dirs.count - 1
             if request.dirs[own].topics.last?.name != move.partition.topic {

@@ -90,10 +90,9 @@ extension Admin {
             var entry = Request.AlterShareGroupOffsetsRequestTopic()
             entry.topicName = topic
             entry.partitions = numbers.map { number in
-                var partition = Request.AlterShareGroupOffsetsRequestPartition()
-                partition.partitionIndex = number
-                partition.startOffset = offsets[TopicPartition(topic, number)]?.rawValue ?? 0
-                return partition
+                Request.AlterShareGroupOffsetsRequestPartition(
+                    partitionIndex: number,
+                    startOffset: offsets[TopicPartition(topic, number)]?.rawValue ?? 0)
             }
             return entry
         }
@@ -124,9 +123,7 @@ extension Admin {
         var request = DeleteShareGroupOffsetsRequest()
         request.groupID = id
         request.topics = Set(topics).sorted().map { name in
-            var topic = DeleteShareGroupOffsetsRequest.DeleteShareGroupOffsetsRequestTopic()
-            topic.topicName = name
-            return topic
+            DeleteShareGroupOffsetsRequest.DeleteShareGroupOffsetsRequestTopic(topicName: name)
         }
         let preparedRequest = request
         let response = try await withShareGroupCoordinator(

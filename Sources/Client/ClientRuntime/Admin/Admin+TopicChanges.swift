@@ -159,9 +159,8 @@ extension Admin {
             entry.name = topic
             entry.count = count
             entry.assignments = assignment?.map { brokers in
-                var assignment = CreatePartitionsRequest.CreatePartitionsAssignment()
-                assignment.brokerIDs = brokers.map(\.rawValue)
-                return assignment
+                CreatePartitionsRequest.CreatePartitionsAssignment(
+                    brokerIDs: brokers.map(\.rawValue))
             }
             var request = CreatePartitionsRequest()
             request.timeoutMs = LoopAdmin.serverTimeout(remaining)

@@ -40,9 +40,7 @@ extension Admin {
             var request = DescribeTopicPartitionsRequest()
             request.topics = sorted.drop { name in cursor.map { name < $0.topicName } ?? false }
                 .map { name in
-                    var topic = DescribeTopicPartitionsRequest.TopicRequest()
-                    topic.name = name
-                    return topic
+                    DescribeTopicPartitionsRequest.TopicRequest(name: name)
                 }
             request.responsePartitionLimit = partitionsPerResponse
             request.cursor = cursor

@@ -18,11 +18,7 @@ extension Admin {
         request.voterID = id.rawValue
         request.voterDirectoryID = directory.uuid
         request.listeners = endpoints.map {
-            var listener = AddRaftVoterRequest.Listener()
-            listener.name = $0.listener
-            listener.host = $0.host
-            listener.port = $0.port
-            return listener
+            AddRaftVoterRequest.Listener(name: $0.listener, host: $0.host, port: $0.port)
         }
         try await changeVoters("adding voter \(id.rawValue)", request) {
             ($0.errorCode, $0.errorMessage)

@@ -251,11 +251,8 @@ extension MetadataBatchCodec {
             entry.voterID = voter.key.id.rawValue
             entry.voterDirectoryID = voter.key.directoryID.uuid
             entry.endpoints = voter.endpoints.map {
-                var endpoint = VotersRecord.Endpoint()
-                endpoint.name = $0.listener
-                endpoint.host = $0.address.host
-                endpoint.port = $0.address.port
-                return endpoint
+                VotersRecord.Endpoint(
+                    name: $0.listener, host: $0.address.host, port: $0.address.port)
             }
             entry.kRaftVersionFeature.minSupportedVersion = voter.supportedVersions.lowerBound
             entry.kRaftVersionFeature.maxSupportedVersion = voter.supportedVersions.upperBound
@@ -265,9 +262,7 @@ extension MetadataBatchCodec {
     }
 
     static func value(_ version: Int16) -> SharedBytes {
-        var record = KRaftVersionRecord()
-        record.kRaftVersion = version
-        return value(record)
+        value(KRaftVersionRecord(kRaftVersion: version))
     }
 
     static func value(_ change: Raft.LeaderChange) -> SharedBytes {

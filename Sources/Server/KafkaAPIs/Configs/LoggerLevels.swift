@@ -16,11 +16,8 @@ enum LoggerLevels {
         .DescribeConfigsResourceResult]
     {
         logging.levels.map { logger in
-            var result = DescribeConfigsResponse.DescribeConfigsResourceResult()
-            result.name = logger.name
-            result.value = logger.level.name
-            result.configSource = source
-            return result
+            DescribeConfigsResponse.DescribeConfigsResourceResult(
+                name: logger.name, value: logger.level.name, configSource: source)
         }
     }
 

@@ -10,25 +10,18 @@ extension GroupHistory {
     ) -> [RawTaggedField] {
         var history = GroupHistory()
         history.current = shard.currentRebalance(of: group).map { rebalance in
-            var entry = GroupHistory.CurrentRebalance()
-            entry.cause = rebalance.cause.text
-            entry.memberID = rebalance.member
-            entry.elapsedMs = (now - rebalance.start).inMilliseconds
-            entry.remainingMs = rebalance.deadline.map { max(($0 - now).inMilliseconds, 0) } ?? -1
-            entry.awaitedMemberIDs = rebalance.awaitedMembers
-            return entry
+            GroupHistory.CurrentRebalance(
+                cause: rebalance.cause.text, memberID: rebalance.member,
+                elapsedMs: (now - rebalance.start).inMilliseconds,
+                remainingMs: rebalance.deadline.map { max(($0 - now).inMilliseconds, 0) } ?? -1,
+                awaitedMemberIDs: rebalance.awaitedMembers)
         }
         history.rebalances = shard.history(of: group).map { rebalance in
-            var entry = GroupHistory.Rebalance()
-            entry.cause = rebalance.cause.text
-            entry.memberID = rebalance.member
-            entry.beganMs = rebalance.startTime.rawValue
-            entry.tookMs = rebalance.duration.inMilliseconds
-            entry.waitedForMemberID = rebalance.waitedFor
-            entry.hasTimedOut = rebalance.hasTimedOut
-            entry.generation = rebalance.generation
-            entry.members = Int32(clamping: rebalance.members)
-            return entry
+            GroupHistory.Rebalance(
+                cause: rebalance.cause.text, memberID: rebalance.member,
+                beganMs: rebalance.startTime.rawValue, tookMs: rebalance.duration.inMilliseconds,
+                waitedForMemberID: rebalance.waitedFor, hasTimedOut: rebalance.hasTimedOut,
+                generation: rebalance.generation, members: Int32(clamping: rebalance.members))
         }
         do throws(EncodeError) {
             return [try history.field()]

@@ -145,11 +145,9 @@ private struct TopicMetadataBuilder {
         if name.isEmpty, !requested.topicID.isZero {
             let found = shard.context.image.topic(TopicID(requested.topicID))
             if let found, access.mayDescribe(topic: found.name) { return topic(found) }
-            var missing = MetadataResponse.MetadataResponseTopic()
-            missing.name = version >= 12 ? nil : ""
-            missing.topicID = requested.topicID
-            missing.errorCode = found == nil ? .unknownTopicId : .topicAuthorizationFailed
-            return missing
+            return MetadataResponse.MetadataResponseTopic(
+                errorCode: found == nil ? .unknownTopicId : .topicAuthorizationFailed,
+                name: version >= 12 ? nil : "", topicID: requested.topicID)
         }
         guard access.mayDescribe(topic: name) else {
             return .init(errorCode: .topicAuthorizationFailed, name: name)

@@ -243,14 +243,11 @@ extension OffsetFetchResponse {
             var entry = OffsetFetchResponseTopic()
             entry.name = topic.name
             entry.partitions = topic.partitions.map { partition in
-                var partitionEntry = OffsetFetchResponsePartition()
-                partitionEntry.partitionIndex = partition.index
-                partitionEntry.errorCode = partition.error
-                partitionEntry.committedOffset = (partition.found?.offset ?? .none).rawValue
-                partitionEntry.committedLeaderEpoch =
-                    (partition.found?.leaderEpoch ?? .none).rawValue
-                partitionEntry.metadata = partition.found?.metadata ?? ""
-                return partitionEntry
+                OffsetFetchResponsePartition(
+                    partitionIndex: partition.index,
+                    committedOffset: (partition.found?.offset ?? .none).rawValue,
+                    committedLeaderEpoch: (partition.found?.leaderEpoch ?? .none).rawValue,
+                    metadata: partition.found?.metadata ?? "", errorCode: partition.error)
             }
             return entry
         }
@@ -268,14 +265,11 @@ extension OffsetFetchResponse {
                 entry.name = topic.name
                 entry.topicID = topic.id.uuid
                 entry.partitions = topic.partitions.map { partition in
-                    var partitionEntry = OffsetFetchResponsePartitions()
-                    partitionEntry.partitionIndex = partition.index
-                    partitionEntry.errorCode = partition.error
-                    partitionEntry.committedOffset = (partition.found?.offset ?? .none).rawValue
-                    partitionEntry.committedLeaderEpoch =
-                        (partition.found?.leaderEpoch ?? .none).rawValue
-                    partitionEntry.metadata = partition.found?.metadata ?? ""
-                    return partitionEntry
+                    OffsetFetchResponsePartitions(
+                        partitionIndex: partition.index,
+                        committedOffset: (partition.found?.offset ?? .none).rawValue,
+                        committedLeaderEpoch: (partition.found?.leaderEpoch ?? .none).rawValue,
+                        metadata: partition.found?.metadata ?? "", errorCode: partition.error)
                 }
                 return entry
             }

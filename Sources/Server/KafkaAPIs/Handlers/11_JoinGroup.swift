@@ -45,11 +45,9 @@ enum JoinGroupHandler {
             response.skipAssignment = joined.skipsAssignment
             response.memberID = joined.memberID
             response.members = joined.members.map { member in
-                var entry = JoinGroupResponse.JoinGroupResponseMember()
-                entry.memberID = member.id
-                entry.groupInstanceID = member.instanceID
-                entry.metadata = member.metadata
-                return entry
+                JoinGroupResponse.JoinGroupResponseMember(
+                    memberID: member.id, groupInstanceID: member.instanceID,
+                    metadata: member.metadata)
             }
         case .error(let error, _):
             response.errorCode = error

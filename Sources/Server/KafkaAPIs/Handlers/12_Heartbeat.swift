@@ -37,8 +37,6 @@ enum HeartbeatHandler {
         guard case .error(let error, _) = reply else {
             preconditionFailure("Unexpected coordinator reply to Heartbeat.")
         }
-        var response = HeartbeatResponse()
-        response.errorCode = error
-        return response
+        return HeartbeatResponse(errorCode: error)
     }
 }

@@ -41,11 +41,8 @@ enum LeaveGroupHandler {
             response.errorCode = codes.first ?? .none
         case .left(let codes):
             response.members = zip(members, codes).map { member, code in
-                var entry = LeaveGroupResponse.MemberResponse()
-                entry.memberID = member.memberID
-                entry.groupInstanceID = member.instanceID
-                entry.errorCode = code
-                return entry
+                LeaveGroupResponse.MemberResponse(
+                    memberID: member.memberID, groupInstanceID: member.instanceID, errorCode: code)
             }
         case .joined, .synced, .offsets, .heartbeat, .streams:
             preconditionFailure("Unexpected coordinator reply to LeaveGroup.")

@@ -52,14 +52,10 @@ extension DescribeGroupsResponse.DescribedGroup: GroupDescription {
         protocolType = found.protocolType
         protocolData = found.protocolName
         members = found.members.map { member in
-            var described = DescribeGroupsResponse.DescribedGroupMember()
-            described.memberID = member.id
-            described.groupInstanceID = member.instanceID
-            described.clientID = member.client.id
-            described.clientHost = member.client.host
-            described.memberMetadata = member.metadata
-            described.memberAssignment = member.assignment
-            return described
+            DescribeGroupsResponse.DescribedGroupMember(
+                memberID: member.id, groupInstanceID: member.instanceID, clientID: member.client.id,
+                clientHost: member.client.host, memberMetadata: member.metadata,
+                memberAssignment: member.assignment)
         }
     }
 }

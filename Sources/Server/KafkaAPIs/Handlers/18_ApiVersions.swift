@@ -37,9 +37,7 @@ enum ApiVersionsHandler {
         }
         let request: ApiVersionsRequest = try scope.request()
         if let error = validationError(of: request, scope) {
-            var response = ApiVersionsResponse()
-            response.errorCode = error
-            context.respond(response)
+            context.respond(ApiVersionsResponse(errorCode: error))
             return
         }
         if context.version >= 3 {

@@ -94,13 +94,10 @@ enum CreateTopicsHandler {
             entry.numPartitions = topic.partitions
             entry.replicationFactor = topic.replicationFactor
             entry.configs = topic.configs.map { config in
-                var configEntry = CreateTopicsResponse.CreatableTopicConfigs()
-                configEntry.name = config.setting.name
-                configEntry.value = config.displayValue
-                configEntry.readOnly = config.isReadOnly
-                configEntry.configSource = config.source.rawValue
-                configEntry.isSensitive = config.setting.isSensitive
-                return configEntry
+                CreateTopicsResponse.CreatableTopicConfigs(
+                    name: config.setting.name, value: config.displayValue,
+                    readOnly: config.isReadOnly, configSource: config.source.rawValue,
+                    isSensitive: config.setting.isSensitive)
             }
         case .failure(let error):
             entry.errorCode = error.code

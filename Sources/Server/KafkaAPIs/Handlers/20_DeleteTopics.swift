@@ -88,9 +88,7 @@ enum DeleteTopicsHandler {
     }
 
     private static func named(_ name: Identifier) -> DeleteTopicsRequest.DeleteTopicState {
-        var state = DeleteTopicsRequest.DeleteTopicState()
-        state.name = name
-        return state
+        DeleteTopicsRequest.DeleteTopicState(name: name)
     }
 
     /// Returns the topic name or ID of a DeleteTopics entry, or nil if the entry has both or neither.
@@ -111,12 +109,9 @@ enum DeleteTopicsHandler {
     private static func makeEntry(_ result: TopicDeletionResult)
         -> DeleteTopicsResponse.DeletableTopicResult
     {
-        var entry = DeleteTopicsResponse.DeletableTopicResult()
-        entry.name = result.name
-        entry.topicID = result.id.uuid
-        entry.errorCode = result.error?.code ?? .none
-        entry.errorMessage = result.error?.message
-        return entry
+        DeleteTopicsResponse.DeletableTopicResult(
+            name: result.name, topicID: result.id.uuid, errorCode: result.error?.code ?? .none,
+            errorMessage: result.error?.message)
     }
 
     private static func errorEntry(

@@ -30,10 +30,8 @@ enum AddPartitionsToTxnHandler {
             let entry = zip(requested, results).map { topics($0, $1, version) }
             if version >= 4 {
                 response.resultsByTransaction = zip(requested, entry).map { transaction, topics in
-                    var result = AddPartitionsToTxnResponse.AddPartitionsToTxnResult()
-                    result.transactionalID = transaction.transactionalID
-                    result.topicResults = topics
-                    return result
+                    AddPartitionsToTxnResponse.AddPartitionsToTxnResult(
+                        transactionalID: transaction.transactionalID, topicResults: topics)
                 }
             } else {
                 response.resultsByTopicV3AndBelow = entry[0]
@@ -100,11 +98,8 @@ enum AddPartitionsToTxnHandler {
 extension AddPartitionsToTxnRequest {
     /// The single transaction of a v0 to v3 request, in the format of v4.
     fileprivate var singleTransaction: AddPartitionsToTxnTransaction {
-        var transaction = AddPartitionsToTxnTransaction()
-        transaction.transactionalID = v3AndBelowTransactionalID
-        transaction.producerID = v3AndBelowProducerID
-        transaction.producerEpoch = v3AndBelowProducerEpoch
-        transaction.topics = v3AndBelowTopics
-        return transaction
+        AddPartitionsToTxnTransaction(
+            transactionalID: v3AndBelowTransactionalID, producerID: v3AndBelowProducerID,
+            producerEpoch: v3AndBelowProducerEpoch, topics: v3AndBelowTopics)
     }
 }

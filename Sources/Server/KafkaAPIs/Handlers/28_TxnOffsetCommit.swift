@@ -100,10 +100,8 @@ enum TxnOffsetCommitHandler {
             entry.topicID = topic.topicID
             entry.partitions = topic.partitions.map { partition in
                 defer { index += 1 }
-                var result = TxnOffsetCommitResponse.TxnOffsetCommitResponsePartition()
-                result.partitionIndex = partition.partitionIndex
-                result.errorCode = codes[index]
-                return result
+                return TxnOffsetCommitResponse.TxnOffsetCommitResponsePartition(
+                    partitionIndex: partition.partitionIndex, errorCode: codes[index])
             }
             return entry
         }

@@ -170,11 +170,8 @@ extension DescribeConfigsResponse.DescribeConfigsResourceResult {
         documentation = request.includeDocumentation ? entry.setting?.documentation : nil
         guard request.includeSynonyms else { return }
         synonyms = entry.synonyms.map {
-            var synonym = DescribeConfigsResponse.DescribeConfigsSynonym()
-            synonym.name = $0.name
-            synonym.value = isSensitive ? nil : $0.value
-            synonym.source = $0.source.rawValue
-            return synonym
+            DescribeConfigsResponse.DescribeConfigsSynonym(
+                name: $0.name, value: isSensitive ? nil : $0.value, source: $0.source.rawValue)
         }
     }
 }

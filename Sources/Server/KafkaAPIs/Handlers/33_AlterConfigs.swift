@@ -46,11 +46,8 @@ enum AlterConfigsHandler {
     private static func makeEntry(
         _ resource: ConfigResource, _ error: ControllerError?
     ) -> AlterConfigsResponse.AlterConfigsResourceResponse {
-        var entry = AlterConfigsResponse.AlterConfigsResourceResponse()
-        entry.resourceType = resource.kind.rawValue
-        entry.resourceName = resource.name
-        entry.errorCode = error?.code ?? .none
-        entry.errorMessage = error?.message
-        return entry
+        AlterConfigsResponse.AlterConfigsResourceResponse(
+            errorCode: error?.code ?? .none, errorMessage: error?.message,
+            resourceType: resource.kind.rawValue, resourceName: resource.name)
     }
 }

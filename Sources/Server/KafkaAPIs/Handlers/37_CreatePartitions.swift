@@ -55,10 +55,7 @@ enum CreatePartitionsHandler {
     private static func result(
         _ name: Identifier, _ error: ControllerError?
     ) -> CreatePartitionsResponse.CreatePartitionsTopicResult {
-        var entry = CreatePartitionsResponse.CreatePartitionsTopicResult()
-        entry.name = name
-        entry.errorCode = error?.code ?? .none
-        entry.errorMessage = error?.message
-        return entry
+        CreatePartitionsResponse.CreatePartitionsTopicResult(
+            name: name, errorCode: error?.code ?? .none, errorMessage: error?.message)
     }
 }

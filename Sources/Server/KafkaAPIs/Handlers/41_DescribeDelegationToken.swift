@@ -49,9 +49,7 @@ enum DescribeDelegationTokenHandler {
     }
 
     private static func errorResponse(_ error: ErrorCode) -> Response {
-        var response = Response()
-        response.errorCode = error
-        return response
+        Response(errorCode: error)
     }
 }
 

@@ -28,9 +28,7 @@ enum DeleteGroupsHandler {
                 stateMachine.delete(groups[index], ticket, now: now, time: time)
             }
         } finish: { results in
-            var response = DeleteGroupsResponse()
-            response.results = results
-            context.respond(response)
+            context.respond(DeleteGroupsResponse(results: results))
         }
     }
 }

@@ -19,9 +19,7 @@ enum ElectLeadersHandler {
     ) {
         let kind = version == 0 ? preferred : request.electionType
         guard kind == preferred || kind == unclean else {
-            var response = ElectLeadersResponse()
-            response.errorCode = .invalidRequest
-            completion(response)
+            completion(ElectLeadersResponse(errorCode: .invalidRequest))
             return
         }
         let partitions = request.topicPartitions?.flatMap { topic in

@@ -64,11 +64,8 @@ enum IncrementalAlterConfigsHandler {
     private static func makeEntry(
         _ resource: IncrementalAlterConfigsRequest.AlterConfigsResource, _ error: ControllerError?
     ) -> IncrementalAlterConfigsResponse.AlterConfigsResourceResponse {
-        var entry = IncrementalAlterConfigsResponse.AlterConfigsResourceResponse()
-        entry.resourceType = resource.resourceType
-        entry.resourceName = resource.resourceName
-        entry.errorCode = error?.code ?? .none
-        entry.errorMessage = error?.message
-        return entry
+        IncrementalAlterConfigsResponse.AlterConfigsResourceResponse(
+            errorCode: error?.code ?? .none, errorMessage: error?.message,
+            resourceType: resource.resourceType, resourceName: resource.resourceName)
     }
 }

@@ -113,16 +113,10 @@ extension DescribeClientQuotasResponse.EntryData {
     fileprivate init(_ entity: QuotaEntity, _ limits: [(key: String, value: Double)]) {
         self.init()
         self.entity = entity.parts.map { part in
-            var data = DescribeClientQuotasResponse.EntityData()
-            data.entityType = part.type
-            data.entityName = part.name
-            return data
+            DescribeClientQuotasResponse.EntityData(entityType: part.type, entityName: part.name)
         }
         values = limits.map { limit in
-            var data = DescribeClientQuotasResponse.ValueData()
-            data.key = limit.key
-            data.value = limit.value
-            return data
+            DescribeClientQuotasResponse.ValueData(key: limit.key, value: limit.value)
         }
     }
 }

@@ -26,10 +26,8 @@ enum AlterClientQuotasHandler {
                 result.errorCode = error?.code ?? .none
                 result.errorMessage = error?.message
                 result.entity = entry.entity.map { part in
-                    var data = AlterClientQuotasResponse.EntityData()
-                    data.entityType = part.entityType
-                    data.entityName = part.entityName
-                    return data
+                    AlterClientQuotasResponse.EntityData(
+                        entityType: part.entityType, entityName: part.entityName)
                 }
                 response.entries.append(result)
             }

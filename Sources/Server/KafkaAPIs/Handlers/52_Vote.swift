@@ -19,9 +19,7 @@ enum VoteHandler {
             guard case .vote(let raftResponse) = response else { return nil }
             return VoteResponse(raftResponse, version: version)
         } errorResponse: {
-            var response = VoteResponse()
-            response.errorCode = .invalidRequest
-            return response
+            VoteResponse(errorCode: .invalidRequest)
         }
     }
 }

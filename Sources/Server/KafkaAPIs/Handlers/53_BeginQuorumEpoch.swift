@@ -18,9 +18,7 @@ enum BeginQuorumEpochHandler {
             guard case .beginEpoch(let raftResponse) = response else { return nil }
             return BeginQuorumEpochResponse(raftResponse, version: version)
         } errorResponse: {
-            var response = BeginQuorumEpochResponse()
-            response.errorCode = .invalidRequest
-            return response
+            BeginQuorumEpochResponse(errorCode: .invalidRequest)
         }
     }
 }

@@ -18,9 +18,7 @@ enum EndQuorumEpochHandler {
             guard case .endEpoch(let raftResponse) = response else { return nil }
             return EndQuorumEpochResponse(raftResponse, version: version)
         } errorResponse: {
-            var response = EndQuorumEpochResponse()
-            response.errorCode = .invalidRequest
-            return response
+            EndQuorumEpochResponse(errorCode: .invalidRequest)
         }
     }
 }

@@ -53,11 +53,8 @@ enum DescribeQuorumHandler {
             var entry = DescribeQuorumResponse.TopicData()
             entry.topicName = topic.topicName
             entry.partitions = topic.partitions.map {
-                var partition = DescribeQuorumResponse.PartitionData()
-                partition.partitionIndex = $0.partitionIndex
-                partition.errorCode = error
-                partition.errorMessage = nil
-                return partition
+                DescribeQuorumResponse.PartitionData(
+                    partitionIndex: $0.partitionIndex, errorCode: error, errorMessage: nil)
             }
             return entry
         }
@@ -86,11 +83,8 @@ enum DescribeQuorumHandler {
             var node = DescribeQuorumResponse.Node()
             node.nodeID = voter.key.id.rawValue
             node.listeners = voter.endpoints.map {
-                var listener = DescribeQuorumResponse.Listener()
-                listener.name = $0.listener
-                listener.host = $0.address.host
-                listener.port = $0.address.port
-                return listener
+                DescribeQuorumResponse.Listener(
+                    name: $0.listener, host: $0.address.host, port: $0.address.port)
             }
             return node
         }

@@ -55,9 +55,7 @@ enum AlterPartitionHandler {
         var topics: [AlterPartitionResponse.TopicData] = []
         for result in results {
             if topics.last?.topicID != result.key.topicID.uuid {
-                var topic = AlterPartitionResponse.TopicData()
-                topic.topicID = result.key.topicID.uuid
-                topics.append(topic)
+                topics.append(AlterPartitionResponse.TopicData(topicID: result.key.topicID.uuid))
             }
             topics[topics.count - 1].partitions.append(makeEntry(result))
         }

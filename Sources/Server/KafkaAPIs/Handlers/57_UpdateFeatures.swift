@@ -56,9 +56,7 @@ enum UpdateFeaturesHandler {
         }
         guard version < 2 else { return response }
         response.results = request.featureUpdates.map {
-            var result = UpdateFeaturesResponse.UpdatableFeatureResult()
-            result.feature = $0.feature
-            return result
+            UpdateFeaturesResponse.UpdatableFeatureResult(feature: $0.feature)
         }
         return response
     }

@@ -41,15 +41,10 @@ enum EnvelopeHandler {
                 }
                 // An inactive controller sets NOT_CONTROLLER on the Envelope instead (see `onRedirect`), so the broker
                 // retries.
-                var response = EnvelopeResponse()
-                response.responseData = data
-                outer.respond(response)
+                outer.respond(EnvelopeResponse(responseData: data))
             },
             onRedirect: { data in
-                var response = EnvelopeResponse()
-                response.errorCode = .notController
-                response.responseData = data
-                outer.respond(response)
+                outer.respond(EnvelopeResponse(responseData: data, errorCode: .notController))
             },
             budget: scope.shard.context.node.controllerRequestBudget,
             responseBudget: scope.shard.context.node.controllerResponseBudget)
@@ -63,8 +58,6 @@ enum EnvelopeHandler {
     }
 
     private static func respondWithError(_ outer: RequestContext, _ error: ErrorCode) {
-        var response = EnvelopeResponse()
-        response.errorCode = error
-        outer.respond(response)
+        outer.respond(EnvelopeResponse(errorCode: error))
     }
 }

@@ -18,9 +18,7 @@ enum FetchSnapshotHandler {
             guard case .fetchSnapshot(let raftResponse) = response else { return nil }
             return FetchSnapshotResponse(raftResponse, bytes: bytes, version: version)
         } errorResponse: {
-            var response = FetchSnapshotResponse()
-            response.errorCode = .invalidRequest
-            return response
+            FetchSnapshotResponse(errorCode: .invalidRequest)
         }
     }
 }

@@ -78,12 +78,8 @@ enum DescribeClusterHandler {
     private static func node(
         _ id: BrokerID, _ endpoint: Endpoint, rack: Identifier?, isFenced: Bool
     ) -> DescribeClusterResponse.DescribeClusterBroker {
-        var entry = DescribeClusterResponse.DescribeClusterBroker()
-        entry.brokerID = id.rawValue
-        entry.host = endpoint.host
-        entry.port = Int32(endpoint.port)
-        entry.rack = rack
-        entry.isFenced = isFenced
-        return entry
+        DescribeClusterResponse.DescribeClusterBroker(
+            brokerID: id.rawValue, host: endpoint.host, port: Int32(endpoint.port), rack: rack,
+            isFenced: isFenced)
     }
 }

@@ -74,14 +74,11 @@ enum DescribeProducersHandler {
     private static func producerState(_ entry: ProducerStateEntry)
         -> DescribeProducersResponse.ProducerState
     {
-        var state = DescribeProducersResponse.ProducerState()
-        state.producerID = entry.producerID.rawValue
-        state.producerEpoch = Int32(entry.epoch)
-        state.lastSequence = entry.lastSequence
-        state.lastTimestamp = entry.lastTimestamp.rawValue
-        state.coordinatorEpoch = entry.coordinatorEpoch
-        state.currentTxnStartOffset = (entry.transactionFirstOffset ?? .none).rawValue
-        return state
+        DescribeProducersResponse.ProducerState(
+            producerID: entry.producerID.rawValue, producerEpoch: Int32(entry.epoch),
+            lastSequence: entry.lastSequence, lastTimestamp: entry.lastTimestamp.rawValue,
+            coordinatorEpoch: entry.coordinatorEpoch,
+            currentTxnStartOffset: (entry.transactionFirstOffset ?? .none).rawValue)
     }
 
     private static func response(

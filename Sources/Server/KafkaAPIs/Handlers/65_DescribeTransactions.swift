@@ -19,9 +19,7 @@ enum DescribeTransactionsHandler {
         let ids = scope.droppingExcessDuplicates(request.transactionalIDs)
         let access = scope.access
         let collector = ResultCollector<TransactionEntry>(count: ids.count) { described in
-            var response = DescribeTransactionsResponse()
-            response.transactionStates = described
-            context.respond(response)
+            context.respond(DescribeTransactionsResponse(transactionStates: described))
         }
         let boundCollector = LoopBound(collector, on: scope.shard.context.loop)
         for (index, id) in ids.enumerated() {
@@ -63,10 +61,7 @@ extension DescribeTransactionsResponse.TransactionState {
         producerEpoch = found.epoch
         topics = found.partitions.byTopic.compactMap { topic, partitions in
             guard access.canSee(.topic, topic) else { return nil }
-            var described = DescribeTransactionsResponse.TopicData()
-            described.topic = topic
-            described.partitions = partitions
-            return described
+            return DescribeTransactionsResponse.TopicData(topic: topic, partitions: partitions)
         }
     }
 }

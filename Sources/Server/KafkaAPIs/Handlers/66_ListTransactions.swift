@@ -73,9 +73,7 @@ enum ListTransactionsHandler {
             context.respond(response)
         }
         if !isAccepted {
-            var rejection = ListTransactionsResponse()
-            rejection.errorCode = .coordinatorNotAvailable
-            context.respond(rejection)
+            context.respond(ListTransactionsResponse(errorCode: .coordinatorNotAvailable))
         }
     }
 

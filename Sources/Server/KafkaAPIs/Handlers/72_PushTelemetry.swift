@@ -22,9 +22,7 @@ enum PushTelemetryHandler {
             push, payload: request.metrics, from: scope.clientAttributes, now: loop.now
         ) { error in
             context.post { context in
-                var response = PushTelemetryResponse()
-                response.errorCode = error
-                context.respond(response)
+                context.respond(PushTelemetryResponse(errorCode: error))
             }
         }
     }

@@ -33,9 +33,7 @@ enum AssignReplicasToDirsHandler {
             switch outcome {
             case .success(let codes): completion(response(to: request, codes))
             case .failure(let error):
-                var response = AssignReplicasToDirsResponse()
-                response.errorCode = error.code
-                completion(response)
+                completion(AssignReplicasToDirsResponse(errorCode: error.code))
             }
         }
     }
@@ -55,9 +53,7 @@ enum AssignReplicasToDirsHandler {
                 report ?? DeletedTopicReport(), by: BrokerID(request.brokerID),
                 epoch: BrokerEpoch(request.brokerEpoch))
         } completion: { outcome in
-            var response = AssignReplicasToDirsResponse()
-            response.errorCode = outcome.rejection?.code ?? .none
-            completion(response)
+            completion(AssignReplicasToDirsResponse(errorCode: outcome.rejection?.code ?? .none))
         }
     }
 

@@ -91,10 +91,8 @@ enum DescribeTopicPartitionsHandler {
         }
 
         private mutating func setNextCursor(at topic: Identifier, _ partition: Int32) {
-            var cursor = DescribeTopicPartitionsResponse.Cursor()
-            cursor.topicName = topic
-            cursor.partitionIndex = partition
-            response.nextCursor = cursor
+            response.nextCursor = DescribeTopicPartitionsResponse.Cursor(
+                topicName: topic, partitionIndex: partition)
         }
 
         private func partition(

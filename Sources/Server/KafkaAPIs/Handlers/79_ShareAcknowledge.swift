@@ -40,9 +40,7 @@ enum ShareAcknowledgeHandler {
     }
 
     private static func reject(_ context: RequestContext, _ error: ErrorCode) {
-        var response = ShareAcknowledgeResponse()
-        response.errorCode = error
-        context.respond(response)
+        context.respond(ShareAcknowledgeResponse(errorCode: error))
     }
 
     private static func respond(

@@ -15,9 +15,7 @@ enum UpdateRaftVoterHandler {
             guard case .change(let raftResponse) = response else { return nil }
             return UpdateRaftVoterResponse(raftResponse)
         } errorResponse: {
-            var response = UpdateRaftVoterResponse()
-            response.errorCode = .invalidRequest
-            return response
+            UpdateRaftVoterResponse(errorCode: .invalidRequest)
         }
     }
 }

@@ -25,9 +25,7 @@ enum DescribeShareGroupOffsetsHandler {
         }
         let access = scope.access
         let finish = { (groups: [Group]) in
-            var response = DescribeShareGroupOffsetsResponse()
-            response.groups = groups
-            context.respond(response)
+            context.respond(DescribeShareGroupOffsetsResponse(groups: groups))
         }
         guard scope.shard.context.servesShareGroups else {
             finish(requestedGroups.map { errorEntry($0, .unsupportedVersion) })

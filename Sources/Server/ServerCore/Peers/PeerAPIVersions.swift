@@ -43,10 +43,7 @@ public struct PeerAPIVersions: Hashable, Sendable {
 
     /// An ApiVersions request with this node's client software name and version.
     public static var apiVersionsRequest: ApiVersionsRequest {
-        var request = ApiVersionsRequest()
-        request.clientSoftwareName = softwareName
-        request.clientSoftwareVersion = "0.1.0"
-        return request
+        ApiVersionsRequest(clientSoftwareName: softwareName, clientSoftwareVersion: "0.1.0")
     }
 
     static func encodedRequest(

@@ -19,11 +19,7 @@ extension SimulatedAdmin {
         request.timeoutMs = 5_000
         request.ackWhenCommitted = waitsForCommit
         request.listeners = voter.endpoints.map {
-            var listener = AddRaftVoterRequest.Listener()
-            listener.name = $0.name
-            listener.host = $0.host
-            listener.port = $0.port
-            return listener
+            AddRaftVoterRequest.Listener(name: $0.name, host: $0.host, port: $0.port)
         }
         perform("add voter \(voter.voterID)", request, attemptsMax: attemptsMax) { response in
             // DUPLICATE_VOTER means that an earlier attempt succeeded and its response was lost.

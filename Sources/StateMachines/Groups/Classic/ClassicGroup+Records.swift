@@ -25,16 +25,13 @@ extension ClassicGroup {
         value.leader = members.isEmpty ? nil : leader
         value.currentStateTimestamp = (stateTime ?? context.time).rawValue
         value.members = sortedMembers.map { member in
-            var stored = GroupMetadataValue.MemberMetadata()
-            stored.memberID = member.id
-            stored.groupInstanceID = member.instanceID
-            stored.clientID = member.client.id
-            stored.clientHost = member.client.host
-            stored.rebalanceTimeout = member.rebalanceTimeout.int32Milliseconds
-            stored.sessionTimeout = member.sessionTimeout.int32Milliseconds
-            stored.subscription = member.metadata(for: protocolName ?? "")
-            stored.assignment = member.assignment
-            return stored
+            GroupMetadataValue.MemberMetadata(
+                memberID: member.id, groupInstanceID: member.instanceID, clientID: member.client.id,
+                clientHost: member.client.host,
+                rebalanceTimeout: member.rebalanceTimeout.int32Milliseconds,
+                sessionTimeout: member.sessionTimeout.int32Milliseconds,
+                subscription: member.metadata(for: protocolName ?? ""),
+                assignment: member.assignment)
         }
         return value
     }

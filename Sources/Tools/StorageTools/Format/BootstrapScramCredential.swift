@@ -69,14 +69,9 @@ struct BootstrapScramCredential {
                     try mechanism.saltedPassword(password, salt: salt, iterations: iterations)
                 }
             let keys = try mechanism.keys(ofSaltedPassword: salted)
-            var record = UserScramCredentialRecord()
-            record.name = Identifier(name)
-            record.mechanism = mechanism.rawValue
-            record.salt = salt
-            record.storedKey = keys.storedKey
-            record.serverKey = keys.serverKey
-            record.iterations = iterations
-            return record
+            return UserScramCredentialRecord(
+                name: Identifier(name), mechanism: mechanism.rawValue, salt: salt,
+                storedKey: keys.storedKey, serverKey: keys.serverKey, iterations: iterations)
         } catch {
             throw .failed(error.description)
         }
