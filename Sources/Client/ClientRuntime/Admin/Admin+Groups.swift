@@ -107,6 +107,14 @@ extension Admin {
         ).addingRebalances(in: group.unknownTaggedFields)
     }
 
+    /// Returns the entry of a response to a request for a single group. Throws if the response has no entry.
+    static func onlyGroup<Group>(in groups: [Group]) throws(ClientError) -> Group {
+        guard let group = groups.first else {
+            throw .rejected(.unknownServerError, message: "The response contains no group.")
+        }
+        return group
+    }
+
     private func classicGroup(
         _ id: Identifier, _ taggedFields: [RawTaggedField], at node: NodeDescription,
         within remaining: Duration
@@ -115,9 +123,7 @@ extension Admin {
         request.groups = [id]
         request.unknownTaggedFields = taggedFields
         let response = try await send(request, to: .node(node.id), within: remaining).message
-        guard let group = response.groups.first else {
-            throw .rejected(.unknownServerError, message: "The response contains no group.")
-        }
+        let group = try Self.onlyGroup(in: response.groups)
         try group.errorCode.check(group.errorMessage)
         // Before version 6, brokers report a nonexistent group as `Dead`.
         if group.groupState == "Dead", group.members.isEmpty {

@@ -77,11 +77,9 @@ extension Admin {
         entry.ops = limits.map { key, value in
             AlterClientQuotasRequest.OpData(key: key, value: value ?? 0, remove: value == nil)
         }
-        var request = AlterClientQuotasRequest()
-        request.entries = [entry]
-        let preparedRequest = request
+        let request = AlterClientQuotasRequest(entries: [entry])
         try await retrying("changing quotas") { remaining throws(ClientError) -> Void in
-            let response = try await send(preparedRequest, to: .controller, within: remaining)
+            let response = try await send(request, to: .controller, within: remaining)
                 .message
             for result in response.entries { try result.errorCode.check(result.errorMessage) }
         }

@@ -23,11 +23,9 @@ extension Admin {
     public func describeScramCredentials(
         of users: [Identifier]?
     ) async throws(ClientError) -> [(user: Identifier, credentials: [ScramCredentialInfo])] {
-        var request = DescribeUserScramCredentialsRequest()
-        request.users = users?.map { .init(name: $0) }
-        let preparedRequest = request
+        let request = DescribeUserScramCredentialsRequest(users: users?.map { .init(name: $0) })
         return try await retrying("describing SCRAM credentials") { remaining throws(ClientError) in
-            let response = try await send(preparedRequest, within: remaining).message
+            let response = try await send(request, within: remaining).message
             try response.errorCode.check(response.errorMessage)
             var found: [(user: Identifier, credentials: [ScramCredentialInfo])] = []
             for result in response.results where result.errorCode != .resourceNotFound {

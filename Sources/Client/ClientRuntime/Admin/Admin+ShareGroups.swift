@@ -19,16 +19,12 @@ extension Admin {
     ///
     /// - Throws: `rejected(groupIdNotFound)` if the group does not exist.
     public func describeShareGroup(_ id: Identifier) async throws(ClientError) -> GroupDescription {
-        var request = ShareGroupDescribeRequest()
-        request.groupIDs = [id]
-        let preparedRequest = request
+        let request = ShareGroupDescribeRequest(groupIDs: [id])
         return try await withShareGroupCoordinator(of: id, "describing share group \(id)") {
             node, remaining throws(ClientError) -> GroupDescription in
-            let response = try await send(preparedRequest, to: .node(node.id), within: remaining)
+            let response = try await send(request, to: .node(node.id), within: remaining)
                 .message
-            guard let group = response.groups.first else {
-                throw .rejected(.unknownServerError, message: "The response contains no group.")
-            }
+            let group = try Self.onlyGroup(in: response.groups)
             try group.errorCode.check(group.errorMessage)
             let members = group.members.map { member in
                 let assignment = member.assignment.topicPartitions.flatMap { topic in
@@ -53,16 +49,12 @@ extension Admin {
         var requested = DescribeShareGroupOffsetsRequest.DescribeShareGroupOffsetsRequestGroup()
         requested.groupID = id
         requested.topics = nil
-        var request = DescribeShareGroupOffsetsRequest()
-        request.groups = [requested]
-        let preparedRequest = request
+        let request = DescribeShareGroupOffsetsRequest(groups: [requested])
         return try await withShareGroupCoordinator(of: id, "reading offsets of share group \(id)") {
             node, remaining throws(ClientError) -> [TopicPartition: ShareOffset] in
-            let response = try await send(preparedRequest, to: .node(node.id), within: remaining)
+            let response = try await send(request, to: .node(node.id), within: remaining)
                 .message
-            guard let group = response.groups.first else {
-                throw .rejected(.unknownServerError, message: "The response contains no group.")
-            }
+            let group = try Self.onlyGroup(in: response.groups)
             try group.errorCode.check(group.errorMessage)
             var found: [TopicPartition: ShareOffset] = [:]
             for topic in group.topics {

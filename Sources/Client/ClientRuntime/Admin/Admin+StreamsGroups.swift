@@ -10,18 +10,14 @@ extension Admin {
     public func describeStreamsGroup(
         _ id: Identifier
     ) async throws(ClientError) -> StreamsGroupDescription {
-        var request = StreamsGroupDescribeRequest()
-        request.groupIDs = [id]
-        let preparedRequest = request
+        let request = StreamsGroupDescribeRequest(groupIDs: [id])
         do {
             return try await withCoordinator(of: id, "describing streams group \(id)") {
                 node, remaining throws(ClientError) -> StreamsGroupDescription in
                 let response = try await send(
-                    preparedRequest, to: .node(node.id), within: remaining
+                    request, to: .node(node.id), within: remaining
                 ).message
-                guard let group = response.groups.first else {
-                    throw .rejected(.unknownServerError, message: "The response contains no group.")
-                }
+                let group = try Self.onlyGroup(in: response.groups)
                 try group.errorCode.check(group.errorMessage)
                 return StreamsGroupDescription(group, coordinator: node)
             }

@@ -76,14 +76,12 @@ extension Admin {
     public func initProducerID(
         of id: Identifier, timeout: Duration
     ) async throws(ClientError) -> (id: ProducerID, epoch: Int16) {
-        var request = InitProducerIdRequest()
-        request.transactionalID = id
-        request.transactionTimeoutMs = Int32(clamping: timeout.inMilliseconds)
-        let preparedRequest = request
+        let request = InitProducerIdRequest(
+            transactionalID: id, transactionTimeoutMs: Int32(clamping: timeout.inMilliseconds))
         return try await withCoordinator(of: id, kind: .transaction, "initializing producer \(id)")
         {
             node, remaining throws(ClientError) -> (id: ProducerID, epoch: Int16) in
-            let response = try await send(preparedRequest, to: .node(node.id), within: remaining)
+            let response = try await send(request, to: .node(node.id), within: remaining)
                 .message
             try response.errorCode.check()
             return (ProducerID(response.producerID), response.producerEpoch)
