@@ -61,10 +61,7 @@ extension VoteRequest {
         partition.lastOffsetEpoch = vote.position.epoch.rawValue
         partition.lastOffset = vote.position.offset.rawValue
         partition.preVote = vote.isPreVote
-        var data = TopicData()
-        data.topicName = QuorumProtocol.topic
-        data.partitions = [partition]
-        topics = [data]
+        topics = [TopicData(topicName: QuorumProtocol.topic, partitions: [partition])]
     }
 
     /// The equivalent Raft request, or nil unless the request addresses exactly the metadata partition.
@@ -96,10 +93,7 @@ extension BeginQuorumEpochRequest {
         partition.voterDirectoryID = begin.voter?.directoryID.uuid ?? .zero
         partition.leaderID = begin.leader.rawValue
         partition.leaderEpoch = begin.term.rawValue
-        var data = TopicData()
-        data.topicName = QuorumProtocol.topic
-        data.partitions = [partition]
-        topics = [data]
+        topics = [TopicData(topicName: QuorumProtocol.topic, partitions: [partition])]
         leaderEndpoints = begin.endpoints.map(LeaderEndpoint.init)
     }
 
@@ -130,10 +124,7 @@ extension EndQuorumEpochRequest {
             candidate.candidateDirectoryID = $0.directoryID.uuid
             return candidate
         }
-        var data = TopicData()
-        data.topicName = QuorumProtocol.topic
-        data.partitions = [partition]
-        topics = [data]
+        topics = [TopicData(topicName: QuorumProtocol.topic, partitions: [partition])]
         leaderEndpoints = end.endpoints.map(LeaderEndpoint.init)
     }
 
@@ -224,10 +215,7 @@ extension FetchSnapshotRequest {
         partition.snapshotID.epoch = fetch.id.epoch.rawValue
         partition.position = fetch.position
         partition.replicaDirectoryID = fetch.replica.directoryID.uuid
-        var topic = TopicSnapshot()
-        topic.name = QuorumProtocol.topic
-        topic.partitions = [partition]
-        topics = [topic]
+        topics = [TopicSnapshot(name: QuorumProtocol.topic, partitions: [partition])]
     }
 
     package var quorumRequest: Raft.Request? {

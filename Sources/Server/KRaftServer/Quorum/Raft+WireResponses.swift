@@ -16,7 +16,23 @@ extension Raft.Response.KnownLeader {
     }
 
     fileprivate var leaderID: Int32 { leader?.rawValue ?? -1 }
+
+    /// Returns the leader's endpoint as the only element, or an empty array if the leader or its address is unknown.
+    fileprivate func nodeEndpoints<Node: WireNodeEndpoint>() -> [Node] {
+        guard let leader, let address else { return [] }
+        return [Node(nodeID: leader.rawValue, host: address.host, port: address.port)]
+    }
 }
+
+/// A node's endpoint, which several response types define with the same fields.
+private protocol WireNodeEndpoint {
+    init(nodeID: Int32, host: String, port: UInt16)
+}
+
+extension VoteResponse.NodeEndpoint: WireNodeEndpoint {}
+extension BeginQuorumEpochResponse.NodeEndpoint: WireNodeEndpoint {}
+extension EndQuorumEpochResponse.NodeEndpoint: WireNodeEndpoint {}
+extension FetchSnapshotResponse.NodeEndpoint: WireNodeEndpoint {}
 
 extension VoteResponse {
     package init(_ response: Raft.Response.VoteResponse, version: Int16) {
@@ -27,19 +43,8 @@ extension VoteResponse {
         partition.leaderEpoch = response.knownLeader.term.rawValue
         partition.voteGranted = response.isGranted
         if response.error == .inconsistentClusterId { errorCode = response.error }
-        var data = TopicData()
-        data.topicName = QuorumProtocol.topic
-        data.partitions = [partition]
-        topics = [data]
-        if version >= 1, let leader = response.knownLeader.leader,
-            let address = response.knownLeader.address
-        {
-            var node = NodeEndpoint()
-            node.nodeID = leader.rawValue
-            node.host = address.host
-            node.port = address.port
-            nodeEndpoints = [node]
-        }
+        topics = [TopicData(topicName: QuorumProtocol.topic, partitions: [partition])]
+        if version >= 1 { nodeEndpoints = response.knownLeader.nodeEndpoints() }
     }
 
     var quorumResponse: Raft.Response? {
@@ -62,19 +67,8 @@ extension BeginQuorumEpochResponse {
         partition.leaderID = response.knownLeader.leaderID
         partition.leaderEpoch = response.knownLeader.term.rawValue
         if response.error == .inconsistentClusterId { errorCode = response.error }
-        var data = TopicData()
-        data.topicName = QuorumProtocol.topic
-        data.partitions = [partition]
-        topics = [data]
-        if version >= 1, let leader = response.knownLeader.leader,
-            let address = response.knownLeader.address
-        {
-            var node = NodeEndpoint()
-            node.nodeID = leader.rawValue
-            node.host = address.host
-            node.port = address.port
-            nodeEndpoints = [node]
-        }
+        topics = [TopicData(topicName: QuorumProtocol.topic, partitions: [partition])]
+        if version >= 1 { nodeEndpoints = response.knownLeader.nodeEndpoints() }
     }
 
     var quorumResponse: Raft.Response? {
@@ -96,19 +90,8 @@ extension EndQuorumEpochResponse {
         partition.leaderID = response.knownLeader.leaderID
         partition.leaderEpoch = response.knownLeader.term.rawValue
         if response.error == .inconsistentClusterId { errorCode = response.error }
-        var data = TopicData()
-        data.topicName = QuorumProtocol.topic
-        data.partitions = [partition]
-        topics = [data]
-        if version >= 1, let leader = response.knownLeader.leader,
-            let address = response.knownLeader.address
-        {
-            var node = NodeEndpoint()
-            node.nodeID = leader.rawValue
-            node.host = address.host
-            node.port = address.port
-            nodeEndpoints = [node]
-        }
+        topics = [TopicData(topicName: QuorumProtocol.topic, partitions: [partition])]
+        if version >= 1 { nodeEndpoints = response.knownLeader.nodeEndpoints() }
     }
 
     var quorumResponse: Raft.Response? {
@@ -216,19 +199,8 @@ extension FetchSnapshotResponse {
         partition.size = response.size
         partition.position = response.position
         partition.unalignedRecords = bytes
-        var topic = TopicSnapshot()
-        topic.name = QuorumProtocol.topic
-        topic.partitions = [partition]
-        topics = [topic]
-        if version >= 1, let leader = response.knownLeader.leader,
-            let address = response.knownLeader.address
-        {
-            var node = NodeEndpoint()
-            node.nodeID = leader.rawValue
-            node.host = address.host
-            node.port = address.port
-            nodeEndpoints = [node]
-        }
+        topics = [TopicSnapshot(name: QuorumProtocol.topic, partitions: [partition])]
+        if version >= 1 { nodeEndpoints = response.knownLeader.nodeEndpoints() }
     }
 
     var quorumResponse: Raft.Response? {
