@@ -1,4 +1,5 @@
 internal import Balancing
+internal import Diagnostics
 internal import Model
 internal import TextFormats
 internal import ToolKit
@@ -40,8 +41,8 @@ enum BalancerReport {
         lines.append(
             plan.moves.isEmpty
                 ? "No \(layout.partitions.contains(where: \.isReassigning) ? "further " : "")partition needs to move."
-                : "The plan changes \(count(plan.moves.count, "partition")) and copies "
-                    + "\(count(plan.copiedReplicas, "replica")) (\(size(plan.copiedBytes))).")
+                : "The plan changes \(counted(plan.moves.count, "partition")) and copies "
+                    + "\(counted(plan.copiedReplicas, "replica")) (\(size(plan.copiedBytes))).")
         return lines + plan.obstacles.map { "Note: \($0)" }
     }
 
@@ -54,7 +55,7 @@ enum BalancerReport {
         }
         guard let first = affected.first else { return [] }
         return [
-            "Warning: min.insync.replicas exceeds the replication factor of \(count(affected.count, "partition")), "
+            "Warning: min.insync.replicas exceeds the replication factor of \(counted(affected.count, "partition")), "
                 + "such as \(first.name). Writes with acks=all are rejected while such a partition gains a replica. "
                 + "To avoid that, run martlet configs --alter --topic \(first.name.topic) --add-config "
                 + "min.insync.replicas=\(first.replicas.count), and likewise for other such topics."
@@ -92,7 +93,7 @@ enum BalancerReport {
     /// Returns one line about the balancer's progress.
     static func progress(_ state: BalancerState) -> String {
         let remaining =
-            "\(count(state.pendingMoves, "partition")) left (\(size(state.pendingBytes))), "
+            "\(counted(state.pendingMoves, "partition")) left (\(size(state.pendingBytes))), "
             + "\(state.moves.count) in progress."
         return [state.pendingMoves > 0 ? remaining : nil, state.detail].compactMap(\.self).joined(
             separator: " ")
@@ -115,10 +116,6 @@ enum BalancerReport {
             rows,
             widths: columns.map { column in TextTable.width(rows.map { $0[column] }, least: 0) + 1 }
         )
-    }
-
-    private static func count(_ number: Int, _ noun: String) -> String {
-        "\(number) \(noun)\(number == 1 ? "" : "s")"
     }
 
     private static func racks(in layout: ClusterLayout) -> [BrokerID: Identifier] {

@@ -77,13 +77,8 @@ struct ConsoleRecordFormat: Sendable {
     init(_ arguments: Arguments, _ host: ToolContext) throws(ToolFailure) {
         if let name = arguments.value("formatter") { formatter = try Formatter(name) }
         if case .schema = formatter { (keyDeserializer, valueDeserializer) = (.schema, .schema) }
-        var properties = Properties()
-        if let path = arguments.value("formatter-config") {
-            properties = try host.properties(ofFile: path)
-        }
-        for setting in arguments.values("formatter-property") {
-            do { try properties.override(setting) } catch { throw .failed("\(error)") }
-        }
+        var properties = try host.properties(
+            arguments, fileFlag: "formatter-config", overrideFlag: "formatter-property")
         for flag in ["key-deserializer", "value-deserializer"] {
             guard let name = arguments.value(flag) else { continue }
             properties[String(flag.map { $0 == "-" ? "." : $0 })] = name

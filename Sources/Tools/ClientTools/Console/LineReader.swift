@@ -31,13 +31,8 @@ struct LineFormat: Sendable {
     init() {}
 
     init(_ arguments: Arguments, _ host: ToolContext) throws(ToolFailure) {
-        var properties = Properties()
-        if let path = arguments.value("reader-config") {
-            properties = try host.properties(ofFile: path)
-        }
-        for setting in arguments.values("reader-property") {
-            do { try properties.override(setting) } catch { throw .failed("\(error)") }
-        }
+        let properties = try host.properties(
+            arguments, fileFlag: "reader-config", overrideFlag: "reader-property")
         for key in properties.keys {
             guard let value = properties[key] else { continue }
             let isOn = value.lowercased().filter { !$0.isWhitespace } == "true"

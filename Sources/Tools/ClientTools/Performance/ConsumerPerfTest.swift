@@ -126,18 +126,6 @@ struct ConsumerPerfRun: Sendable {
         }
     }
 
-    init(
-        targetRecordCount: Int64, timeout: Duration, interval: Duration, isDetailed: Bool,
-        date: DatePattern?, output: ToolOutput
-    ) {
-        self.targetRecordCount = targetRecordCount
-        self.timeout = timeout
-        self.interval = interval
-        self.isDetailed = isDetailed
-        self.date = date
-        self.output = output
-    }
-
     /// The maximum number of bytes per poll.
     private static let maxPollBytes = 8 << 20
 

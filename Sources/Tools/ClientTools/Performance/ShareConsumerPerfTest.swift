@@ -108,20 +108,6 @@ struct ShareConsumerPerfRun: Sendable {
     /// The poll timeout. It is short so that a member soon notices when the group has consumed the target record count.
     private static let pollTimeout = Duration.milliseconds(100)
 
-    init(
-        targetRecordCount: Int64, topic: Identifier, timeout: Duration, interval: Duration,
-        isDetailed: Bool,
-        date: DatePattern?, output: ToolOutput
-    ) {
-        self.targetRecordCount = targetRecordCount
-        self.topic = topic
-        self.timeout = timeout
-        self.interval = interval
-        self.isDetailed = isDetailed
-        self.date = date
-        self.output = output
-    }
-
     /// Runs all members until they have consumed `targetRecordCount` records in total or no record arrives within the
     /// timeout.
     func read(_ members: [Member], showsMembers: Bool) async throws(ToolFailure) {

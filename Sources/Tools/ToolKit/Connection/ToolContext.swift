@@ -68,6 +68,18 @@ public struct ToolContext: Sendable {
         do { return try Properties(parsing: text) } catch { throw .failed("\(path): \(error)") }
     }
 
+    /// Reads the properties file that `fileFlag` names, if any, and applies the `key=value` pairs of `overrideFlag`.
+    package func properties(
+        _ arguments: Arguments, fileFlag: String, overrideFlag: String
+    ) throws(ToolFailure) -> Properties {
+        var merged = Properties()
+        if let path = arguments.value(fileFlag) { merged = try properties(ofFile: path) }
+        for setting in arguments.values(overrideFlag) {
+            do { try merged.override(setting) } catch { throw .failed("\(error)") }
+        }
+        return merged
+    }
+
     /// Reads a node's properties file, resolves its config provider variables, and applies the JAAS file of
     /// `KAFKA_OPTS`.
     package func nodeProperties(ofFile path: String) throws(ToolFailure) -> Properties {
