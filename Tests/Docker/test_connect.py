@@ -9,7 +9,7 @@ OBJECT = "http://s3:8888/buckets/archive/topics/shop.public.orders/partition=0/s
 
 
 class PostgresToS3(ComposeTest):
-    def test_the_rows_of_the_table_reach_the_bucket(self):
+    def test_the_postgres_to_s3_example_copies_table_rows_to_the_bucket(self):
         self.up(os.path.join(ROOT, "docs", "examples", "postgres-to-s3", "compose.yaml"))
         self.wait_until("exited 0", "setup")
         self.wait_for(

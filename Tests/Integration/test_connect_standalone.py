@@ -160,7 +160,7 @@ class StandaloneWorkerTests(WorkerTestCase):
         self.wait_for(6000, lambda: len(lines_of(self.path("pipe.out"))))
         self.assertEqual(lines_of(self.path("pipe.out")), lines)
 
-    def test_each_rest_request_in_the_lifecycle_of_a_connector_takes_effect(self):
+    def test_the_rest_api_manages_a_connector_from_creation_to_deletion(self):
         name, path = "a/b c", "/connectors/a%2Fb%20c"
         request = {"name": name, "config": self.source("crud", extra="x"), "initial_state": "STOPPED"}
         self.assertEqual(self.expect(201, "POST", "/connectors", request)["type"], "source")

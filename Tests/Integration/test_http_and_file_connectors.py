@@ -94,7 +94,7 @@ class HTTPSink(SinkTestCase):
             self.assertEqual(self.worker.offset(name).get("kafka_offset", 0), 0)
         self.assertNotIn("hush", self.worker.log())
 
-    def test_the_worker_stops_while_a_request_hangs(self):
+    def test_the_worker_can_shut_down_while_a_request_of_the_http_sink_hangs(self):
         release = threading.Event()
         endpoint = self.endpoint(lambda _: release.wait() and None)
         self.addCleanup(release.set)
@@ -231,7 +231,7 @@ class HTTPSink(SinkTestCase):
             "errors.deadletterqueue.topic.name",
         )
 
-    def test_malformed_settings_are_rejected(self):
+    def test_the_http_sink_rejects_a_malformed_url_header_or_status_code(self):
         self.assert_rejected(self.config("t", "file:///etc/passwd"), "http.api.url")
         self.assert_rejected(self.config("t", "http://host", headers="no colon"), "name:value")
         self.assert_rejected(
@@ -283,7 +283,7 @@ class FileConnectors(SinkTestCase):
         self.create("endless", self.source("endless"))
         self.assertIn("exceeds", self.failure("endless"))
 
-    def test_paths_outside_the_allowed_directories_are_rejected(self):
+    def test_the_file_connectors_reject_paths_outside_the_allowed_directories(self):
         os.makedirs(self.files + "-sibling")
         os.symlink(self.worker.config, f"{self.files}/link")
         os.symlink(f"{self.directory}/missing", f"{self.files}/dangling")

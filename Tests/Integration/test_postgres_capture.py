@@ -420,7 +420,7 @@ class Streaming(CaptureTestCase):
         self.wait(lambda: self.reader.read("__debezium-heartbeat.options"), "a heartbeat")
         self.assertTrue(self.sql("SELECT n FROM other"))
 
-    def test_invalid_settings_are_rejected_with_their_cause(self):
+    def test_the_postgres_connector_rejects_invalid_settings_and_names_the_cause(self):
         self.prepare("invalid")
         for change, message in (
             ({"database.password": "wrong-secret"}, "password authentication failed"),

@@ -508,7 +508,7 @@ class S3Sink(SinkTestCase):
         self.wait_for_commit("ignoring", 1)
         self.assertNotIn("wrong-secret", self.worker.log())
 
-    def test_unsupported_and_incomplete_settings_are_rejected(self):
+    def test_the_s3_sink_rejects_unsupported_and_incomplete_settings(self):
         for settings, text in (
             ({"format_class": "io.confluent.connect.s3.format.parquet.ParquetFormat"}, "AvroFormat"),
             ({"s3_sse_customer_key": "k"}, "not supported"),

@@ -306,7 +306,7 @@ class SchemasTool(RegistryInBroker):
             self.rest.ok("POST", "/subjects/price/versions", {"schema": price(3)})["warnings"][0],
         )
 
-    def test_check_topic_tests_a_new_schema_against_the_records_in_the_topic(self):
+    def test_the_schemas_check_command_tests_a_new_schema_against_the_records_of_a_topic(self):
         def colors(*symbols):
             return json.dumps({"type": "enum", "name": "Color", "symbols": symbols})
 

@@ -291,7 +291,7 @@ class ServerScenarios(Scenarios):
         self.database.start()
         self.assert_ids("relay", [1, 2])
 
-    def test_deleting_a_source_cancels_its_query(self):
+    def test_deleting_a_sql_source_connector_cancels_its_running_query(self):
         self.source("slow", mode="bulk", query=f"SELECT {self.SLEEP}(600) AS slow_marker")
         eventually(lambda: self.database.sql(self.RUNNING), "the query to start")
         self.worker.delete("slow")

@@ -98,7 +98,7 @@ private final class FileSourceTask: SourceTask {
                         sourcePartition: partition, sourceOffset: ["position": .int64(position)],
                         record: record))
             } else {
-                guard records.isEmpty, try readMore() else { break }
+                guard records.isEmpty, try readNextChunk() else { break }
             }
         }
         if records.isEmpty { try context.sleep(for: Self.idleDelay) }
@@ -128,7 +128,7 @@ private final class FileSourceTask: SourceTask {
     }
 
     /// Reads more of the file into `unread`. Returns false at the end of the file, or if the file does not exist.
-    private func readMore() throws(ConnectError) -> Bool {
+    private func readNextChunk() throws(ConnectError) -> Bool {
         if file == nil { file = try path.open(.read) }
         guard let file else { return false }
         guard unread.count <= Self.lineSizeMax else {

@@ -56,7 +56,7 @@ package final class StreamsInstance {
     private(set) var state = ApplicationState.created
     private(set) var closeOptions = CloseOptions()
     private(set) var stopsApplication = false
-    /// True once the topology has been compared with the cluster's internal topics.
+    /// True once the instance has accepted its topology, so that its threads may join the group.
     private(set) var mayJoinGroup = false
     private var directory: StateDirectory?
     private var failure: (any Error)?

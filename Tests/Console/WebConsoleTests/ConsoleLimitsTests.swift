@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Web console: limits and algorithms")
 struct ConsoleLimitsTests {
-    @Test func `one user may run only half of the concurrent requests`() {
+    @Test func `one user may use at most half of the limit on concurrent requests`() {
         var limiter = RequestLimiter()
         let users: [Identifier?] = ["ann", "bob", nil]
         let admitted = users.map { user in (0..<9).count { _ in limiter.begin(.scan, by: user) } }

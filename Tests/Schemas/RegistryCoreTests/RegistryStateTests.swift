@@ -125,7 +125,7 @@ struct RegistryStateTests {
     }
 
     @Test(arguments: [nil, #"{"maxId":2147483647}"#, #"{"maxId":1}"#, "corrupt"])
-    func `the next registry write restores a highest schema ID that a forged record replaced`(
+    func `the next registry write repairs a forged record of the highest assigned schema ID`(
         value: String?
     )
         throws

@@ -179,7 +179,7 @@ struct MembershipTests {
     }
 
     @Test
-    func `an error status in a heartbeat response stops the instance once its timeout has passed`()
+    func `a heartbeat error status stops the instance if it outlasts the timeout for that status`()
         throws
     {
         // KIP-1071 defines the status codes, from STALE_TOPOLOGY (0) to ASSIGNMENT_DELAYED (5).

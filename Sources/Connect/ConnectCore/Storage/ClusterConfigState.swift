@@ -88,7 +88,7 @@ public struct ClusterConfigState: Sendable {
     /// Returns the tasks whose producers must be fenced before the connector's current tasks start (KIP-618).
     public func tasksToFence(of name: String) -> [Job] {
         let previous = fencedTaskCounts[name] ?? 0
-        // A single task fences its only predecessor by using the same transactional ID.
+        // If the old and the new configuration both have one task, reusing the transactional ID fences the old task.
         if previous == 1, connectors[name]?.tasks.count == 1 { return [] }
         return (0..<previous).map { Job(name, task: $0) }
     }

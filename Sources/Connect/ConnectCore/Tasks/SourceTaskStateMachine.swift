@@ -132,7 +132,7 @@ public struct SourceTaskStateMachine: Sendable {
         }
         agenda.append(.send(records[start...]))
         if boundary == .poll { agenda.append(.commit) }
-        // A task whose poll does not block must not occupy a processor.
+        // Sleep after an immediate empty poll, so that a task that never blocks does not spin on the CPU.
         if records.isEmpty, now - currentStepStart < .milliseconds(1) {
             agenda.append(.step(.sleep(.milliseconds(5))))
         }

@@ -7,7 +7,7 @@ public import ConnectAPI
 /// batches. Records are identified by tokens, which count up from zero in the order of submission.
 public struct SubmittedBatches: Sendable {
     private struct Batch {
-        /// The token that follows the token of the batch's last record.
+        /// The exclusive upper bound of the tokens of the batch's records.
         let end: UInt64
         var unacknowledged: Int
         var offsets: [SourcePartition: SourceOffset]

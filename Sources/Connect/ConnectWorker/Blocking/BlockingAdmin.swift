@@ -18,7 +18,7 @@ package struct BlockingAdmin: Sendable {
         (self.interruption, self.timeout) = (interruption, timeout)
     }
 
-    /// - Parameter operation: The words that complete "The worker could not".
+    /// - Parameter operation: A verb phrase for the error message, which starts with "The worker could not".
     package func perform<Output: Sendable>(
         _ operation: String, _ body: @escaping @Sendable (Admin) async throws -> Output
     ) throws(ConnectError) -> Output {

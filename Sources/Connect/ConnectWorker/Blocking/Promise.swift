@@ -58,7 +58,7 @@ extension Interruption {
 }
 
 extension LoopBound {
-    /// Starts an operation on the event loop, which passes its result to the given function.
+    /// Runs `start` on the event loop, and returns a promise that `start` resolves by calling its second argument.
     func promise<Output: Sendable>(
         of type: Output.Type = Output.self,
         _ start: @escaping @Sendable (Value, @escaping @Sendable (Output) -> Void) -> Void

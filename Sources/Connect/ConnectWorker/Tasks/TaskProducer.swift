@@ -9,7 +9,7 @@ internal import Ports
 ///
 /// After the first failure, the producer appends no further record, and its waiting methods throw.
 package final class TaskProducer: Sendable {
-    /// A record that Kafka has stored, or that was skipped if `position` is nil.
+    /// The outcome of one submitted record. `position` is where Kafka stored the record, or nil if it was skipped.
     typealias Receipt = (token: UInt64, position: RecordPosition?)
 
     struct Options {

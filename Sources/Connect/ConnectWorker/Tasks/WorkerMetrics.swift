@@ -41,7 +41,7 @@ enum TaskCounter: String, CaseIterable {
     }
 }
 
-/// The measurements of a task whose recent average and maximum are exported.
+/// The measurements of a task. The worker exports the recent average and maximum of each measurement.
 enum TaskStatistic: CaseIterable {
     case batchSize, commitTime, pollTime, putTime, transactionSize
 

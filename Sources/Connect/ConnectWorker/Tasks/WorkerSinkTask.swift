@@ -35,7 +35,7 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
         if setup.config[ConnectorSetting.topics].allSatisfy(\.isEmpty) {
             pattern = try PatternSubscription(
                 setup.config[ConnectorSetting.topicsPattern], client: client, services)
-            // A deleted topic remains subscribed until the next search.
+            // A deleted topic stays subscribed until the pattern is matched again, and must not be auto-created.
             settings.allowsAutoTopicCreation = false
         }
         consumer = TaskConsumer(client, settings, runtime: worker.nextRuntime())

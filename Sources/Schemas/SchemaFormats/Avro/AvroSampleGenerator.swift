@@ -11,7 +11,7 @@ struct AvroSampleGenerator {
 
     /// Returns a small value of the type, or nil if no value fits in the budget.
     mutating func sample(of id: AvroTypeID, depth: Int = 0) -> AvroValue? {
-        // A union prints the name of its branch, which can be long.
+        // A long type name costs more of the budget, because a sample of a union contains the name of its branch.
         budget -= 1 + types[id.index].label.utf8.count / 32
         guard budget > 0, depth < Self.depthMax else { return nil }
         switch types[id.index].kind {

@@ -121,7 +121,7 @@ public struct AvroField: Sendable {
 
     /// The default as the schema states it.
     var defaultJSON: JSONValue?
-    /// The amount that each use of `defaultValue` takes from a `AvroValueBudget`.
+    /// The amount that each use of `defaultValue` takes from an `AvroValueBudget`.
     var defaultCost = 0
     /// The sort order, unless it is `ascending`.
     var order: String?

@@ -75,7 +75,7 @@ public struct ProtobufSchema: ParsedSchema {
             throw PayloadError("The schema does not declare the message \(message.fullName).")
         }
         var writer = ProtobufWireWriter()
-        // A count of zero stands for the first message.
+        // The index list `[0]`, which selects the file's first message, is abbreviated to a single zero.
         for number in indexes == [0] ? [0] : [indexes.count] + indexes {
             writer.varint(Int64(number).zigZag)
         }

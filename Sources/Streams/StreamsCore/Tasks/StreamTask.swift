@@ -24,7 +24,7 @@ package final class StreamTask {
     private let quietInputTimeout: Int64?
     /// The wall-clock time and the stream time at which the task last processed a record.
     private var lastActivity: (wallClock: Int64, streamTime: Int64) = (0, -1)
-    /// The earliest wall-clock time at which a quiet input advances stream time.
+    /// The earliest wall-clock time at which the task advances stream time although no records arrive.
     private var nextQuietAdvance = Int64.max
     /// The stream time to which the wall clock last advanced the task during quiet input, or -1 if it never has.
     private var quietStreamTime: Int64 = -1

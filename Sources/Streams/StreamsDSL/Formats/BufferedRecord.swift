@@ -12,7 +12,7 @@ struct BufferedRecord {
     var new: [UInt8]?
     var bufferTime: Int64 = 0
 
-    /// The length that marks an old value that equals the prior value.
+    /// The special length that is encoded instead of the old value if the old value equals `prior`.
     private static var sameAsPrior: Int32 { -2 }
 
     /// Kafka's estimate of the entry's memory, without its key. The byte limit of a buffer refers to this number.

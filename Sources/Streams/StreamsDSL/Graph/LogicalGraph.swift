@@ -10,7 +10,7 @@ final class LogicalGraph {
     private(set) var nodes: [GraphNode] = []
     /// The names of the sources that must have the same partition count.
     private var copartitionGroups: [[String]] = []
-    /// The partition counts that the user chose, by the name of the repartition topic's source.
+    /// The partition counts that the user set for repartition topics. The key is the name of the source node.
     var explicitPartitions: [String: Int32] = [:]
     private var nextNumber = 0
     private var nextPriority = 0

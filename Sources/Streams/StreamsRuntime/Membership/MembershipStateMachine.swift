@@ -65,7 +65,7 @@ package struct MembershipStateMachine {
     private var nextOffsetReport = Instant.distantFuture
     private var hasSentOffsets = false
 
-    /// Creates a member that joins with `join`, which has its identity and its topology.
+    /// Creates a member. `join` is its first heartbeat request, with the member's identity and topology.
     package init(join: StreamsGroupHeartbeatRequest, options: RuntimeOptions, seed: UInt64) {
         self.join = join
         backoff = ExponentialBackoff(initial: .milliseconds(50), maximum: .seconds(1))

@@ -33,7 +33,7 @@ final class ManagedTask {
     var prepared: [InputOffset]?
     /// True if the task's input partitions have changed, so that it must commit and be opened again.
     var needsReopening = false
-    /// True once the stores have been compared with the IDs of all their changelog topics.
+    /// True once the topic IDs saved in the task's stores have been checked, to detect recreated changelogs.
     var hasCheckedTopicIDs = false
     /// The number of records to process before the thread checks its clock. The number shrinks if processing is slow.
     var sliceSize = 1

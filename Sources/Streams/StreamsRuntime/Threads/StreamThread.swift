@@ -232,7 +232,7 @@ final class StreamThread {
     private func prepareRecovery(from error: any Error) throws -> Bool {
         if let error = error as? StreamsError, (error.cause as? StateStoreError)?.kind == .corrupt {
             let isGlobal = error.taskID.subtopology < 0
-            // An active task can also have read a corrupt global store.
+            // The global state is always deleted, because a global store can also cause an active task's error.
             closeGlobalTask()
             try states.delete(states.globalID)
             if !isGlobal { try states.delete(error.taskID) }

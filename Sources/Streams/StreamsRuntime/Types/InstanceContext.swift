@@ -181,7 +181,7 @@ final class ThrottledLog {
         output(level, "\(prefix): \(message)")
     }
 
-    /// Writes a warning unless it is throttled. `subject` must come from a small set.
+    /// Writes a warning unless it is throttled. Use few distinct subjects, because the log keeps state for each.
     func warn(about subject: String, _ message: @autoclosure () -> String) {
         let entry = subjects[subject] ?? (.zero, 0)
         guard loop.now >= entry.next else {

@@ -282,7 +282,7 @@ final class ChangeDecoder {
             blocks: (writer.sourceField(source, table: table.name), order), extraHeaders: headers)
     }
 
-    /// Counts an event, and returns its `transaction` field.
+    /// Counts a change event in the current transaction, and returns the event's `transaction` field.
     private func transactionBlock(counting table: String) -> Value {
         guard var current = transaction.take() else { return .null }
         defer { transaction = current }

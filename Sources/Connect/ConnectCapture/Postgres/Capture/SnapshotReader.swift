@@ -7,7 +7,7 @@ internal import SQLClient
 /// The reader reads one row ahead, to mark a table's last row and to report the key at which a restart resumes.
 final class SnapshotReader {
     enum Step {
-        /// The reader has read a row of this size.
+        /// The reader has read a row. `bytes` is the size of the row.
         case row(bytes: Int)
         case waiting
         /// The chunk or the whole snapshot has been read, and the transaction has ended.

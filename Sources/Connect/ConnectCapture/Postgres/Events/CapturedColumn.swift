@@ -83,7 +83,7 @@ struct CapturedColumn {
 }
 
 extension PostgresSettings.Redaction {
-    /// True for hashing and truncation, which need the real value. A mask is the same for every value.
+    /// True if the redacted result depends on the column's value, as with hashing and truncation but not masking.
     var dependsOnValue: Bool { if case .mask = self { false } else { true } }
 
     func apply(to value: Value) throws -> Value {

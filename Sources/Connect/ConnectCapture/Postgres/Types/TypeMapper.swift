@@ -52,7 +52,7 @@ struct TypeMapper {
         return settings[PostgresKeys.includesUnknownTypes] ? (mode.schema, .unknown(mode)) : nil
     }
 
-    /// Returns the precision and the scale in the modifier of `numeric`, or nil if there is no modifier.
+    /// Decodes the precision and the scale from the type modifier of a `numeric` column, or returns nil if it has none.
     static func precisionAndScale(_ modifier: Int32) -> (precision: Int32, scale: Int32)? {
         modifier < 4 ? nil : ((modifier - 4) >> 16, (((modifier - 4) & 0x7FF) ^ 0x400) - 0x400)
     }

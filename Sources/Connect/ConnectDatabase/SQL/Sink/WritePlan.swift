@@ -182,7 +182,7 @@ final class WritePlan {
         return " ON CONFLICT (\(names.prefix(keyCount).joined(separator: ", "))) DO \(action)"
     }
 
-    /// Appends `column = value` for each index.
+    /// Appends `column = value` for each column whose position is in `indexes`.
     private func append(
         _ indexes: [Int], of row: [SQLValue], separator: String, to statement: inout SQLStatement
     ) {

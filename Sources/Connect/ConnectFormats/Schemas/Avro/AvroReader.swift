@@ -148,7 +148,7 @@ struct AvroReaderBuilder {
         }
         var defaultValue = fieldDefault
         if let json = annotations["connect.default"] {
-            defaultValue = try connectDefault(json, of: id)
+            defaultValue = try decodeDefault(json, of: id)
         } else if fieldDefault != nil, options.writesMetadata {
             builder.setParameter(AvroOptions.fieldDefault, "true")
         }
@@ -162,7 +162,7 @@ struct AvroReaderBuilder {
         return reader
     }
 
-    private mutating func connectDefault(_ json: JSONValue, of id: AvroTypeID) throws(ConnectError)
+    private mutating func decodeDefault(_ json: JSONValue, of id: AvroTypeID) throws(ConnectError)
         -> AvroValue
     {
         if let known = connectDefaults[id] { return known }

@@ -16,7 +16,7 @@ struct ProtobufReader {
         case enumeration(ProtobufEnum)
         /// A message that corresponds to the logical type of the schema.
         case logical
-        /// A wrapper message, whose only field has this kind.
+        /// A wrapper message, such as `Int32Value`. The associated value is the kind of its only field.
         case wrapper(ProtobufField.Kind)
         case elements(ProtobufReader)
         /// A map, with the reader of its entries as structs.

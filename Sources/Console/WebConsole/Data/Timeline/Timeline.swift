@@ -11,7 +11,7 @@ struct Timeline {
     private let limit: Int
     private let showsTopic: (Identifier) -> Bool
     private var events: [TimelineEvent] = []
-    /// The index of the oldest event about partitions, for each action and cause.
+    /// For each action and cause, the index of the partition event into which similar events are merged.
     private var mergeTargets: [String: Int] = [:]
 
     /// Creates an empty timeline. `showsTopic` returns true for the topics that events may name or count.

@@ -10,9 +10,9 @@ struct SchemaFacet: Hashable {
         case values(Int)
         case not, condition
         case allOf, anyOf, oneOf
-        /// All facets of a subschema that has several.
+        /// The conjunction of all facets of a subschema that has several facets.
         case conjunction
-        /// The types of a subschema that lists several.
+        /// The types of a subschema whose `type` keyword lists several types.
         case typeList
     }
 

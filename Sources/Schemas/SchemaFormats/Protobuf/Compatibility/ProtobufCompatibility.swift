@@ -143,7 +143,7 @@ struct ProtobufCompatibility {
         let (oldMessage, newMessage) = (writerTypes.message(of: old), readerTypes.message(of: new))
         let kind: String
         if let oldMessage, let newMessage, oldEntry == nil, newEntry == nil, old.kind == new.kind {
-            // A message may move to another file or package.
+            // A message that keeps its local name is the same message, even in another file or package.
             guard oldMessage.localName != newMessage.localName else {
                 return scheduleComparison(oldMessage, newMessage, path: "#/\(oldMessage.fullName)")
             }
