@@ -41,24 +41,24 @@ let sources: KeyValuePairs<String, [Target]> = [
         plugin("AssetGeneratorPlugin", runs: "asset-generator"),
     ],
     "Sources/Core": [
-        module("Bytes", uses: "CCRC", for: .speed),
-        module("Model", uses: "Bytes", for: .speed),
-        module("Ports", uses: "Model", for: .speed),
+        module("Bytes", uses: "CCRC", for: .dataPath),
+        module("Model", uses: "Bytes", for: .dataPath),
+        module("Ports", uses: "Model", for: .dataPath),
     ],
     "Sources/Formats": [
         module("TextFormats", uses: "Model"),
-        module("Serialization", uses: "TextFormats", for: .speed),
-        module("Wire", uses: "TextFormats", for: .speed).generatingWireCode(),
+        module("Serialization", uses: "TextFormats"),
+        module("Wire", uses: "TextFormats", for: .dataPath).generatingWireCode(),
         module("WireMessages", uses: "Wire").generatingWireCode(),
         module("InternalRecords", uses: "Wire").generatingWireCode(),
-        module("Compression", uses: "Bytes", "CLZ4", "CSnappy", "CZlib", "CZstd", for: .speed),
-        module("Records", uses: "Compression", "Model", for: .speed),
+        module("Compression", uses: "Bytes", "CLZ4", "CSnappy", "CZlib", "CZstd", for: .dataPath),
+        module("Records", uses: "Compression", "Model", for: .dataPath),
         module("Patterns", uses: "CPCRE2", "CRE2"),
         module("Cryptography", uses: "COpenSSL", "Model"),
-        module("SASL", uses: "Cryptography", "WireMessages", for: .buildTime),
+        module("SASL", uses: "Cryptography", "WireMessages", for: .size),
         module("Settings", uses: "TextFormats"),
-        module("Configuration", uses: "Settings", for: .buildTime),
-        module("Telemetry", uses: "TextFormats", for: .speed),
+        module("Configuration", uses: "Settings", for: .size),
+        module("Telemetry", uses: "TextFormats", for: .dataPath),
     ],
     "Sources/StateMachines": [
         module("Raft", uses: "TextFormats"),
@@ -66,34 +66,34 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("ClientMetrics", uses: "Compression", "Configuration", "Patterns"),
         module("Balancing", uses: "TextFormats"),
         module("Controller", uses: "Balancing", "ClientMetrics", "Metadata"),
-        module("Replication", uses: "Model", for: .speed),
-        module("ProducerState", uses: "Records", for: .speed),
+        module("Replication", uses: "Model", for: .dataPath),
+        module("ProducerState", uses: "Records", for: .dataPath),
         module("Groups", uses: "Metadata"),
         module("Transactions", uses: "Configuration", "InternalRecords"),
         module("Shares", uses: "Configuration", "InternalRecords"),
     ],
     "Sources/IO": [
-        module("LogStorage", uses: "Ports", "ProducerState", "TextFormats", for: .speed),
-        module("Platform", uses: "CPlatform", "Ports", for: .speed),
-        module("Networking", uses: "CTLS", "Platform", for: .speed),
-        module("HTTP", uses: "Ports", "Telemetry", for: .buildTime),
+        module("LogStorage", uses: "Ports", "ProducerState", "TextFormats", for: .dataPath),
+        module("Platform", uses: "CPlatform", "Ports", for: .dataPath),
+        module("Networking", uses: "CTLS", "Platform", for: .dataPath),
+        module("HTTP", uses: "Ports", "Telemetry", for: .size),
         module("HTTPClient", uses: "CCurl", "Networking"),
-        module("HTTPServer", uses: "CMicroHTTP", "HTTP", "Networking", for: .buildTime),
+        module("HTTPServer", uses: "CMicroHTTP", "HTTP", "Networking", for: .size),
         module("ChildSupervision", uses: "HTTPServer"),
         module("ObjectStore", uses: "Cryptography", "HTTP", "Platform"),
         module("TimeFormats", uses: "Platform", "TextFormats"),
         module("SQLClient", uses: "CSQL", "Platform"),
         module(
-            "IdentityProviders", uses: "CKerberos", "HTTPClient", "TextFormats", for: .buildTime),
+            "IdentityProviders", uses: "CKerberos", "HTTPClient", "TextFormats", for: .size),
     ],
     "Sources/Server": [
         module(
             "ServerCore", uses: "ClientMetrics", "LogStorage", "Metadata", "Replication", "SASL",
-            "Shares", "Telemetry", for: .speed),
+            "Shares", "Telemetry", for: .dataPath),
         module("KRaftServer", uses: "Controller", "Raft", "ServerCore"),
         module("LogManager", uses: "ServerCore"),
-        module("RequestPipeline", uses: "ServerCore", for: .speed),
-        module("Replicas", uses: "LogManager", "Transactions", for: .speed),
+        module("RequestPipeline", uses: "ServerCore", for: .dataPath),
+        module("Replicas", uses: "LogManager", "Transactions", for: .dataPath),
         module("Coordinators", uses: "Groups", "Replicas"),
         module("ClusterMembership", uses: "KRaftServer", "LogManager", "RequestPipeline"),
         module("RequestDispatch", uses: "ClusterMembership", "Coordinators"),
@@ -101,25 +101,24 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("Broker", uses: "HTTP", "KafkaAPIs"),
     ],
     "Sources/Client": [
-        module("ClientModel", uses: "Records", "SASL", for: .speed),
-        module("ClientCore", uses: "ClientModel", "InternalRecords", for: .speed),
-        module("ClientRuntime", uses: "ClientCore", "Ports", "Telemetry", for: .speed),
+        module("ClientModel", uses: "Records", "SASL"),
+        module("ClientCore", uses: "ClientModel", "InternalRecords"),
+        module("ClientRuntime", uses: "ClientCore", "Ports", "Telemetry"),
         module(
             "ClientSetup", uses: "ClientRuntime", "IdentityProviders", "Patterns", "Settings",
-            for: .buildTime),
-        module("MartletClient", uses: "ClientSetup", "Serialization", for: .speed),
+            for: .size),
+        module("MartletClient", uses: "ClientSetup", "Serialization"),
     ],
     "Sources/Simulation": [
         module("SimulatedIO", uses: "Ports", "Wire"),
         module("Simulation", uses: "Broker", "ClientRuntime", "SimulatedIO"),
     ],
     "Sources/Streams": [
-        module("StreamsCore", uses: "Patterns", "Serialization", for: .speed),
-        module("StreamsDSL", uses: "StreamsCore", for: .speed),
-        module("StreamsRuntime", uses: "ClientRuntime", "StreamsCore", for: .speed),
+        module("StreamsCore", uses: "Patterns", "Serialization"),
+        module("StreamsDSL", uses: "StreamsCore"),
+        module("StreamsRuntime", uses: "ClientRuntime", "StreamsCore"),
         module(
-            "MartletStreams", uses: "CRocksDB", "MartletClient", "StreamsDSL", "StreamsRuntime",
-            for: .speed),
+            "MartletStreams", uses: "CRocksDB", "MartletClient", "StreamsDSL", "StreamsRuntime"),
         module("MartletStreamsTesting", uses: "StreamsCore"),
         module("MartletStreamsSimulation", uses: "Simulation", "StreamsRuntime"),
     ],
@@ -129,26 +128,26 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("RegistryCore", uses: "ClientRuntime", "HTTP", "SchemaFormats"),
         module(
             "RegistryServer", uses: "ClientSetup", "Configuration", "HTTPServer", "RegistryCore",
-            for: .buildTime),
+            for: .size),
         module("MartletSchemas", uses: "RegistryClient", "Serialization"),
     ],
     "Sources/Connect": [
-        module("ConnectAPI", uses: "Settings", for: .speed),
-        module("ConnectFormats", uses: "ConnectAPI", "RegistryClient", "TimeFormats", for: .speed),
+        module("ConnectAPI", uses: "Settings"),
+        module("ConnectFormats", uses: "ConnectAPI", "RegistryClient", "TimeFormats"),
         module("ConnectorKit", uses: "ConnectAPI", "HTTPClient"),
         module("ConnectCore", uses: "ClientRuntime", "ConnectAPI", "HTTP"),
         module("ConnectWorker", uses: "ClientSetup", "ConnectCore", "HTTPServer", "SchemaFormats"),
         module("ConnectHTTP", uses: "ConnectFormats", "ConnectorKit"),
         module("ConnectFiles", uses: "ConnectFormats", "ConnectorKit", "ObjectStore"),
-        module("ConnectDatabase", uses: "ConnectFormats", "ConnectorKit", "SQLClient", for: .speed),
-        module("ConnectCapture", uses: "ConnectDatabase", "Cryptography", for: .speed),
+        module("ConnectDatabase", uses: "ConnectFormats", "ConnectorKit", "SQLClient"),
+        module("ConnectCapture", uses: "ConnectDatabase", "Cryptography"),
         module("ConnectMirror", uses: "Configuration", "ConnectWorker"),
         module(
             "MartletConnect", uses: "ConnectCapture", "ConnectFiles", "ConnectHTTP",
-            "ConnectMirror", for: .buildTime),
+            "ConnectMirror", for: .size),
     ],
     "Sources/Console": [
-        module("Diagnostics", uses: "ClientRuntime", "Platform", for: .buildTime),
+        module("Diagnostics", uses: "ClientRuntime", "Platform", for: .size),
         module(
             "WebConsole", uses: "Balancing", "ClientSetup", "Configuration", "Diagnostics",
             "HTTPServer",
@@ -157,13 +156,13 @@ let sources: KeyValuePairs<String, [Target]> = [
     ],
     "Sources/Tools": [
         module("ToolKit", uses: "ClientSetup", "Diagnostics", "Metadata", "TimeFormats"),
-        module("AdminTools", uses: "Balancing", "LogStorage", "ToolKit", for: .buildTime),
+        module("AdminTools", uses: "Balancing", "LogStorage", "ToolKit", for: .size),
         module("ClientTools", uses: "RegistryClient", "ToolKit"),
-        module("StorageTools", uses: "LogStorage", "RegistryServer", "ToolKit", for: .buildTime),
-        module("NodeTools", uses: "Balancing", "StorageTools", for: .buildTime),
+        module("StorageTools", uses: "LogStorage", "RegistryServer", "ToolKit", for: .size),
+        module("NodeTools", uses: "Balancing", "StorageTools", for: .size),
         module(
             "Tools", uses: "AdminTools", "ClientTools", "MartletConnect", "NodeTools", "WebConsole",
-            for: .buildTime),
+            for: .size),
     ],
     "Sources/Executables": [
         executable("martlet", uses: "Broker", "ChildSupervision", "Tools")
@@ -233,7 +232,7 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
         tests("ServerCoreTests"),
     ],
     "Tests/Client": [
-        executable("ClientBench", uses: "MartletClient", for: .speed),
+        executable("ClientBench", uses: "MartletClient"),
         executable("ClientScenarios", uses: "MartletClient", for: .buildTime),
         tests("ClientTests", uses: "ClientRuntime", "TestSupport"),
     ],
@@ -242,7 +241,7 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
     ],
     "Tests/Streams": [
         executable(
-            "StreamsScenarios", uses: "MartletStreams", "MartletStreamsTesting", for: .speed),
+            "StreamsScenarios", uses: "MartletStreams", "MartletStreamsTesting"),
         tests("StreamsDSLTests", uses: "MartletStreamsTesting"),
         tests("StreamsEngineTests", uses: "MartletStreams", "MartletStreamsTesting"),
         tests("StreamsRuntimeTests", uses: "MartletStreamsSimulation", "StreamsDSL"),
@@ -317,7 +316,7 @@ func targets(in tables: KeyValuePairs<String, [Target]>...) -> [Target] {
 }
 
 /// Returns a Swift module that has a documentation page `<name>.md`.
-func module(_ name: String, uses: Target.Dependency..., for goal: Optimization = .size) -> Target {
+func module(_ name: String, uses: Target.Dependency..., for goal: Optimization = .speed) -> Target {
     .target(name: name, dependencies: uses, exclude: ["\(name).md"], swiftSettings: settings(goal))
 }
 
@@ -326,7 +325,7 @@ func fixtures(_ name: String, uses: Target.Dependency...) -> Target {
     .target(name: name, dependencies: uses, swiftSettings: settings())
 }
 
-func executable(_ name: String, uses: Target.Dependency..., for goal: Optimization = .size)
+func executable(_ name: String, uses: Target.Dependency..., for goal: Optimization = .speed)
     -> Target
 {
     .executableTarget(name: name, dependencies: uses, swiftSettings: settings(goal))
@@ -375,26 +374,32 @@ extension Target {
 
 // MARK: - Compiler and linker settings
 
-/// How a release build compiles a module. Decision 0086 has the measurements behind the three levels.
+/// True for the quick profile, which `make quick` selects. The quick profile optimizes only the data path.
+var isQuickProfile: Bool { Context.environment["MARTLET_PROFILE"] == "quick" }
+
+/// How the release configuration compiles a module. Decision 0168 has the measurements.
 enum Optimization {
-    /// For code that runs for every record or every Produce and Fetch request. Other modules may inline it.
+    /// For the broker's code that runs for every Produce and Fetch request. Both profiles optimize this code.
+    case dataPath
+    /// The default. Only the release profile optimizes this code.
     case speed
-    /// The default. It compiles faster than `speed`, and no other module compiles its functions again.
+    /// For code that runs once per command, login or configuration change. The release profile makes this code small.
     case size
-    /// No optimization, for code that runs once per command, login or configuration change.
+    /// For code generators and test programs. No profile optimizes this code.
     case buildTime
 
     var flags: [String] {
-        switch self {
-        case .speed: ["-cross-module-optimization"]
-        case .size: ["-Osize", "-disable-cmo", "-no-emit-module-separately-wmo"]
-        case .buildTime: ["-Onone", "-assert-config", "Release", "-no-emit-module-separately-wmo"]
+        switch (self, isQuickProfile) {
+        case (.dataPath, _), (.speed, false): ["-cross-module-optimization"]
+        case (.size, false): ["-Osize", "-disable-cmo", "-no-emit-module-separately-wmo"]
+        case (.speed, true), (.size, true), (.buildTime, _):
+            ["-Onone", "-assert-config", "Release", "-no-emit-module-separately-wmo"]
         }
     }
 }
 
 /// Returns the compiler settings of all Swift targets.
-func settings(_ optimization: Optimization = .size) -> [SwiftSetting] {
+func settings(_ optimization: Optimization = .speed) -> [SwiftSetting] {
     [
         .swiftLanguageMode(.v6),
         .enableUpcomingFeature("ExistentialAny"),
@@ -404,6 +409,8 @@ func settings(_ optimization: Optimization = .size) -> [SwiftSetting] {
         .treatAllWarnings(as: .error),
         .unsafeFlags(
             ["-enforce-exclusivity=unchecked"] + optimization.flags, .when(configuration: .release)),
+        .define(
+            isQuickProfile ? "QUICK_PROFILE" : "RELEASE_PROFILE", .when(configuration: .release)),
     ]
 }
 

@@ -3,7 +3,7 @@ extension StructRenderer {
     /// the version lacks and tagged fields with their default value.
     func renderJSON(_ code: inout CodeWriter) {
         code.line()
-        code.line("@_optimize(none)")
+        code.line("@_optimize(size)")
         code.block("public func writeJSON(to json: inout JSONWriter, version: Int16)") { code in
             code.line("json.beginObject()")
             for field in fields {

@@ -21,13 +21,13 @@ struct StructRenderer {
         83...88,
     ]
 
-    /// The Swift attribute for the generated decoder and encoder: `@_optimize(none)` for administrative APIs, and
-    /// `@inline(never)` for all other messages. Both shorten release builds (decision 0086).
+    /// The Swift attribute for the generated decoder and encoder. The codecs of administrative APIs are optimized for
+    /// size, which keeps the binary small. No codec is copied into its callers.
     var codecAttribute: String {
         guard [.request, .response].contains(message.kind), let key = message.key,
             !Self.frequentAPIKeys.contains(where: { $0.contains(key) })
         else { return "@inline(never)" }
-        return "@_optimize(none)"
+        return "@inline(never) @_optimize(size)"
     }
 
     /// The qualified type name used in error messages.

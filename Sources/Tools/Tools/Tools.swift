@@ -117,7 +117,9 @@ public enum Tools {
         case "help", "--help", "-h":
             return help(words, on: host)
         case "version", "--version":
-            host.output.line("martlet \(ProductVersion.martlet) (Kafka \(ProductVersion.kafka))")
+            host.output.line(
+                "martlet \(ProductVersion.martlet) (Kafka \(ProductVersion.kafka)), "
+                    + "\(ProductVersion.profile) profile")
             return ExitCode.success
         default:
             break
