@@ -374,8 +374,8 @@ extension Target {
 
 // MARK: - Compiler and linker settings
 
-/// True for the quick profile, which `make quick` selects. The quick profile optimizes only the data path.
-var isQuickProfile: Bool { Context.environment["MARTLET_PROFILE"] == "quick" }
+/// Returns true for the quick profile, which `make quick` selects. The quick profile optimizes only the data path.
+func isQuickProfile() -> Bool { Context.environment["MARTLET_PROFILE"] == "quick" }
 
 /// How the release configuration compiles a module. Decision 0168 has the measurements.
 enum Optimization {
@@ -389,7 +389,7 @@ enum Optimization {
     case buildTime
 
     var flags: [String] {
-        switch (self, isQuickProfile) {
+        switch (self, isQuickProfile()) {
         case (.dataPath, _), (.speed, false): ["-cross-module-optimization"]
         case (.size, false): ["-Osize", "-disable-cmo", "-no-emit-module-separately-wmo"]
         case (.speed, true), (.size, true), (.buildTime, _):
@@ -410,7 +410,7 @@ func settings(_ optimization: Optimization = .speed) -> [SwiftSetting] {
         .unsafeFlags(
             ["-enforce-exclusivity=unchecked"] + optimization.flags, .when(configuration: .release)),
         .define(
-            isQuickProfile ? "QUICK_PROFILE" : "RELEASE_PROFILE", .when(configuration: .release)),
+            isQuickProfile() ? "QUICK_PROFILE" : "RELEASE_PROFILE", .when(configuration: .release)),
     ]
 }
 
