@@ -16,14 +16,15 @@ DEBUG_FLAGS := -Xswiftc -use-ld=lld $(if $(DEBUG_INFO),,-Xswiftc -gline-tables-o
 # With a static standard library, the binary starts in a millisecond and runs without a Swift installation.
 # The packages and the image are stripped, so debug information is generated only with DEBUG_INFO=1.
 RELEASE_FLAGS := -c release --static-swift-stdlib $(if $(DEBUG_INFO),,-debug-info-format none)
-# The CPU time of a clean release build. About a third of it is a chain of modules that cannot compile in parallel.
-RELEASE_CPU_SECONDS := 800
+# Package.swift selects the quick profile by MARTLET_PROFILE, which only the target `quick` sets (decision 0168).
+unexport MARTLET_PROFILE
+QUICK_BUILD := $(BUILD)/quick
 # LIBRARIES are the build dependencies. PACKAGES adds those of the tests and of MartletStreams.
-LIBRARIES := build-essential curl pkg-config zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libre2-dev \
+LIBRARIES := build-essential curl pkg-config python3 zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libre2-dev \
 	libssl-dev libedit-dev libpcre2-dev libkrb5-dev libcurl4-openssl-dev libmicrohttpd-dev libjs-chart.js \
 	libpq-dev libmariadb-dev libsqlite3-dev \
 	libprotobuf-dev libprotoc-dev
-PACKAGES = $(LIBRARIES) tzdata openssl kcat python3 python3-venv librdkafka-dev valgrind default-jdk-headless golang-go \
+PACKAGES = $(LIBRARIES) tzdata openssl kcat python3-venv librdkafka-dev valgrind default-jdk-headless golang-go \
 	krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit librocksdb-dev postgresql mariadb-server \
 	protobuf-compiler \
 	iproute2 golang-github-shopify-sarama-dev golang-github-confluentinc-confluent-kafka-go-dev \
@@ -51,7 +52,7 @@ EXTENDED_STAGES := counts seeds extended
 ACTIONLINT := $(BUILD)/actionlint/bin/actionlint
 BIOME := $(BUILD)/biome/bin/biome
 
-.PHONY: deps packages python java build debug-build test test-extended test-all unit seeds tested-binary integration \
+.PHONY: deps packages python java build quick quick-test debug-build test test-extended test-all unit seeds tested-binary integration \
 	conformance processes simulate simulate-soak simulate-mutants fuzz lint format bench failover-bench counts cluster \
 	debezium-bench librdkafka-suite interop upgrade-drill install install-files dist docker-image docker-test clean help \
 	coverage seaweedfs helm console-screenshots docs release-check kubernetes kubernetes-test
@@ -59,7 +60,7 @@ BIOME := $(BUILD)/biome/bin/biome
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{ printf "make %-16s %s\n", $$1, $$2 }' Makefile
 
-cluster install dist docker-image: PACKAGES = $(LIBRARIES)
+quick cluster install dist docker-image: PACKAGES = $(LIBRARIES)
 
 deps: packages python java seaweedfs helm ## install the build and test dependencies (Debian, Ubuntu)
 
@@ -146,12 +147,12 @@ $(BIOME):
 	  exit 1; \
 	fi
 
-build: packages ## build the release binary, .build/release/martlet; DEBUG_INFO=1 adds line numbers for backtraces
-	@if [ ! -e $(BUILD)/release/martlet ]; then \
-	  cores=$$(nproc); seconds=$$(($(RELEASE_CPU_SECONDS) * (cores + 2) / (3 * cores))); \
-	  echo "A clean release build takes about $$(((seconds + 59) / 60)) minutes on this machine (cores: $$cores)."; \
-	fi
+build: packages ## build the fully optimized release profile, .build/release/martlet; DEBUG_INFO=1 adds line numbers for backtraces
 	@$(SWIFT_BUILD) $(RELEASE_FLAGS) --product martlet
+
+quick: packages ## build the quick profile, .build/quick/martlet, which optimizes only the path of Produce and Fetch
+	@MARTLET_PROFILE=quick $(SWIFT_BUILD) $(RELEASE_FLAGS) --scratch-path $(QUICK_BUILD) --product martlet
+	@ln -sf release/martlet $(QUICK_BUILD)/martlet
 
 # One debug build serves `make lint` and all test stages. It contains the Swift tests and the executables.
 debug-build: packages
@@ -184,6 +185,9 @@ tested-binary: packages
 
 integration: tested-binary python java ## test real processes: kill -9, invalid input, the commands in the docs; TESTS=names
 	Tests/Integration/run $(TESTED) $(TESTS)
+
+quick-test: packages python quick ## run the commands of the README and of the quickstart on the quick profile
+	Tests/Integration/run $(QUICK_BUILD)/martlet test_readme.Readme test_readme.Quickstart test_readme.BuildProfile
 
 conformance: tested-binary python java ## test with unmodified third-party clients; TESTS=names
 	Tests/Conformance/run $(TESTED) $(PYTHON) $(TESTS)
@@ -292,8 +296,8 @@ upgrade-drill: build python ## run a rolling upgrade of three nodes from FROM=co
 	MARTLET_PREVIOUS_BINARY=$$tree/.build/release/martlet \
 	  Tests/Integration/run $(BUILD)/release/martlet test_upgrade
 
-cluster: build ## run three nodes in the foreground, starting at localhost:9092; Ctrl-C stops them
-	$(BUILD)/release/martlet up
+cluster: quick ## run three nodes in the foreground, starting at localhost:9092; Ctrl-C stops them
+	$(QUICK_BUILD)/martlet up
 
 install: build ## install the binary, Kafka's script names, config/server.properties, shell completion and man pages below PREFIX
 	$(MAKE) install-files INSTALLED=$(BUILD)/release/martlet

@@ -2,10 +2,12 @@
 #
 # BUILD_IMAGE needs Swift 6.3 and apt. BASE_IMAGE needs apt and the libraries of the same Debian release.
 #   docker build -f docker/Dockerfile -t martlet .
-ARG BUILD_IMAGE=swift:6.3-bookworm
+# PROFILE is quick, which compiles fastest, or release, which is fully optimized and is meant for production.
+ARG BUILD_IMAGE=swift:6.3.1-bookworm
 ARG BASE_IMAGE=debian:bookworm-slim
 
 FROM ${BUILD_IMAGE} AS build
+ARG PROFILE=quick
 WORKDIR /src
 # The pattern matches docker/.binary only while `make docker-image` provides a compiled binary there.
 COPY Makefile Package.swift docker/.binar[y] ./
@@ -15,9 +17,14 @@ COPY Tests Tests
 COPY docs/examples/streams docs/examples/streams
 COPY docs/examples/connect-worker/CounterWorker docs/examples/connect-worker/CounterWorker
 RUN if [ ! -x martlet ]; then \
-      apt-get update && apt-get install -y --no-install-recommends make \
-      && make build 'PACKAGES=$(LIBRARIES)' \
-      && install -s .build/release/martlet martlet \
+      case "$PROFILE" in \
+        quick) target=quick ;; \
+        release) target=build ;; \
+        *) echo "PROFILE must be quick or release, but is '$PROFILE'." >&2; exit 1 ;; \
+      esac \
+      && apt-get update && apt-get install -y --no-install-recommends make \
+      && make "$target" 'PACKAGES=$(LIBRARIES)' \
+      && install -s ".build/$PROFILE/martlet" martlet \
       && rm -rf .build; \
     fi
 

@@ -15,7 +15,7 @@ jobs:
     # .ci/run limits itself to 75 minutes. The rest is for pulling the image and uploading the logs.
     timeout-minutes: 90
     container:
-      image: swift:6.3-bookworm
+      image: swift:6.3.1-bookworm
       # The disk and network tests mount file systems and create network namespaces.
       options: --init --privileged
     steps:

@@ -19,18 +19,19 @@ jobs:
           - { architecture: amd64, runner: ubuntu-24.04 }
           - { architecture: arm64, runner: ubuntu-24.04-arm }
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 45
+    timeout-minutes: 90
     # The binary links against the libraries of Debian 12, which is also the base of the image.
-    container: swift:6.3-bookworm
+    container: swift:6.3.1-bookworm
     steps:
       - name: Install make
         run: apt-get update -qq && apt-get install -y -qq --no-install-recommends make
       - uses: actions/checkout@v4
       - run: make dist
-      - name: Install the package and check that its version matches the tag
+      - name: Install the package and check its version and its build profile
         run: |
           apt-get install -y ./.build/dist/*.deb
           test "v$(martlet version | cut -d ' ' -f 2)" = "$GITHUB_REF_NAME"
+          martlet version | grep 'release profile$'
       - uses: actions/upload-artifact@v4
         with:
           name: dist-${{ matrix.architecture }}

@@ -87,13 +87,13 @@ class Page(unittest.TestCase):
         scratch = tempfile.TemporaryDirectory(prefix="martlet-readme-")
         self.addCleanup(scratch.cleanup)
         self.directory = scratch.name
-        # Imitate a clone of the repository, so that `export PATH=$PWD/.build/release:$PWD/.venv/bin:$PATH` finds the
+        # Imitate a clone of the repository, so that `export PATH=$PWD/.build/quick:$PWD/.venv/bin:$PATH` finds the
         # binary under test and this interpreter.
-        os.makedirs(os.path.join(self.directory, ".build", "release"))
-        os.symlink(BINARY, os.path.join(self.directory, ".build", "release", "martlet"))
+        os.makedirs(os.path.join(self.directory, ".build", "quick"))
+        os.symlink(BINARY, os.path.join(self.directory, ".build", "quick", "martlet"))
         os.symlink(sys.prefix, os.path.join(self.directory, ".venv"))
         os.symlink(os.path.join(ROOT, "docs"), os.path.join(self.directory, "docs"))
-        self.path = "export PATH=$PWD/.build/release:$PATH\n"
+        self.path = "export PATH=$PWD/.build/quick:$PATH\n"
 
     def background(self, arguments, **more):
         """Starts a process group that is killed when the test ends. Returns the process and its output file's path."""

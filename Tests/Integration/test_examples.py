@@ -125,7 +125,7 @@ class OrdersPage(ExamplePage):
             env={**os.environ, "BOOTSTRAP": servers, "LISTEN": f"127.0.0.1:{BASE + 95}"},
         )
         self.wait_for("order service", process, output, lambda: is_served(BASE + 95))
-        printed = self.shell("export PATH=$PWD/.build/release:$PATH\n" + on_our_ports(send_request))
+        printed = self.shell("export PATH=$PWD/.build/quick:$PATH\n" + on_our_ports(send_request))
         self.assertIn('"order": "a-1", "verdict": "confirmed"', printed)
         self.assertIn('"order": "a-2", "verdict": "refused"', printed)
         self.assertRegex(printed, r"confirmations\s+payment-status\s+\d\s")

@@ -10,7 +10,7 @@ import unittest
 import urllib.error
 import urllib.request
 
-from cluster import ROOT
+from cluster import BINARY, ROOT
 from pages import BASE, LIMIT, Page, blocks, on_our_ports
 
 
@@ -40,7 +40,7 @@ class Readme(Page):
         first, second = blocks("README.md")["A cluster in one command"]
         self.assertEqual(first, "make cluster")
         plan = self.plan(first.split()[1])
-        self.assertEqual(plan.splitlines()[-1], ".build/release/martlet up")
+        self.assertEqual(plan.splitlines()[-1], ".build/quick/martlet up")
 
         process = self.up(BASE)
         printed = self.shell(on_our_ports(second))
@@ -64,7 +64,7 @@ class Readme(Page):
         self.assertEqual(count, 1)
         with open(os.path.join(self.directory, "cluster-configs", "single.properties"), "w") as file:
             file.write(config)
-        script = "export PATH=$PWD/.build/release:$PATH\n" + block
+        script = "export PATH=$PWD/.build/quick:$PATH\n" + block
         process, output = self.background(["bash", "-euo", "pipefail", "-c", script])
 
         def responses(path):
@@ -98,6 +98,15 @@ class Readme(Page):
             (path,) = glob.glob(os.path.join(ROOT, "Tests", "*", f"{module}.py"))
             with open(path) as file:
                 self.assertRegex(file.read(), rf"(?s)class {suite}\(.*def {test}\(")
+
+
+class BuildProfile(unittest.TestCase):
+    def test_the_version_names_the_profile_of_the_build_directory(self):
+        printed = subprocess.run([BINARY, "version"], capture_output=True, text=True, check=True, timeout=LIMIT).stdout
+        # A binary that was copied out of its build directory may have any profile.
+        built = re.search(r"/\.build/(?:[\w-]+-linux-gnu/)?(debug|quick|release)/", BINARY)
+        profile = built[1] if built else "(debug|quick|release)"
+        self.assertRegex(printed, rf"^martlet [\d.]+ \(Kafka [\d.]+\), {profile} profile\n$")
 
 
 class Quickstart(Page):

@@ -3,9 +3,11 @@
 import contextlib
 import glob
 import io
+import json
 import math
 import os
 import pathlib
+import subprocess
 import sys
 import tempfile
 import time
@@ -15,6 +17,7 @@ from cluster import ROOT
 
 sys.path.append(os.path.join(ROOT, "Tests", "Runner"))
 
+import build_progress
 import jobs
 import priorities
 import release_check
@@ -111,6 +114,73 @@ class Results(unittest.TestCase):
         skipping = job(status="ok", skipped=["test_a: a server is not installed"])
         self.assertEqual(stages.report([skipping], 0, skips_fail=False), 0)
         self.assertEqual(stages.report([skipping], 0, skips_fail=True), 1)
+
+
+class BuildProgress(unittest.TestCase):
+    def setUp(self):
+        scratch = tempfile.TemporaryDirectory(prefix="martlet-progress-")
+        self.addCleanup(scratch.cleanup)
+        self.directory = pathlib.Path(scratch.name)
+        # The name, the share of the product's work in percent, the optimization flags and the dependencies.
+        table = [
+            ("Low", 10, ["-O", "-Onone"], []),
+            ("Hot", 60, ["-O"], ["Low"]),
+            ("Cold", 20, ["-Onone"], ["Low"]),
+            ("program", 10, ["-Onone"], ["Low", "Hot", "Cold"]),
+            ("Unrelated", 50, ["-O"], ["Low"]),
+        ]
+        description = {"swiftCommands": {}, "targetDependencyMap": {}}
+        for name, percent, flags, dependencies in table:
+            work_per_byte = build_progress.OPTIMIZED_WORK_PER_BYTE if flags == ["-O"] else 1
+            source = self.directory / f"{name}.swift"
+            source.write_bytes(bytes((percent * 10_000 - build_progress.WORK_PER_MODULE) // work_per_byte))
+            description["swiftCommands"][name] = {"moduleName": name, "sources": [str(source)], "otherArguments": flags}
+            description["targetDependencyMap"][name] = dependencies
+        self.description = self.directory / "x86_64-unknown-linux-gnu" / "release" / "description.json"
+        self.description.parent.mkdir(parents=True)
+        self.description.write_text(json.dumps(description))
+        self.progress = build_progress.Progress()
+
+    def line_after(self, *compiled, seconds):
+        for name in compiled:
+            self.progress.consume(f"[7/9] Compiling {name} File.swift")
+        options = ["-c", "release", "-Xswiftc", "-g", "--scratch-path", str(self.directory), "--product", "program"]
+        return self.progress.describe(build_progress.read_modules(options), seconds)
+
+    def test_the_fraction_weighs_the_modules_of_the_product_by_size_and_optimization(self):
+        self.assertEqual(self.line_after(seconds=20), "0:20 elapsed, 0 % done")
+        self.assertEqual(self.line_after("Low", "Hot", seconds=420), "7:00 elapsed, 70 % done, about 3 min left")
+        self.assertEqual(self.line_after("program", seconds=600), "10:00 elapsed, 99 % done, less than a minute left")
+
+    def test_the_remaining_time_grows_when_the_machine_is_slower(self):
+        self.assertIn("about 9 min left", self.line_after("Low", seconds=60))
+        self.assertIn("about 27 min left", self.line_after(seconds=180))
+
+    def test_the_fraction_does_not_decrease_when_generated_code_adds_work(self):
+        self.assertIn("70 % done", self.line_after("Low", "Hot", seconds=60))
+        (self.directory / "Cold.swift").write_bytes(bytes(5_000_000))
+        self.assertIn("70 % done", self.line_after(seconds=80))
+
+    def test_an_up_to_date_module_counts_as_done_but_does_not_raise_the_measured_speed(self):
+        self.assertEqual(self.line_after("Cold", seconds=120), "2:00 elapsed, 30 % done, about 7 min left")
+
+    def test_an_incomplete_build_description_does_not_fail_the_build(self):
+        self.description.write_text('{"swiftCommands": {')
+        self.assertEqual(self.line_after(seconds=20), "0:20 elapsed, planning the build")
+
+    def test_a_failed_build_shows_its_errors_but_not_its_steps(self):
+        swift = self.directory / "swift"
+        swift.write_text("#!/bin/sh\nprintf '[1/2] Compiling Low File.swift\\nerror: first\\nerror: last'\nexit 1\n")
+        swift.chmod(0o755)
+        done = subprocess.run(
+            [os.path.join(ROOT, "Tests", "Runner", "swift-build"), self.directory / "log"],
+            env={**os.environ, "PATH": f"{self.directory}:{os.environ['PATH']}"},
+            capture_output=True,
+            text=True,
+            timeout=60,
+        )
+        self.assertEqual((done.returncode, done.stdout), (1, "error: first\nerror: last"))
+        self.assertIn("[1/2] Compiling Low", (self.directory / "log").read_text())
 
 
 class ReleaseCheck(unittest.TestCase):
