@@ -23,7 +23,7 @@ QUICK_BUILD := $(BUILD)/quick
 LIBRARIES := build-essential curl pkg-config python3 zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libre2-dev \
 	libssl-dev libedit-dev libpcre2-dev libkrb5-dev libcurl4-openssl-dev libmicrohttpd-dev libjs-chart.js \
 	libpq-dev libmariadb-dev libsqlite3-dev \
-	libprotobuf-dev libprotoc-dev
+	libprotobuf-dev libprotoc-dev libmimalloc-dev
 PACKAGES = $(LIBRARIES) tzdata openssl kcat python3-venv librdkafka-dev valgrind default-jdk-headless golang-go \
 	krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit librocksdb-dev postgresql mariadb-server \
 	protobuf-compiler \
@@ -150,8 +150,10 @@ $(BIOME):
 build: packages ## build the fully optimized release profile, .build/release/martlet; DEBUG_INFO=1 adds line numbers for backtraces
 	@$(SWIFT_BUILD) $(RELEASE_FLAGS) --product martlet
 
+# The compiler runs about 6 % faster with the mimalloc allocator. The binary does not use mimalloc.
 quick: packages ## build the quick profile, .build/quick/martlet, which optimizes only the path of Produce and Fetch
-	@MARTLET_PROFILE=quick $(SWIFT_BUILD) $(RELEASE_FLAGS) --scratch-path $(QUICK_BUILD) --product martlet
+	@MARTLET_PROFILE=quick LD_PRELOAD=libmimalloc.so \
+	  $(SWIFT_BUILD) $(RELEASE_FLAGS) --scratch-path $(QUICK_BUILD) --product martlet
 	@ln -sf release/martlet $(QUICK_BUILD)/martlet
 
 # One debug build serves `make lint` and all test stages. It contains the Swift tests and the executables.

@@ -377,6 +377,15 @@ extension Target {
 /// Returns true for the quick profile, which `make quick` selects. The quick profile optimizes only the data path.
 func isQuickProfile() -> Bool { Context.environment["MARTLET_PROFILE"] == "quick" }
 
+/// Returns the flags that shorten the quick build. The compiler then generates one LLVM module for each Swift module
+/// instead of one for each file, and does not verify its own intermediate code.
+func profileFlags() -> [String] {
+    guard isQuickProfile() else { return [] }
+    return ["-enable-single-module-llvm-emission", "-disable-llvm-verify"].flatMap {
+        ["-Xfrontend", $0]
+    }
+}
+
 /// How the release configuration compiles a module. Decision 0168 has the measurements.
 enum Optimization {
     /// For the broker's code that runs for every Produce and Fetch request. Both profiles optimize this code.
@@ -408,7 +417,8 @@ func settings(_ optimization: Optimization = .speed) -> [SwiftSetting] {
         .strictMemorySafety(),
         .treatAllWarnings(as: .error),
         .unsafeFlags(
-            ["-enforce-exclusivity=unchecked"] + optimization.flags, .when(configuration: .release)),
+            ["-enforce-exclusivity=unchecked"] + optimization.flags + profileFlags(),
+            .when(configuration: .release)),
         .define(
             isQuickProfile() ? "QUICK_PROFILE" : "RELEASE_PROFILE", .when(configuration: .release)),
     ]
