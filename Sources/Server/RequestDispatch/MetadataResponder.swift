@@ -51,12 +51,14 @@ package final class MetadataResponder {
                 connection.recordTopicUse(TopicID(topic.topicID))
             }
         }
-        let leaders = shard.context.node.disconnectedLeaders.current(at: shard.context.loop.now)
-            .filter { leader in
+        var leaders = shard.context.node.disconnectedLeaders.current(at: shard.context.loop.now)
+        if !leaders.isEmpty {
+            leaders = leaders.filter { leader in
                 response.topics.contains {
                     $0.partitions.contains { $0.leaderID == leader.rawValue }
                 }
             }
+        }
         guard !leaders.isEmpty, delayed.count < Self.delayedMax else {
             scope.context.respond(response)
             return

@@ -43,9 +43,21 @@ package struct RequestScope {
     package func request<Request: RequestMessage>(
         _ type: Request.Type = Request.self
     ) throws(DecodeError) -> Request {
-        if let authorizedRequest, let authorized = authorizedRequest as? Request {
-            return authorized
-        }
+        guard let authorizedRequest else { return try decodeBody() }
+        return try cast(authorizedRequest)
+    }
+
+    /// Returns `authorized` if it is a `Request`, and otherwise decodes the body. This is a separate function because
+    /// the cast looks up type metadata on entry, which requests without authorization do not need.
+    @inline(never)
+    private func cast<Request: RequestMessage>(
+        _ authorized: any RequestMessage
+    ) throws(DecodeError) -> Request {
+        if let request = authorized as? Request { return request }
+        return try decodeBody()
+    }
+
+    private func decodeBody<Request: RequestMessage>() throws(DecodeError) -> Request {
         // Each entry takes at least one byte, so a small body cannot reach a limit on entries.
         guard context.body.count > RequestEntryLimits.comparedMax else {
             var reader = ByteReader(context.body)

@@ -134,7 +134,9 @@ public final class RequestContext: Sendable {
     /// Encodes `response` on the caller's event loop and sends it. `version` defaults to the version of the request.
     /// The response's throttle time is raised to `requestThrottleTime`.
     public func respond(_ response: some ResponseMessage, version: Int16? = nil) {
-        var response = responseFilter?.by.apply(response) ?? response
+        // Optional chaining would look up the metadata of an optional type for every response.
+        var response = response
+        if let responseFilter { response = responseFilter.by.apply(response) }
         if let quota {
             response.throttleTimeMs = max(
                 response.throttleTimeMs, Int32(clamping: quota.throttleTime.inMilliseconds))

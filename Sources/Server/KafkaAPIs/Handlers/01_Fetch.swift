@@ -144,7 +144,7 @@ enum FetchHandler {
             }
         }
         // Put this shard last, so that the other shards read their partitions in parallel with it.
-        var parts = shard.context.node.byShard(found, \.key)
+        var parts = shard.context.node.byShard(found)
         if let localIndex = parts.firstIndex(where: { $0.shard == shard.context.index }) {
             parts.append(parts.remove(at: localIndex))
         }

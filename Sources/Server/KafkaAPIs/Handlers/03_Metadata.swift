@@ -87,16 +87,9 @@ enum MetadataHandler {
         let listener = context.listener.name
         var response = MetadataResponse()
         response.clusterID = shard.context.node.clusterID
-        response.controllerID = shard.context.advertisedController(on: listener).rawValue
-        for broker in shard.context.image.advertisedBrokers {
-            guard let endpoint = broker.endpoint(of: listener) else { continue }
-            var entry = MetadataResponse.MetadataResponseBroker()
-            entry.nodeID = broker.id.rawValue
-            entry.host = endpoint.host
-            entry.port = Int32(endpoint.port)
-            entry.rack = broker.rack
-            response.brokers.append(entry)
-        }
+        let advertised = advertisedBrokers(on: listener, shard.context)
+        response.controllerID = advertised.controller.rawValue
+        response.brokers = advertised.brokers
         if request.includeClusterAuthorizedOperations, (8...10).contains(context.version) {
             response.clusterAuthorizedOperations = access.clusterOperations
         }
@@ -105,7 +98,8 @@ enum MetadataHandler {
             includesOperations: request.includeTopicAuthorizedOperations, access: access)
         if let requested = request.topics, context.version >= 1 || !requested.isEmpty {
             var uniqueKeys: Set<RequestedTopicKey> = []
-            for topic in requested where uniqueKeys.insert(RequestedTopicKey(topic)).inserted {
+            for topic in requested
+            where requested.count == 1 || uniqueKeys.insert(RequestedTopicKey(topic)).inserted {
                 response.topics.append(builder.topic(topic, failures))
             }
         } else {
@@ -114,6 +108,30 @@ enum MetadataHandler {
             }
         }
         return response
+    }
+
+    /// Returns the broker list of a listener, which is built once for each metadata image.
+    private static func advertisedBrokers(
+        on listener: String, _ context: ShardContext
+    ) -> AdvertisedBrokerList {
+        if let cached = context.advertisedBrokerLists.first(where: { $0.listener == listener }) {
+            return cached
+        }
+        var brokers: [MetadataResponse.MetadataResponseBroker] = []
+        for broker in context.image.advertisedBrokers {
+            guard let endpoint = broker.endpoint(of: listener) else { continue }
+            var entry = MetadataResponse.MetadataResponseBroker()
+            entry.nodeID = broker.id.rawValue
+            entry.host = endpoint.host
+            entry.port = Int32(endpoint.port)
+            entry.rack = broker.rack
+            brokers.append(entry)
+        }
+        let list = AdvertisedBrokerList(
+            listener: listener, brokers: brokers,
+            controller: context.advertisedController(on: listener))
+        context.advertisedBrokerLists.append(list)
+        return list
     }
 }
 

@@ -7,6 +7,8 @@ public enum InternalTopics {
     public static let shareState: Identifier = "__share_group_state"
 
     public static func contains(_ name: Identifier) -> Bool {
-        name == offsets || name == transactions || name == shareState
+        // Every Produce request calls this function, and the first byte rules out most names.
+        guard name.utf8.first == UInt8(ascii: "_") else { return false }
+        return name == offsets || name == transactions || name == shareState
     }
 }

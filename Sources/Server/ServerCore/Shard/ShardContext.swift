@@ -3,6 +3,22 @@ public import Metadata
 public import Model
 public import Ports
 internal import Telemetry
+public import WireMessages
+
+/// The brokers and the controller that Metadata responses advertise on one listener.
+public final class AdvertisedBrokerList {
+    public let listener: String
+    public let brokers: [MetadataResponse.MetadataResponseBroker]
+    public let controller: BrokerID
+
+    public init(
+        listener: String, brokers: [MetadataResponse.MetadataResponseBroker], controller: BrokerID
+    ) {
+        self.listener = listener
+        self.brokers = brokers
+        self.controller = controller
+    }
+}
 
 /// The state that all components of one event loop share: the loop, the node, and the current metadata and settings.
 ///
@@ -14,7 +30,11 @@ public final class ShardContext {
     public let nodeID: BrokerID
     public let metrics: ShardMetrics
     /// The metadata as last published to this loop.
-    public var image = MetadataImage()
+    public var image = MetadataImage() {
+        didSet { advertisedBrokerLists.removeAll() }
+    }
+    /// The broker lists that Metadata responses have derived from `image`, at most one for each listener.
+    public var advertisedBrokerLists: [AdvertisedBrokerList] = []
     /// The ACL authorizer, or nil if authorization is disabled.
     public var authorizer: Authorizer?
 
