@@ -245,11 +245,14 @@ format: python $(BIOME) ## format the Swift, Python and JavaScript code
 	$(BIOME) format --write
 	swift format --in-place --parallel --recursive Package.swift Sources Tests docs/examples/streams
 
-bench: build python ## measure speed and memory; QUICK=1 ONLY=parts CELL=word RUNS=n AGAINST=host:port,… AGAINST_PIDS=… KAFKA_HOME=… DEBEZIUM_HOME=…
-	@$(SWIFT_BUILD) $(RELEASE_FLAGS) --product ClientBench
-	@$(SWIFT_BUILD) $(RELEASE_FLAGS) --product PlannerBench
-	@$(SWIFT_BUILD) $(RELEASE_FLAGS) --product StreamsScenarios
-	KAFKA_HOME='$(KAFKA_HOME)' Tests/Bench/run $(BUILD)/release/martlet $(PYTHON) --output $(BUILD)/bench $(if $(QUICK),--quick) \
+# The comparison with Apache Kafka (ONLY=kafka) needs no other executable than martlet.
+bench: $(if $(BINARY),,build) python java ## measure speed and memory; QUICK=1 ONLY=parts CELL=word RUNS=n BINARY=… AGAINST=host:port,… KAFKA_HOME=… DEBEZIUM_HOME=…
+	@for product in $(if $(filter kafka,$(ONLY)),,ClientBench PlannerBench StreamsScenarios); do \
+	  $(SWIFT_BUILD) $(RELEASE_FLAGS) --product $$product; \
+	done
+	KAFKA_HOME='$(KAFKA_HOME)' Tests/Bench/run $(abspath $(or $(BINARY),$(BUILD)/release/martlet)) $(PYTHON) \
+	  --output $(BUILD)/bench $(if $(QUICK),--quick) \
+	  $(if $(WARM_UP),--warm-up '$(WARM_UP)') $(if $(TRIALS),--trials '$(TRIALS)') \
 	  $(if $(ONLY),--only '$(ONLY)') $(if $(CELL),--cell '$(CELL)') $(if $(RUNS),--runs '$(RUNS)') \
 	  $(if $(STREAMS_SCALE),--streams-scale '$(STREAMS_SCALE)') $(if $(STATE_MB),--state-mb '$(STATE_MB)') \
 	  $(if $(AGAINST),--against '$(AGAINST)') $(if $(AGAINST_PIDS),--against-pids '$(AGAINST_PIDS)')
@@ -260,8 +263,8 @@ debezium-bench: $(if $(BINARY),,build) python ## change data capture against Deb
 	  KAFKA_HOME='$(KAFKA_HOME)' DEBEZIUM_HOME='$(DEBEZIUM_HOME)' PYTHONPATH=Tests/Integration \
 	  $(PYTHON) Tests/Interop/debezium_bench.py $(if $(QUICK),--rows 50000 --rounds 1)
 
-failover-bench: $(if $(BINARY),,build) python java ## failover per partition, 3 faults x 3 clients; TRIALS=n JOBS=n FAULTS=… CLIENTS=… BINARY=…
-	MARTLET_BINARY=$(abspath $(or $(BINARY),$(BUILD)/release/martlet)) PYTHONDONTWRITEBYTECODE=1 \
+failover-bench: $(if $(BINARY),,build) python java ## failover per partition; KAFKA_HOME=… adds Apache Kafka; TRIALS=n JOBS=n FAULTS=… CLIENTS=… BINARY=…
+	MARTLET_BINARY=$(abspath $(or $(BINARY),$(BUILD)/release/martlet)) PYTHONDONTWRITEBYTECODE=1 KAFKA_HOME='$(KAFKA_HOME)' \
 	  $(PYTHON) Tests/Integration/client_failover.py $(if $(TRIALS),--trials $(TRIALS)) $(if $(JOBS),--jobs $(JOBS)) \
 	  $(if $(FAULTS),--faults $(FAULTS)) $(if $(CLIENTS),--clients $(CLIENTS))
 

@@ -19,6 +19,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "Integration"))
 sys.path.insert(0, HERE)
 
+import apache_kafka  # noqa: E402
 import client_bench  # noqa: E402
 import console_bench  # noqa: E402
 import counts  # noqa: E402
@@ -29,7 +30,7 @@ import registry  # noqa: E402
 import streams  # noqa: E402
 from cells import BASE, CELLS  # noqa: E402
 from curves import curves  # noqa: E402
-from loads import ComparisonCluster, MartletCluster, catch_up, count, measure, send  # noqa: E402
+from loads import ComparisonCluster, MartletCluster, count, measure_on_new_topic  # noqa: E402
 from plot import picture  # noqa: E402
 from programs import Programs  # noqa: E402
 from report import Report  # noqa: E402
@@ -67,8 +68,6 @@ PARTS = {
 }
 QUICK = ("loads", "start", "idle")
 WORKLOAD_SECONDS = (3, 4)
-# A page-cache fetch run is invalid if more than this fraction came from disk. It is tried at most ATTEMPTS times.
-FROM_DISK_MAX, ATTEMPTS = 0.005, 3
 
 
 class Loads:
@@ -91,7 +90,7 @@ class Loads:
         with MartletCluster(load.nodes) as ours:
             for turn in range(self.options.runs):
                 for side in filter(None, (ours, theirs)):
-                    figures.setdefault(side.name, []).append(self._validated_run(cell, load, side, turn))
+                    figures.setdefault(side.name, []).append(self._run(cell, load, side, turn))
         for run, more in zip(figures[ours.name], [count(load, self.programs)] if load.way != "catch-up" else []):
             run |= more
         for name, runs in figures.items():
@@ -99,32 +98,10 @@ class Loads:
         if theirs:
             self.report.ratio(cell.name, *figures.values())
 
-    def _validated_run(self, cell, load, side, turn):
-        """Runs a cell, and retries if a fetch that should hit the page cache read from disk.
-
-        Some kernels evict cached pages within seconds even though memory is free (DAMON).
-        """
-        for attempt in range(ATTEMPTS):
-            figures = self._run(cell, load, side, f"{turn}-{attempt}")
-            if load.way != "fetch" or load.cold or figures.get("from disk", 0) <= FROM_DISK_MAX:
-                break
-            then = "retrying" if attempt + 1 < ATTEMPTS else "keeping the result"
-            print(f"{cell.name}: {figures['from disk']:.1%} of a run came from the disk; {then}", flush=True)
-        return figures
-
     def _run(self, cell, load, side, turn):
-        topic = f"bench-{os.getpid()}-{CELLS.index(cell)}-{turn}"
-        side.create(topic, load)
-        try:
-            if load.way == "catch-up":
-                return catch_up(side, load, topic)
-            if load.way == "fetch":
-                send(replace(load, way="produce", client="martlet", clients=1), side.servers, topic, self.programs)
-            if load.cold:
-                side.evict(topic)
-            figures = measure(side, load, topic, self.programs)
-        finally:
-            side.delete(topic)
+        figures = measure_on_new_topic(side, load, f"bench-{os.getpid()}-{CELLS.index(cell)}-{turn}", self.programs)
+        if load.way == "catch-up":
+            return figures
         if load.rate == 0 and "s/GB" in figures:
             way = "replicas" if load.durable and load.replication > 1 else load.way
             figures["floor"] = figures["s/GB"] / self.programs.floor(way, 500)
@@ -156,6 +133,8 @@ def plan(options):
             for name, (part, first, more) in PARTS.items()
             if name in chosen
         ]
+    if "kafka" in chosen:
+        tasks += apache_kafka.plan(options)
     return tasks
 
 
@@ -177,7 +156,7 @@ def perform(tasks, report):
 
 def read_options():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--only", type=lambda text: text.split(","), help=f"parts: loads, {', '.join(PARTS)}")
+    parser.add_argument("--only", type=lambda text: text.split(","), help=f"parts: loads, kafka, {', '.join(PARTS)}")
     parser.add_argument("--cell", default="", help="run only the workloads whose name contains this text")
     parser.add_argument("--runs", type=int, help="runs per workload (default: 3, or 1 with --quick)")
     parser.add_argument("--quick", action="store_true", help="run the workloads and the short benchmarks once")
@@ -190,12 +169,17 @@ def read_options():
     )
     parser.add_argument("--streams-scale", type=float, default=1, help="factor for the input size of `streams`")
     parser.add_argument("--state-mb", type=int, default=1000, help="megabytes of local state in `streams-recovery`")
+    parser.add_argument("--warm-up", type=int, default=300, help="seconds of warm-up for each cluster in `kafka`")
+    parser.add_argument("--kafka-scale", type=float, default=1, help="factor for the record counts of `kafka`")
+    parser.add_argument("--trials", type=int, default=5, help="failover trials per fault in `kafka`, or 0 for none")
     parser.add_argument("--output", help="directory for results.json and results.svg")
     options = parser.parse_args()
     options.runs = options.runs or (1 if options.quick else 3)
-    unknown = set(options.only or []) - {"loads", *PARTS}
+    unknown = set(options.only or []) - {"loads", "kafka", *PARTS}
     if unknown:
         parser.error(f"there is no part {', '.join(unknown)}")
+    if "kafka" in (options.only or []) and (reason := apache_kafka.missing_prerequisite()):
+        parser.error(f"the comparison with Apache Kafka cannot run: {reason}")
     return options
 
 

@@ -28,6 +28,10 @@ class Load:
     clients: int = 1
     # Whether the log is evicted from the page cache first, so that fetches read from disk.
     cold: bool = False
+    # Whether the client connects with TLS. Only Martlet's perf tools and the clusters of apache_kafka.py support this.
+    tls: bool = False
+    # The duration of each transaction in milliseconds, or 0 for no transactions. Only Martlet's perf tools support this.
+    transaction_ms: int = 0
 
     @property
     def volume(self):
@@ -96,4 +100,25 @@ CELLS = [
     _cell("fetch, from the disk", way="fetch", cold=True),
     _cell("a follower catches up", way="catch-up", nodes=3, replication=3),
     *map(_echo, (1_000, 5_000, 20_000, 50_000)),
+]
+
+
+def _replicated(name, **changes):
+    return _cell(f"3 nodes, acks=all, {name}", nodes=3, replication=3, acks="all", **changes)
+
+
+_STEADY_ECHO = {"way": "echo", "client": "librdkafka", "rate": 5_000, "linger": 1, "records": 20_000}
+
+# The workloads of the comparison with Apache Kafka.
+KAFKA_CELLS = [
+    _cell("produce, 1 KiB records"),
+    _cell("produce, 100 B records", size=100, records=4_000_000),
+    _cell("fetch", way="fetch"),
+    _cell("produce over TLS", tls=True),
+    _cell("fetch over TLS", way="fetch", tls=True),
+    _replicated("not synced", records=400_000),
+    _replicated("synced", records=400_000, durable=True),
+    _replicated("transactions of 100 ms", records=400_000, transaction_ms=100),
+    _replicated("end to end, not synced", **_STEADY_ECHO),
+    _replicated("end to end, synced", durable=True, **_STEADY_ECHO),
 ]

@@ -1,5 +1,6 @@
 """Runs one workload against a cluster, and collects the client's results and the brokers' resource usage."""
 
+import contextlib
 import json
 import os
 import re
@@ -24,12 +25,15 @@ from usage import (
 
 LIMIT = 150  # seconds for one load
 REQUESTS = "kafka_network_requestmetrics_requests_total"
+# A page-cache fetch run is invalid if more than this fraction came from disk. It is tried at most ATTEMPTS times.
+FROM_DISK_MAX, ATTEMPTS = 0.005, 3
 
 
 class MartletCluster:
     """A Martlet cluster of the build under test, created for one cell."""
 
     name = "martlet"
+    tls_endpoint = None
 
     def __init__(self, nodes, counter=None, port_base=None):
         """`counter` is the path of counted.so. If it is given, every node counts its allocations."""
@@ -82,6 +86,7 @@ class ComparisonCluster:
     """An external cluster for comparison. Its resource usage is measured only if local process IDs are given."""
 
     cluster = None
+    tls_endpoint = None
 
     def __init__(self, servers, pids):
         self.name, self.servers, self.pids = servers, servers, pids
@@ -109,13 +114,19 @@ class ComparisonCluster:
     delete = MartletCluster.delete
 
 
-def send(load, servers, topic, programs):
-    """Runs the workload's client. Returns the duration, latency percentiles, and throughput over time in MB/s."""
+def send(load, servers, topic, programs, tls_endpoint=None):
+    """Runs the workload's client. Returns the duration, latency percentiles, and throughput over time in MB/s.
+
+    A TLS workload connects to `tls_endpoint`, which holds the bootstrap servers and the client's properties file.
+    """
     if load.client == "librdkafka":
         return _by_librdkafka(load, servers, topic, programs)
     if load.client == "none":
         return _by_ready_batches(load, servers, topic)
-    return _by_swift_consumer(load, servers, topic) if load.way == "fetch" else _by_swift_producer(load, servers, topic)
+    connection = ["--bootstrap-server", servers]
+    if load.tls:
+        connection = ["--bootstrap-server", tls_endpoint[0], "--command-config", tls_endpoint[1]]
+    return (_by_swift_consumer if load.way == "fetch" else _by_swift_producer)(load, connection, topic)
 
 
 def _by_ready_batches(load, servers, topic):
@@ -164,18 +175,19 @@ def _by_librdkafka(load, servers, topic, programs):
     return json.loads(done.stdout)
 
 
-def _by_swift_producer(load, servers, topic):
+def _by_swift_producer(load, connection, topic):
     properties = {
         "acks": load.acks,
         "batch.size": load.batch,
         "linger.ms": load.linger,
         "compression.type": load.compression,
-        "enable.idempotence": "false",
+        "enable.idempotence": str(load.transaction_ms > 0).lower(),
     }
+    transactions = ["--transactional-id", topic, "--transaction-duration-ms", str(load.transaction_ms)]
     done = run(
         "producer-perf-test",
-        "--bootstrap-server",
-        servers,
+        *connection,
+        *(transactions if load.transaction_ms else []),
         "--topic",
         topic,
         "--num-records",
@@ -197,11 +209,10 @@ def _by_swift_producer(load, servers, topic):
     }
 
 
-def _by_swift_consumer(load, servers, topic):
+def _by_swift_consumer(load, connection, topic):
     done = run(
         "consumer-perf-test",
-        "--bootstrap-server",
-        servers,
+        *connection,
         "--topic",
         topic,
         "--num-records",
@@ -215,6 +226,36 @@ def _by_swift_consumer(load, servers, topic):
     return {"seconds": float(megabytes) / float(rate), "percentiles": {}, "timeline": []}
 
 
+@contextlib.contextmanager
+def prepared_topic(side, load, topic, programs):
+    """Creates the workload's topic, fills the topic if the workload fetches, and deletes the topic on exit."""
+    side.create(topic, load)
+    try:
+        if load.way == "fetch":
+            send(replace(load, way="produce", client="martlet", clients=1, tls=False), side.servers, topic, programs)
+        if load.cold:
+            side.evict(topic)
+        yield
+    finally:
+        side.delete(topic)
+
+
+def measure_on_new_topic(side, load, topic_prefix, programs):
+    """Runs the workload on a new topic, and retries if a fetch that should hit the page cache read from disk.
+
+    Some kernels evict cached pages within seconds even though memory is free (DAMON).
+    """
+    for attempt in range(ATTEMPTS):
+        topic = f"{topic_prefix}-{attempt}"
+        with prepared_topic(side, load, topic, programs):
+            figures = catch_up(side, load, topic) if load.way == "catch-up" else measure(side, load, topic, programs)
+        if load.way != "fetch" or load.cold or figures.get("from disk", 0) <= FROM_DISK_MAX:
+            break
+        then = "retrying" if attempt + 1 < ATTEMPTS else "keeping the result"
+        print(f"{side.name}: {figures['from disk']:.1%} of a fetch run came from the disk; {then}", flush=True)
+    return figures
+
+
 def measure(side, load, topic, programs):
     """Runs the workload once, and returns the figures for one row of the table."""
     for pid in side.pids:
@@ -225,10 +266,10 @@ def measure(side, load, topic, programs):
         prefault_memory(load.volume * load.replication)
     # Create the partitions' files first, so that a fixed-rate workload does not measure their creation.
     if load.rate:
-        send(replace(load, way="produce", records=1), side.servers, topic, programs)
+        send(replace(load, way="produce", records=1), side.servers, topic, programs, side.tls_endpoint)
     read = sum(map(read_from_disk, side.pids))
     before, machine = [cpu(pid) for pid in side.pids], machine_times()
-    done = send(load, side.servers, topic, programs)
+    done = send(load, side.servers, topic, programs, side.tls_endpoint)
     used = sum(cpu(pid) - start for pid, start in zip(side.pids, before)) if side.pids else None
     copies = load.clients if load.way == "fetch" else 1
     figures = {f"p{name}": ms for name, ms in done["percentiles"].items()}

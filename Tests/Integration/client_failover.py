@@ -1,7 +1,9 @@
 """Measures failover as real producers experience it: the longest gap between acknowledgements of the failed leader's partition.
 
-Each trial starts a new three-node cluster and a producer, and then kills, freezes or cuts off a leader. Trials run side
-by side. `make failover-bench` prints the table that docs/testing.md publishes.
+Each fault has its own three-node cluster, and the clusters run side by side. A trial starts one producer of each client,
+and then kills, freezes, shuts down or cuts off a leader. The node rejoins the cluster before the next trial. If
+KAFKA_HOME is set, the same trials also run against Apache Kafka. `make failover-bench` prints the table that
+docs/testing.md publishes.
 
 The producers in Producers/ take the arguments BOOTSTRAP TOPIC PARTITIONS [SETTING=VALUE ...]. They send one record to
 each partition every 20 ms and print "PARTITION ok" or "PARTITION ERROR" for each result.
@@ -11,6 +13,7 @@ import argparse
 import atexit
 import collections
 import concurrent.futures
+import contextlib
 import functools
 import json
 import os
@@ -24,14 +27,22 @@ import tempfile
 import threading
 import time
 
-import bridged_cluster
-import java_client
-from checker import longest_gap
-from cluster import PORT_BASE, Cluster
+from confluent_kafka.admin import AdminClient
+
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "Interop"))
+
+import bridged_cluster  # noqa: E402
+import distribution  # noqa: E402
+import java_client  # noqa: E402
+from checker import longest_gap  # noqa: E402
+from cluster import PORT_BASE, Cluster  # noqa: E402
+from mixed_cluster import KAFKA, MARTLET, DefaultSettingsCluster, wait_until  # noqa: E402
 
 PRODUCERS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "Producers")
 GO_PATH = "/usr/share/gocode"
-FAULTS = {"kill": "kill -9", "freeze": "SIGSTOP", "cut": "cut off from its peers"}
+FAULTS = {"kill": "kill -9", "freeze": "SIGSTOP", "shutdown": "controlled shutdown", "cut": "cut off from its peers"}
+# The faults that also run against Kafka. Only Martlet nodes can run in the network namespaces that "cut" needs.
+KAFKA_FAULTS = ("kill", "freeze", "shutdown")
 # Each client's program and settings. The first three use their defaults.
 CLIENTS = {
     "librdkafka": ("librdkafka", []),
@@ -42,6 +53,8 @@ CLIENTS = {
     "java-3s": ("java", ["request.timeout.ms=3000"]),
     "sarama-3s": ("sarama", ["Net.ReadTimeout=3s"]),
 }
+# The default clients of a comparison with Kafka.
+KAFKA_CLIENTS = ("librdkafka", "java")
 # A cluster uses three ports in each of three blocks of a hundred.
 PORTS_PER_JOB = 3
 JOBS_MAX = 30
@@ -113,114 +126,202 @@ class ProducerProcess:
         self.reader.join()
 
 
-def measure(fault, command, settings, partitions, port_base):
-    """Runs one trial in this process."""
-    with (bridged_cluster.BridgedCluster if fault == "cut" else Cluster)(port_base=port_base) as cluster:
+def make_cluster(implementation, fault, port_base):
+    if implementation == KAFKA:
+        return DefaultSettingsCluster(KAFKA, port_base=port_base)
+    return (bridged_cluster.BridgedCluster if fault == "cut" else Cluster)(port_base=port_base)
+
+
+def inject_fault(cluster, fault, victim):
+    node = cluster.nodes[victim]
+    if fault == "cut":
+        cluster.cut_off(victim)
+    else:
+        {"kill": node.kill, "freeze": node.pause, "shutdown": node.terminate}[fault]()
+
+
+def revert_fault(cluster, fault, victim, topic):
+    """Brings the failed node back, and waits until the node has rejoined every ISR of `topic`."""
+    node = cluster.nodes[victim]
+    if fault == "cut":
+        cluster.reconnect(victim)
+    elif fault == "freeze":
+        node.resume()
+    else:
+        node.start()
+    node.wait_ready()
+    # The failed node may still have its old metadata, in which it is in sync.
+    survivor = next(number for number in cluster.nodes if number != victim)
+    admin = AdminClient({"bootstrap.servers": f"{cluster.host(survivor)}:{cluster.port(survivor)}", "log_level": 0})
+
+    def is_in_sync():
+        partitions = admin.list_topics(topic, timeout=10).topics[topic].partitions.values()
+        return all(len(partition.isrs) == cluster.size for partition in partitions)
+
+    wait_until(f"node {victim} to rejoin the ISRs of {topic}", is_in_sync)
+
+
+def run_trial(cluster, fault, commands, topic, partitions, prefers_controller):
+    """Fails one leader of a new topic. Returns the number of the failed node and the result of each client.
+
+    `commands` maps each client to its command and its settings. `prefers_controller` selects whether the failed leader
+    is also the active controller, if the topic has such a leader.
+    """
+    cluster.create_topic(topic, partitions)
+    with contextlib.ExitStack() as running:
+        producers = {}
+        for client, (command, settings) in commands.items():
+            producers[client] = ProducerProcess(
+                [*command, cluster.bootstrap, topic, str(partitions), *settings],
+                os.path.join(cluster.directory, f"{client}.log"),
+            )
+            running.callback(producers[client].stop)
+        for client, producer in producers.items():
+            assert producer.wait_for(partitions, 0, time.monotonic() + GAP_MAX), f"{client} did not start"
+        # librdkafka has a one-second timer. The fault must not be in phase with it.
+        time.sleep(1 + random.random())
+        leaders = [cluster.leader(topic, partition) for partition in range(partitions)]
+        controller = cluster.controller()
+        victim = random.choice([node for node in leaders if (node == controller) == prefers_controller] or leaders)
+        began = time.monotonic()
+        inject_fault(cluster, fault, victim)
+        # A controlled shutdown may take longer than SETTLED.
+        settled = max(began + SETTLED, time.monotonic())
+        for producer in producers.values():
+            producer.wait_for(partitions, settled, began + GAP_MAX)
+        ended = time.monotonic()
+    results = {}
+    for client, producer in producers.items():
+        gaps = [(leader, longest_gap(producer.acknowledged[p], began, ended)) for p, leader in enumerate(leaders)]
+        results[client] = {
+            "gap": max(gap for leader, gap in gaps if leader == victim),
+            "others": max((gap for leader, gap in gaps if leader != victim), default=0),
+            "failed": len(producer.errors),
+            "errors": sorted(set(producer.errors)),
+            "was_controller": victim == controller,
+        }
+    return victim, results
+
+
+def measure(implementation, fault, commands, trials, partitions, port_base):
+    """Runs the trials of one fault on one cluster in this process. Returns the list of results of each client."""
+    results = {client: [] for client in commands}
+    # The active controller fails in every third trial. Only a single trial selects its leader at random, so that
+    # two series of trials are comparable.
+    first_controller_trial = random.randrange(3) if trials == 1 else 1
+    with make_cluster(implementation, fault, port_base) as cluster:
         cluster.start()
-        cluster.create_topic("failover", partitions, 3)
-        producer = ProducerProcess(
-            [*command, cluster.bootstrap, "failover", str(partitions), *settings],
-            os.path.join(cluster.directory, "producer.log"),
-        )
-        try:
-            assert producer.wait_for(partitions, 0, time.monotonic() + GAP_MAX), "the producer did not start"
-            # librdkafka has a one-second timer. The fault must not be in phase with it.
-            time.sleep(1 + random.random())
-            leaders = [cluster.leader("failover", partition) for partition in range(partitions)]
-            victim = random.choice(leaders)
-            was_controller = cluster.controller() == victim
-            began = time.monotonic()
-            if fault == "cut":
-                cluster.cut_off(victim)
-            elif fault == "freeze":
-                cluster.nodes[victim].pause()
-            else:
-                cluster.nodes[victim].kill()
-            producer.wait_for(partitions, began + SETTLED, began + GAP_MAX)
-            ended = time.monotonic()
-        finally:
-            producer.stop()
-    gaps = [(leader, longest_gap(producer.acknowledged[p], began, ended)) for p, leader in enumerate(leaders)]
-    return {
-        "gap": max(gap for leader, gap in gaps if leader == victim),
-        "others": max((gap for leader, gap in gaps if leader != victim), default=0),
-        "failed": len(producer.errors),
-        "errors": sorted(set(producer.errors)),
-        "was_controller": was_controller,
-    }
+        for index in range(trials):
+            topic = f"failover-{index}"
+            victim, found = run_trial(cluster, fault, commands, topic, partitions, index % 3 == first_controller_trial)
+            for client, result in found.items():
+                results[client].append(result)
+            if index + 1 < trials:
+                revert_fault(cluster, fault, victim, topic)
+    return results
 
 
-def trial(fault, client, partitions=3, port_base=PORT_BASE):
-    """Runs one trial in a child process, which has its own namespaces if the fault needs them."""
-    program, settings = CLIENTS[client]
-    arguments = json.dumps([fault, build(program), settings, partitions, port_base])
+def run_series(implementation, fault, clients, trials, partitions=3, port_base=PORT_BASE):
+    """Runs `measure` in a child process, which has its own namespaces if the fault needs them."""
+    commands = {client: (build(CLIENTS[client][0]), CLIENTS[client][1]) for client in clients}
+    arguments = json.dumps([implementation, fault, commands, trials, partitions, port_base])
     done = subprocess.run(
         [*(bridged_cluster.ISOLATED if fault == "cut" else []), sys.executable, __file__, "--measure", arguments],
         capture_output=True,
         text=True,
     )
-    assert done.returncode == 0, f"the trial of {fault} with {client} failed:\n{done.stdout}{done.stderr}"
+    assert done.returncode == 0, f"the trials of {fault} with {implementation} failed:\n{done.stdout}{done.stderr}"
     return json.loads(done.stdout)
+
+
+def trial(fault, client):
+    """Runs one trial with one client against Martlet, and returns the result."""
+    return run_series(MARTLET, fault, [client], 1)[client][0]
+
+
+def run_all_series(series, clients, trials, jobs, partitions=3):
+    """Runs the trials of each (implementation, fault) in `series`, on at most `jobs` clusters at a time.
+
+    Returns the list of results for each (fault, client, implementation).
+    """
+    for client in clients:
+        build(CLIENTS[client][0])
+    ports = queue.SimpleQueue()
+    for job in range(jobs):
+        ports.put(PORT_BASE + job * PORTS_PER_JOB)
+
+    def run(implementation, fault):
+        port_base = ports.get()
+        try:
+            results = run_series(implementation, fault, clients, trials, partitions, port_base)
+        finally:
+            ports.put(port_base)
+        print(implementation, fault, json.dumps(results), file=sys.stderr, flush=True)
+        return results
+
+    with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
+        futures = {pair: pool.submit(run, *pair) for pair in series}
+    return {
+        (fault, client, implementation): futures[implementation, fault].result()[client]
+        for fault in FAULTS
+        for client in clients
+        for implementation in (MARTLET, KAFKA)
+        if (implementation, fault) in futures
+    }
 
 
 def print_table(results):
     def seconds(gap):
         return f"> {GAP_MAX}" if gap >= GAP_MAX - SETTLED else f"{gap:.1f}"
 
-    print("| Fault of the leader | Client | Median | Worst | Other partitions, worst | Failed records | Trials |")
-    print("|---|---|---|---|---|---|---|")
-    for (fault, client), trials in results.items():
+    print(
+        "| Fault of the leader | Client | Broker | Median | Worst | Other partitions, worst | Failed records | Trials |"
+    )
+    print("|---|---|---|---|---|---|---|---|")
+    for (fault, client, implementation), trials in results.items():
         gaps = [t["gap"] for t in trials]
         print(
-            f"| {FAULTS[fault]} | {client} | {seconds(statistics.median(gaps))} | {seconds(max(gaps))} "
+            f"| {FAULTS[fault]} | {client} | {implementation} "
+            f"| {seconds(statistics.median(gaps))} | {seconds(max(gaps))} "
             f"| {seconds(max(t['others'] for t in trials))} | {sum(t['failed'] for t in trials)} | {len(gaps)} |"
         )
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--trials", type=int, default=10, help="trials for each fault and client")
+    parser.add_argument("--trials", type=int, default=10, help="trials for each fault")
     parser.add_argument(
         "--jobs",
         type=int,
-        default=5,
+        default=len(FAULTS) + len(KAFKA_FAULTS),
         choices=range(1, JOBS_MAX + 1),
         metavar="N",
         help="clusters that run side by side",
     )
     parser.add_argument("--faults", nargs="+", choices=FAULTS, default=list(FAULTS))
-    parser.add_argument("--clients", nargs="+", choices=CLIENTS, default=list(CLIENTS)[:3])
+    parser.add_argument(
+        "--clients",
+        nargs="+",
+        choices=CLIENTS,
+        help="default: librdkafka, java and sarama, or only librdkafka and java if KAFKA_HOME is set",
+    )
     parser.add_argument("--partitions", type=int, default=3, help="partitions that the producer writes to")
     parser.add_argument("--measure", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.measure:
         print(json.dumps(measure(*json.loads(options.measure))))
         return
-    cells = [(fault, client) for fault in options.faults for client in options.clients]
-    for fault, client in cells:
-        if reason := missing_prerequisite(fault, client):
-            sys.exit(f"Cannot measure {fault} with {client}: {reason}. Select others with --faults and --clients.")
-        build(CLIENTS[client][0])
-    ports = queue.SimpleQueue()
-    for job in range(options.jobs):
-        ports.put(PORT_BASE + job * PORTS_PER_JOB)
-
-    def run(cell):
-        port_base = ports.get()
-        try:
-            result = trial(*cell, options.partitions, port_base)
-        finally:
-            ports.put(port_base)
-        print(*cell, json.dumps(result), file=sys.stderr, flush=True)
-        return result
-
-    # The cells alternate, so that trials which mostly wait overlap with trials which start processes.
-    planned = cells * options.trials
-    results = {cell: [] for cell in cells}
-    with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
-        for cell, result in zip(planned, pool.map(run, planned)):
-            results[cell].append(result)
-    print_table(results)
+    series = [(MARTLET, fault) for fault in options.faults]
+    if distribution.HOME:
+        if reason := distribution.missing_prerequisite():
+            sys.exit(f"Cannot measure Apache Kafka: {reason}. Set KAFKA_HOME to a Kafka 4.x distribution, or unset it.")
+        series += [(KAFKA, fault) for fault in options.faults if fault in KAFKA_FAULTS]
+    clients = options.clients or (KAFKA_CLIENTS if distribution.HOME else list(CLIENTS)[:3])
+    for fault in options.faults:
+        for client in clients:
+            if reason := missing_prerequisite(fault, client):
+                sys.exit(f"Cannot measure {fault} with {client}: {reason}. Select others with --faults and --clients.")
+    print_table(run_all_series(series, clients, options.trials, options.jobs, options.partitions))
 
 
 if __name__ == "__main__":

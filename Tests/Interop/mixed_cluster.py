@@ -70,6 +70,8 @@ class MixedNode(Node):
         super().__init__(cluster, number, properties)
         self.implementation = KAFKA
         self.log_start = 0
+        # If this list is not empty, it replaces the options that make Kafka's JVM small and quick to start.
+        self.jvm_options = []
         self.new_archive = os.path.join(self.directory, "classes.jsa")
 
     def __str__(self):
@@ -88,12 +90,17 @@ class MixedNode(Node):
         if self.implementation == MARTLET:
             return super().start()
         assert not self.is_running, "the node is already running"
-        writes_archive = self.number == 1 and not os.path.exists(distribution.class_archive())
-        command = distribution.java("kafka.Kafka", archive_to=self.new_archive if writes_archive else None)
         with open(self.log, "ab") as output:
             self.process = subprocess.Popen(
-                [*self.prefix, *command, self.config], stdout=output, stderr=output, start_new_session=True
+                [*self.prefix, *self.kafka_command(), self.config], stdout=output, stderr=output, start_new_session=True
             )
+
+    def kafka_command(self):
+        if self.jvm_options:
+            java, *arguments = distribution.java("kafka.Kafka", default_flags=True)
+            return [java, *self.jvm_options, *arguments]
+        writes_archive = self.number == 1 and not os.path.exists(distribution.class_archive())
+        return distribution.java("kafka.Kafka", archive_to=self.new_archive if writes_archive else None)
 
     def log_since_start(self):
         with open(self.log, "rb") as file:
@@ -128,12 +135,14 @@ class MixedNode(Node):
 class MixedCluster(Cluster):
     """Brokers 1 to `brokers`. They are also the controllers, unless `controllers` adds dedicated ones after them."""
 
+    base_settings = SETTINGS
+
     def __init__(self, brokers=3, controllers=0, dynamic_quorum=False, directories=1, **properties):
         replicas = min(brokers, 3)
         super().__init__(
             brokers + controllers,
             **{
-                **SETTINGS,
+                **self.base_settings,
                 "default.replication.factor": replicas,
                 "min.insync.replicas": min(replicas, 2),
                 "offsets.topic.replication.factor": replicas,
@@ -278,6 +287,22 @@ class MixedCluster(Cluster):
         table = self.tool("metadata-quorum", "describe", "--replication", check=False).stdout
         rows = [line.split() for line in table.splitlines()[1:]]
         return sum(row[3] == "0" and row[-1] in ("Leader", "Follower") for row in rows) == len(self.controllers)
+
+
+class DefaultSettingsCluster(MixedCluster):
+    """A cluster for benchmarks, whose nodes run one implementation with its default threads, buffers and timeouts."""
+
+    base_settings = {}
+
+    def __init__(self, implementation, brokers=3, **properties):
+        super().__init__(brokers, **properties)
+        self.implementation = implementation
+
+    def start(self):
+        return super().start(self.implementation)
+
+    def controller(self):
+        return self.active_controller().number
 
 
 class SecureCluster(MixedCluster):
