@@ -40,6 +40,9 @@ SETTINGS = {
     "group.initial.rebalance.delay.ms": 0,
     # The files of a deleted topic must be gone before the next run, so that the kernel does not write them to disk.
     "log.segment.delete.delay.ms": 200,
+    "deleted.topic.retention.ms": 0,
+    # By default, Kafka removes no files in its first 30 seconds, and the warm-up would be idle for that time.
+    "log.initial.task.delay.ms": 1000,
     # Kafka does not sync its internal topics and ignores this setting. A synced workload overrides it on its topic.
     "log.flush.before.ack": "false",
 }
@@ -142,9 +145,9 @@ def compare_workloads(cells, options):
 
 
 def compare_failover(options):
-    """Measures failover on both systems with their default settings. All clusters run side by side."""
+    """Measures failover on both systems with their default settings. Three clusters run side by side."""
     series = list(itertools.product((MARTLET, KAFKA), client_failover.KAFKA_FAULTS))
-    results = client_failover.run_all_series(series, client_failover.KAFKA_CLIENTS, options.trials, jobs=len(series))
+    results = client_failover.run_all_series(series, client_failover.KAFKA_CLIENTS, options.trials, jobs=3)
     for (fault, client, implementation), trials in results.items():
         name = f"{client_failover.FAULTS[fault]}, {client}: {implementation}"
         options.report.row(name, [trial["gap"] for trial in trials], "s", trials=trials)

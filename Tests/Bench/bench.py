@@ -138,7 +138,16 @@ def plan(options):
     return tasks
 
 
-def perform(tasks, report):
+def save(report, directory):
+    os.makedirs(directory, exist_ok=True)
+    with open(os.path.join(directory, "results.json"), "w") as file:
+        json.dump(report.contents(), file, indent=1)
+    with open(os.path.join(directory, "results.svg"), "w") as file:
+        file.write(picture(report.rows))
+
+
+def perform(tasks, report, output):
+    """Runs the tasks. The results are saved to the directory `output` after each task, even if it was interrupted."""
     began, expected = time.monotonic(), sum(seconds for _, seconds, _ in tasks)
     print(f"{len(tasks)} parts, about {max(1, round(expected / 60))} minutes", flush=True)
     done = 0
@@ -150,6 +159,9 @@ def perform(tasks, report):
             task()
         except Exception as error:  # Continue with the remaining benchmarks after any error.
             report.failed(name, error)
+        finally:
+            if output:
+                save(report, output)
         done += seconds
     report.explain()
 
@@ -190,13 +202,8 @@ def main():
     options.report = report = Report()
     with tempfile.TemporaryDirectory(prefix="martlet-bench-") as directory:
         options.programs = Programs(directory)
-        perform(plan(options), report)
+        perform(plan(options), report, options.output)
     if options.output:
-        os.makedirs(options.output, exist_ok=True)
-        with open(os.path.join(options.output, "results.json"), "w") as file:
-            json.dump(report.contents(), file, indent=1)
-        with open(os.path.join(options.output, "results.svg"), "w") as file:
-            file.write(picture(report.rows))
         print(f"\nresults.json and results.svg are in {options.output}")
     return 1 if report.failures else 0
 

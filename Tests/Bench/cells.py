@@ -107,7 +107,7 @@ def _replicated(name, **changes):
     return _cell(f"3 nodes, acks=all, {name}", nodes=3, replication=3, acks="all", **changes)
 
 
-_STEADY_ECHO = {"way": "echo", "client": "librdkafka", "rate": 5_000, "linger": 1, "records": 20_000}
+_STEADY_ECHO = {"way": "echo", "client": "librdkafka", "rate": 5_000, "records": 20_000}
 
 # The workloads of the comparison with Apache Kafka.
 KAFKA_CELLS = [

@@ -20,6 +20,7 @@ import os
 import queue
 import random
 import shutil
+import signal
 import statistics
 import subprocess
 import sys
@@ -42,7 +43,8 @@ PRODUCERS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "Producers"
 GO_PATH = "/usr/share/gocode"
 FAULTS = {"kill": "kill -9", "freeze": "SIGSTOP", "shutdown": "controlled shutdown", "cut": "cut off from its peers"}
 # The faults that also run against Kafka. Only Martlet nodes can run in the network namespaces that "cut" needs.
-KAFKA_FAULTS = ("kill", "freeze", "shutdown")
+# The slowest fault is first, so that its trials start first.
+KAFKA_FAULTS = ("freeze", "kill", "shutdown")
 # Each client's program and settings. The first three use their defaults.
 CLIENTS = {
     "librdkafka": ("librdkafka", []),
@@ -62,6 +64,9 @@ JOBS_MAX = 30
 SETTLED = 3.5
 # A trial ends after this many seconds without recovery.
 GAP_MAX = 90
+STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
+# The child processes that run a series of trials. An interrupted benchmark terminates them.
+RUNNING_SERIES = set()
 
 
 def missing_prerequisite(fault, client):
@@ -128,7 +133,11 @@ class ProducerProcess:
 
 def make_cluster(implementation, fault, port_base):
     if implementation == KAFKA:
-        return DefaultSettingsCluster(KAFKA, port_base=port_base)
+        cluster = DefaultSettingsCluster(KAFKA, port_base=port_base)
+        for node in cluster.nodes.values():
+            # Each JVM restarts often and handles little load, so it starts quickly and has Kafka's default heap limit.
+            node.jvm_options = [*distribution.JVM_OPTIONS, "-Xmx1G"]
+        return cluster
     return (bridged_cluster.BridgedCluster if fault == "cut" else Cluster)(port_base=port_base)
 
 
@@ -204,45 +213,62 @@ def run_trial(cluster, fault, commands, topic, partitions, prefers_controller):
 
 
 def measure(implementation, fault, commands, trials, partitions, port_base):
-    """Runs the trials of one fault on one cluster in this process. Returns the list of results of each client."""
-    results = {client: [] for client in commands}
+    """Runs the trials of one fault on one cluster in this process. Prints one line of JSON after each trial."""
+
+    def exit_once(number, _):
+        # A second signal must not interrupt the cleanup, which kills the nodes.
+        for name in STOP_SIGNALS:
+            signal.signal(name, signal.SIG_IGN)
+        sys.exit(128 + number)
+
+    for name in STOP_SIGNALS:
+        signal.signal(name, exit_once)
     # The active controller fails in every third trial. Only a single trial selects its leader at random, so that
     # two series of trials are comparable.
     first_controller_trial = random.randrange(3) if trials == 1 else 1
-    with make_cluster(implementation, fault, port_base) as cluster:
+    results = sys.stdout
+    with contextlib.redirect_stdout(sys.stderr), make_cluster(implementation, fault, port_base) as cluster:
         cluster.start()
         for index in range(trials):
             topic = f"failover-{index}"
             victim, found = run_trial(cluster, fault, commands, topic, partitions, index % 3 == first_controller_trial)
-            for client, result in found.items():
-                results[client].append(result)
+            print(json.dumps(found), file=results, flush=True)
             if index + 1 < trials:
                 revert_fault(cluster, fault, victim, topic)
-    return results
 
 
 def run_series(implementation, fault, clients, trials, partitions=3, port_base=PORT_BASE):
-    """Runs `measure` in a child process, which has its own namespaces if the fault needs them."""
+    """Runs `measure` in a child process, which has its own namespaces if the fault needs them.
+
+    Yields the result of each client after each trial.
+    """
     commands = {client: (build(CLIENTS[client][0]), CLIENTS[client][1]) for client in clients}
     arguments = json.dumps([implementation, fault, commands, trials, partitions, port_base])
-    done = subprocess.run(
-        [*(bridged_cluster.ISOLATED if fault == "cut" else []), sys.executable, __file__, "--measure", arguments],
-        capture_output=True,
-        text=True,
-    )
-    assert done.returncode == 0, f"the trials of {fault} with {implementation} failed:\n{done.stdout}{done.stderr}"
-    return json.loads(done.stdout)
+    command = [*(bridged_cluster.ISOLATED if fault == "cut" else []), sys.executable, __file__, "--measure", arguments]
+    with tempfile.TemporaryFile("w+") as errors:
+        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=errors, text=True) as process:
+            RUNNING_SERIES.add(process)
+            try:
+                yield from map(json.loads, process.stdout)
+                process.wait()
+            finally:
+                RUNNING_SERIES.remove(process)
+                process.terminate()
+        errors.seek(0)
+        assert process.returncode == 0, f"the trials of {fault} with {implementation} failed:\n{errors.read()}"
 
 
 def trial(fault, client):
     """Runs one trial with one client against Martlet, and returns the result."""
-    return run_series(MARTLET, fault, [client], 1)[client][0]
+    (results,) = run_series(MARTLET, fault, [client], 1)
+    return results[client]
 
 
 def run_all_series(series, clients, trials, jobs, partitions=3):
     """Runs the trials of each (implementation, fault) in `series`, on at most `jobs` clusters at a time.
 
-    Returns the list of results for each (fault, client, implementation).
+    Returns the list of results for each (fault, client, implementation). Each trial is also printed to standard error
+    when it ends, so that an interrupted run keeps its results.
     """
     for client in clients:
         build(CLIENTS[client][0])
@@ -252,17 +278,26 @@ def run_all_series(series, clients, trials, jobs, partitions=3):
 
     def run(implementation, fault):
         port_base = ports.get()
+        finished = []
         try:
-            results = run_series(implementation, fault, clients, trials, partitions, port_base)
+            for results in run_series(implementation, fault, clients, trials, partitions, port_base):
+                progress = f"{time.strftime('%H:%M:%S')} {implementation} {fault} {json.dumps(results)}\n"
+                print(progress, end="", file=sys.stderr, flush=True)
+                finished.append(results)
         finally:
             ports.put(port_base)
-        print(implementation, fault, json.dumps(results), file=sys.stderr, flush=True)
-        return results
+        return finished
 
-    with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
+    pool = concurrent.futures.ThreadPoolExecutor(jobs)
+    try:
         futures = {pair: pool.submit(run, *pair) for pair in series}
+        concurrent.futures.wait(futures.values())
+    finally:
+        pool.shutdown(wait=False, cancel_futures=True)
+        for process in list(RUNNING_SERIES):
+            process.terminate()
     return {
-        (fault, client, implementation): futures[implementation, fault].result()[client]
+        (fault, client, implementation): [results[client] for results in futures[implementation, fault].result()]
         for fault in FAULTS
         for client in clients
         for implementation in (MARTLET, KAFKA)
@@ -309,8 +344,10 @@ def main():
     parser.add_argument("--measure", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.measure:
-        print(json.dumps(measure(*json.loads(options.measure))))
+        measure(*json.loads(options.measure))
         return
+    # Turn SIGTERM into a normal exit, so that cleanup stops the nodes.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     series = [(MARTLET, fault) for fault in options.faults]
     if distribution.HOME:
         if reason := distribution.missing_prerequisite():
