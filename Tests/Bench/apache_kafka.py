@@ -90,7 +90,7 @@ class ComparedCluster:
         self.cluster.create_topic(topic, load.partitions, **configs)
 
     def delete(self, topic):
-        """Deletes the topic, and waits until its files are gone, so that their removal does not disturb the next run."""
+        """Deletes the topic, and waits until its files are gone, so that their removal cannot disturb a run."""
         self.cluster.tool("topics", "--delete", "--topic", topic)
         directories = [directory for node in self.nodes for directory in node.log_dirs]
         wait_until(

@@ -30,7 +30,7 @@ class Load:
     cold: bool = False
     # Whether the client connects with TLS. Only Martlet's perf tools and the clusters of apache_kafka.py support this.
     tls: bool = False
-    # The duration of each transaction in milliseconds, or 0 for no transactions. Only Martlet's perf tools support this.
+    # The duration of each transaction in milliseconds, or 0 for none. Only Martlet's perf tools support this.
     transaction_ms: int = 0
 
     @property

@@ -1,6 +1,6 @@
 """Measures failover as real producers experience it: the longest gap between acknowledgements of the failed leader's partition.
 
-Each fault has its own three-node cluster, and the clusters run side by side. A trial starts one producer of each client,
+Each fault has its own three-node cluster, and the clusters run side by side. A trial starts one producer per client,
 and then kills, freezes, shuts down or cuts off a leader. The node rejoins the cluster before the next trial. If
 KAFKA_HOME is set, the same trials also run against Apache Kafka. `make failover-bench` prints the table that
 docs/testing.md publishes.
