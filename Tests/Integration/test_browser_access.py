@@ -81,7 +81,7 @@ class Login(BrowserTestCase):
             browser.go(*path, **query)
             browser.shows("You do not have permission")
         browser.go("reassignments")
-        browser.shows("The balancer cannot be shown. This requires the Describe and DescribeConfigs")
+        browser.shows("The balancer cannot be shown. The request requires the Describe and DescribeConfigs")
 
     def test_a_user_can_add_and_delete_an_acl_on_the_acls_page(self):
         browser = self.browser

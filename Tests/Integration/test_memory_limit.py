@@ -266,7 +266,7 @@ class SmallContainer(MemoryCase):
         for response in read_frame(connection), read_frame(connection):
             self.assertEqual(first_topic_error(response), POLICY_VIOLATION)
             self.assertIn(b"raise the memory limit", response)
-        connection.sendall("".join(create_topics(("t%d" % number, 1200)) for number in range(30)))
+        connection.sendall(b"".join(create_topics(("t%d" % number, 1200)) for number in range(30)))
         errors = [first_topic_error(read_frame(connection)) for _ in range(30)]
         self.assertEqual(sorted(errors), [0] * 4 + [POLICY_VIOLATION] * 26)
         connection.sendall(create_topics(("small", 9000)) + create_topics(("__consumer_offsets", 200)))

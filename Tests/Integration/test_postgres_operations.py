@@ -156,7 +156,7 @@ class Slots(CaptureTestCase):
         )
         self.start()
         self.wait_for_status(
-            "uses test_decoding", "pg_copy_logical_replication_slot('convert', 'NEW', false, 'pgoutput')"
+            "uses the plug-in test_decoding", "pg_copy_logical_replication_slot('convert', 'NEW', false, 'pgoutput')"
         )
         self.sql("SELECT pg_copy_logical_replication_slot('convert', 'copy', false, 'pgoutput')")
         self.worker.create(self.name, {**self.config, "slot.name": "copy"})

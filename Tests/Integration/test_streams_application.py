@@ -200,7 +200,7 @@ class BadInput(ApplicationCase, SingleNodeCase):
         self.create("in", "out")
         self.send("13")
         instance = self.start("numbers", test_uncaught="replace")
-        wait_for(lambda: instance.output.count("Thread 1 restarts") >= 2, lambda: instance.output)
+        wait_for(lambda: instance.output.count("Thread 1 is restarting") >= 2, lambda: instance.output)
 
     def test_an_uncaught_error_handler_can_stop_all_instances_of_the_application(self):
         self.create("in", "out")

@@ -64,7 +64,7 @@ struct RegistryStateTests {
             }
             // One check ends the request, and one more check discards its result.
             #expect(checks.load(ordering: .relaxed) <= 7)
-            #expect(decision == .failure(RegistryError(.timeout, "The request timed out.")))
+            #expect(decision == .failure(.timedOut))
         }
     }
 

@@ -1,4 +1,4 @@
-import ClientRuntime
+import Client
 import Model
 
 let client = try OrderClient(server: CommandLine.arguments.dropFirst().first ?? "localhost:9092")
