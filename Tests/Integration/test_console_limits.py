@@ -180,8 +180,8 @@ class Limits(unittest.TestCase):
         for name in sorted(os.listdir(directory)):
             with open(os.path.join(directory, name)) as file:
                 source += file.read()
-        reads = re.findall(r'(?:get\(|"GET", )"(?:/api/)?([a-z/-]+)"', source)
-        writes = re.findall(r'(?:post\(\s*|"POST", )"(?:/api/)?([a-z/-]+)"', source)
+        reads = re.findall(r'(?:addGetRoute\(|"GET", )"(?:/api/)?([a-z/-]+)"', source)
+        writes = re.findall(r'(?:addPostRoute\(\s*|"POST", )"(?:/api/)?([a-z/-]+)"', source)
         names = sorted(set(re.findall(r'(?:parameters|header|entry)\.\w+\(\s*"(\w+)"', source)))
         self.assertTrue(len(reads) > 15 and len(writes) > 15 and len(names) > 30)
         scalars = [

@@ -23,7 +23,7 @@ class ConsoleConsumerNotices(unittest.TestCase):
             "offsets.topic.num.partitions": 1,
             "auto.create.topics.enable": "false",
         }
-        cls.cluster = cls.enterClassContext(Cluster(nodes=1, **settings))
+        cls.cluster = cls.enterClassContext(Cluster(nodes=1, **settings)).start()
         cls.admin = AdminClient({"bootstrap.servers": cls.cluster.bootstrap, "log_level": 0})
 
     def create(self, topic, values):

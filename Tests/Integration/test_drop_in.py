@@ -209,7 +209,7 @@ class Terminal(unittest.TestCase):
             timeout=LIMIT,
         )
         self.assertEqual(protected.returncode, 1)
-        self.assertIn("security.protocol=TLS", protected.stderr)
+        self.assertIn("Invalid value TLS for configuration security.protocol", protected.stderr)
         node.process.send_signal(signal.SIGHUP)
         self.assertEqual(node.process.wait(LIMIT), 0)
 
