@@ -158,7 +158,7 @@ class BadInput(ApplicationCase, SingleNodeCase):
         self.assert_fails(self.start("numbers"), f"topic {self.name}-in, partition 1, offset 1", *texts)
 
     def test_an_undecodable_record_stops_the_instance(self):
-        self.assert_record_fails("x", "deserialize", "processor numbers", "Not a number.")
+        self.assert_record_fails("x", "deserialize", "processor numbers", "value is not a number.")
 
     def test_a_negative_timestamp_stops_the_instance(self):
         self.assert_record_fails("2", "timestamp -1 is negative", "processor numbers", timestamp=-1)

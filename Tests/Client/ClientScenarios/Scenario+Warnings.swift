@@ -16,7 +16,11 @@ extension Scenario {
     /// A topic is recreated while its partition is paused, and grows past the consumer's position.
     func recreatedTopic() async throws {
         let (topic, warnings) = (try await topic(count: 50), Warnings())
-        let watched = try client { $0.onWarning = warnings.add }
+        let watched = try client {
+            // Otherwise the consumer's metadata request creates the deleted topic before the scenario does.
+            $0.properties["allow.auto.create.topics"] = "false"
+            $0.onWarning = warnings.add
+        }
         try await watched.withConsumer(of: topic, group: id) { consumer in
             for try await record in consumer.records where record.value == 49 { break }
             try await consumer.pause(topic.first)
