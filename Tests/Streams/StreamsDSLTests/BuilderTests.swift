@@ -81,7 +81,10 @@ import Testing
     @Test func `building an invalid topology throws an error instead of crashing`() {
         let second = Duration.seconds(1)
         let mistakes: [(String, (StreamsBuilder, KStream<String, String>) -> Void)] = [
-            ("no serde for TypeWithoutSerde", { $1.mapValues { _ in TypeWithoutSerde() }.to("out") }),
+            (
+                "no serde for TypeWithoutSerde",
+                { $1.mapValues { _ in TypeWithoutSerde() }.to("out") }
+            ),
             ("already used", { $1.peek(named: "a") { _, _ in }.to("out", named: "a") }),
             ("not valid", { _ = $1.groupByKey().windowed(by: .tumbling(.zero)).count() }),
             ("not valid", { _ = $1.groupByKey().sessions(by: .inactivity(.zero)).count() }),
