@@ -98,6 +98,16 @@ class StandaloneWorker:
         parts = [status.get("connector", {}), *status.get("tasks", [])]
         return next((part["trace"] for part in parts if part.get("trace")), None)
 
+    def warnings(self, name):
+        """Returns the warnings of the connector and its tasks as one text."""
+        status = self.request("GET", f"/connectors/{name}/status")[1]
+        parts = [status.get("connector", {}), *status.get("tasks", [])]
+        return "\n".join(warning for part in parts for warning in part.get("warnings", []))
+
+    def metrics(self):
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(self.url + "/metrics") as response:
+            return response.read().decode()
+
     def wait(self, name, condition, what, timeout=180):
         """Waits for a condition, and fails early if the connector fails."""
 

@@ -102,7 +102,7 @@ class ConnectTool(WorkerTestCase):
                 **PLAIN_JSON,
             },
         )
-        warning = "The setting errors.tolerence is unknown. Did you mean errors.tolerance?"
+        warning = "The setting errors.tolerence is unknown and has no effect. Did you mean errors.tolerance?"
         self.assertEqual(self.document("dry-run", path)["warnings"], [warning])
         done = run(*self.command("apply", path), timeout=180)
         self.assertEqual((done.stdout, done.stderr), ("misspelled: created\n", f"misspelled: Warning: {warning}\n"))

@@ -206,6 +206,73 @@ class HTTPSink(SinkTestCase):
             self.worker.process.send_signal(signal.SIGCONT)
         self.wait_for_commit("expired", 5)
         self.assertRegex(self.worker.log(), "sinkOffsetReset .*partition=expired-0 expected=[12] actual=4")
+        self.assertRegex(self.worker.warnings("expired"), "Offsets [12] to 3 of expired-0 were skipped")
+
+    def test_records_that_kafka_deleted_while_the_sink_was_stopped_are_reported_until_it_is_stopped_again(self):
+        def set_state(action, task_count):
+            self.worker.request("PUT", f"/connectors/gap/{action}")
+            eventually(
+                lambda: len(self.worker.request("GET", "/connectors/gap/status")[1]["tasks"]) == task_count, action
+            )
+
+        admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
+        self.produce("gap", ["a"])
+        self.sink("gap", self.endpoint(lambda _: OK).url)
+        self.wait_for_commit("gap", 1)
+        set_state("stop", 0)
+        eventually(lambda: re.search("taskStopped .*connector=gap", self.worker.log()), "the task to stop")
+        self.produce("gap", ["b", "c", "d", "e"])
+        for result in admin.delete_records([TopicPartition("gap", 0, 4)]).values():
+            result.result(60)
+        set_state("resume", 1)
+        self.wait_for_commit("gap", 5)
+        self.worker.request("POST", "/connectors/gap/tasks/0/restart")
+        self.produce("gap", ["f"])
+        self.wait_for_commit("gap", 6)
+        self.assertIn("Offsets 1 to 3 of gap-0 were skipped", self.worker.warnings("gap"))
+        self.assertIn('task_metrics_lost_offset_total{connector="gap",task="0"} 3\n', self.worker.metrics())
+        self.assertIn('task_metrics_warning_count{connector="gap",task="0"} 1\n', self.worker.metrics())
+        set_state("stop", 0)
+        eventually(lambda: len(re.findall("taskStopped .*connector=gap", self.worker.log())) == 3, "the task to stop")
+        set_state("resume", 1)
+        self.assertEqual(self.worker.warnings("gap"), "")
+
+    def test_validation_and_the_status_name_each_setting_that_has_no_effect(self):
+        effective = {
+            "https.ssl.endpoint.identification.algorithm": "https",
+            "consumer.override.max.poll.records": "9",
+            "consumer.override.session.timeout.ms": "9000",
+            "value.converter.converter.encoding": "UTF-8",
+            "transforms": "a,a.b",
+            "transforms.a.type": "org.apache.kafka.connect.transforms.ReplaceField$Value",
+            "transforms.a.blacklist": "x",
+            "transforms.a.b.type": "org.apache.kafka.connect.transforms.Filter",
+            "batch.json.as.array": "true",
+        }
+        ineffective = {
+            "reporter.result.topic.name": "writes no reporter topics",
+            "connection.user": "only if auth.type is BASIC",
+            "max.retrys": "Did you mean max.retries?",
+            "value.converter.schemas.enable": "is unknown",
+            "header.converter.schemas.enable": "Set header.converter too",
+            "transforms.a.exclud": "Did you mean transforms.a.exclude?",
+            "transforms.c.type": "not listed in the setting transforms",
+            "predicates.p.name": "not listed in the setting predicates",
+            "consumer.override.enable.auto.commit": "is unknown",
+            "producer.override.interceptor.classes": "is unknown",
+            "topic.creation.default.partitions": "is unknown",
+        }
+        config = {**self.config("audit", "http://127.0.0.1:1"), "name": "audit", **effective}
+        path = "/connector-plugins/HttpSink/config/validate"
+        self.assertNotIn("warnings", self.worker.request("PUT", path, config)[1])
+        config.update(dict.fromkeys(ineffective, "true"))
+        result = self.worker.request("PUT", path, config)[1]
+        warnings = {warning["name"]: warning["message"] for warning in result["warnings"]}
+        self.assertEqual((result["error_count"], sorted(warnings)), (0, sorted(ineffective)))
+        for name, reason in ineffective.items():
+            self.assertIn(reason, warnings[name])
+        self.create("audit", config)
+        self.worker.wait("audit", lambda: self.worker.warnings("audit") == "\n".join(warnings.values()), "warnings")
 
     def test_a_recreated_topic_is_consumed_from_its_start_although_it_has_grown_past_the_tasks_offset(self):
         admin, endpoint = AdminClient({"bootstrap.servers": self.cluster.bootstrap}), self.endpoint(lambda _: OK)
@@ -272,6 +339,16 @@ class FileConnectors(SinkTestCase):
             self.assertEqual(
                 file.read().split(b"\n"), [b"existing", "é".encode(), b"", b"crlf", long_line, b"partial", b"last", b""]
             )
+
+    def test_the_status_of_the_file_source_reports_a_missing_file_and_a_replaced_file(self):
+        self.create("rotated", self.source("rotated"))
+        self.worker.wait("rotated", lambda: "does not exist" in self.worker.warnings("rotated"), "the first warning")
+        self.append("rotated", b"a\n")
+        self.wait_for_position("rotated", 2)
+        self.worker.wait("rotated", lambda: not self.worker.warnings("rotated"), "the warning to disappear")
+        os.rename(f"{self.files}/rotated", f"{self.files}/rotated.1")
+        self.append("rotated", b"b\nc\n")
+        self.worker.wait("rotated", lambda: "was replaced" in self.worker.warnings("rotated"), "the second warning")
 
     def test_file_source_fails_if_it_cannot_read_the_next_line_at_its_offset(self):
         self.append("truncated", b"one\n")

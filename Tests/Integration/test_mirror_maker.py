@@ -165,9 +165,26 @@ class Replication(TwoClusters):
             future.result(60)
         mirror.start().wait_for_log("no longer has offset 5 of orders-0")
         self.assertEqual(mirror.terminate(), 0)
-        mirror = self.start_mirror()
+        mirror = self.start_mirror(listener(0), ONE_WAY)
         mirror.wait("the rest", lambda: self.b.numbers("A.orders") == [0, 1, 2, 3, 4, 8, 9])
         mirror.wait_for_log("partition=orders-0 expected=5 actual=8")
+        self.assertIn("Offsets 5 to 7 of orders-0", mirror.get("/A/B/connectors/MirrorSourceConnector/status")[1])
+        self.assertIn(
+            'lost_offset_total{connector="MirrorSourceConnector",task="0"} 3\n', mirror.get("/A/B/metrics")[1]
+        )
+
+    def test_a_topic_that_cannot_be_created_appears_in_the_status_until_it_exists(self):
+        def status():
+            return mirror.get("/A/B/connectors/MirrorSourceConnector/status")[1]
+
+        self.source.create_topic("orders")
+        self.a.produce("orders", [1])
+        mirror = self.start_mirror({**listener(0), "replication.factor": 3}, ONE_WAY)
+        mirror.wait("the warning", lambda: "Topic orders is not mirrored, because its copy cannot be" in status())
+        self.assertIn('_warning_count{connector="MirrorSourceConnector"} 1\n', mirror.get("/A/B/metrics")[1])
+        self.target.create_topic("A.orders")
+        mirror.wait("the copy", lambda: self.b.numbers("A.orders") == [1])
+        mirror.wait("the warning to disappear", lambda: "warnings" not in status())
 
 
 class ConsumerFailover(TwoClusters):
@@ -464,6 +481,7 @@ class BadInput(TwoClusters):
         producer.flush(60)
         mirror = self.start_mirror()
         mirror.wait_for_log("Check producer.override.max.request.size")
+        self.assertRegex(mirror.log(), r"rejected batch starts at the offset \S*offset\D+0\b.* of .*images")
         self.assertEqual(mirror.terminate(), 0)
         mirror = self.start_mirror({"A->B.producer.override.max.request.size": 3000000})
         mirror.wait("the copy", lambda: [len(message) for message in self.b.read("A.images")] == [2000000])

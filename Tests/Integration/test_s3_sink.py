@@ -455,6 +455,27 @@ class S3Sink(SinkTestCase):
         self.assertEqual(self.ids("replay"), before)
         self.assertEqual(sum(request.command == "PUT" for request in self.proxy.requests[request_count:]), len(before))
 
+    def test_a_journal_that_lists_a_batch_beyond_the_end_of_the_partition_fails_the_task(self):
+        def respond(request):
+            is_journal = request.command == "GET" and "_rotations" in request.path
+            return (200, {}, b"0 1000 999999 0\n") if is_journal else self.forward(request)
+
+        self.proxy = self.endpoint(respond)
+        self.produce("beyond", rows(range(3)), timestamps=[1000] * 3)
+        self.sink("beyond", rotate_schedule_interval_ms=300)
+        self.assertRegex(self.failure("beyond"), "_rotations/beyond/beyond-0 .* offset 999999.* Delete the object")
+
+    def test_a_journaled_batch_is_completed_although_the_task_never_receives_its_last_record(self):
+        def respond(request):
+            is_journal = request.command == "GET" and "_rotations" in request.path
+            return (200, {}, b"0 1000 2 0\n") if is_journal else self.forward(request)
+
+        self.proxy = self.endpoint(respond)
+        self.produce("filtered", [*rows(range(2)), None], timestamps=[1000] * 3)
+        self.sink("filtered", rotate_schedule_interval_ms=300, behavior_on_null_values="ignore")
+        self.wait_for_commit("filtered", 3)
+        self.assertEqual(list(self.ids("filtered").values()), [[0, 1]])
+
     def test_every_record_is_stored_once_although_the_worker_is_killed_between_uploads(self):
         self.check_crashes("crashes", lambda row: row)
 
@@ -550,6 +571,10 @@ class S3Sink(SinkTestCase):
             store_kafka_keys="false",
         )
         self.wait_for_commit("typical", 3)
+        self.assertEqual(
+            [warning.split()[2] for warning in self.worker.warnings("typical").splitlines()],
+            ["s3.wan.mode", "schema.generator.class"],
+        )
         self.assertEqual(self.ids("typical"), {"year=2024/month=03/day=30/typical+0+0000000000.json": [0, 1, 2]})
 
     def test_the_workers_credentials_come_from_each_source_of_the_default_chain(self):

@@ -14,7 +14,7 @@ final class FileSinkConnector: SinkConnector {
     static let descriptor = PluginDescriptor(
         className: "org.apache.kafka.connect.file.FileStreamSinkConnector",
         summary: "Appends records to a file.",
-        config: [file])
+        config: [file], usage: SettingUsage())
 
     private let config: Config
     private let path: ConfinedPath

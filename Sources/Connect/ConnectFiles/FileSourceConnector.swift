@@ -14,7 +14,7 @@ final class FileSourceConnector: SourceConnector {
     static let descriptor = PluginDescriptor(
         className: "org.apache.kafka.connect.file.FileStreamSourceConnector",
         summary: "Reads the lines of a file.",
-        config: [file, topic, batchSize])
+        config: [file, topic, batchSize], usage: SettingUsage())
 
     private let config: Config
     private let path: ConfinedPath
@@ -53,6 +53,7 @@ private final class FileSourceTask: SourceTask {
     private static let readSize = 1 << 18
     private static let lineSizeMax = 16 << 20
     private static let idleDelay = Duration.milliseconds(200)
+    private static let pathCheckInterval = Duration.seconds(2)
 
     private let context: any SourceTaskContext
     private let path: ConfinedPath
@@ -65,6 +66,7 @@ private final class FileSourceTask: SourceTask {
     private var unread: ArraySlice<UInt8> = []
     /// The number of bytes at the start of `unread` that are known to hold no line break.
     private var scannedCount = 0
+    private var nextPathCheck = Duration.zero
 
     init(_ config: Config, context: any SourceTaskContext) throws(ConnectError) {
         self.context = context
@@ -87,6 +89,7 @@ private final class FileSourceTask: SourceTask {
     }
 
     func poll() throws(ConnectError) -> [SourceRecord] {
+        try checkPath()
         var records: [SourceRecord] = []
         let now = context.currentTimeMillis
         while records.count < batchSize {
@@ -101,11 +104,38 @@ private final class FileSourceTask: SourceTask {
                 guard records.isEmpty, try readMore() else { break }
             }
         }
-        if records.isEmpty { try context.sleep(for: Self.idleDelay) }
+        if records.isEmpty {
+            try context.sleep(for: Self.idleDelay)
+        }
         return records
     }
 
     func stop() { file?.close() }
+
+    /// Shows a warning while the file is missing, or after another file has replaced it, as in a log rotation.
+    private func checkPath() throws(ConnectError) {
+        guard context.uptime >= nextPathCheck else { return }
+        nextPathCheck = context.uptime + Self.pathCheckInterval
+        guard let current = try path.open(.read) else {
+            return context.reportWarnings([
+                "The file \(path.text) does not exist. Check the setting file."
+            ])
+        }
+        defer { current.close() }
+        let isReplaced: Bool
+        do throws(FileError) {
+            // The open file may grow between the calls, so the other size must lie outside both of its sizes.
+            let sizes = (
+                before: try file?.size() ?? 0, other: try current.size(),
+                after: try file?.size() ?? .max
+            )
+            isReplaced = sizes.other < sizes.before || sizes.other > sizes.after
+        } catch { throw ConnectError(error) }
+        let warning =
+            "The file \(path.text) was replaced, and the task still reads the earlier file. To read the new "
+            + "file, stop the connector and reset its offsets."
+        context.reportWarnings(isReplaced ? [warning] : [])
+    }
 
     /// Removes and returns the next complete line of `unread`. A line ends with LF, CR or CRLF.
     private func takeLine() -> String? {

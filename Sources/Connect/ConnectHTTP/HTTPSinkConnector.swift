@@ -13,7 +13,7 @@ final class HTTPSinkConnector: SinkConnector {
     static let descriptor = PluginDescriptor(
         className: "io.confluent.connect.http.HttpSinkConnector",
         summary: "Sends records to an HTTP endpoint.",
-        config: HTTPSinkSettings.definition)
+        config: HTTPSinkSettings.definition, usage: HTTPSinkSettings.usage)
 
     private let config: Config
 

@@ -99,6 +99,25 @@ enum HTTPSinkSettings {
         ConfigKey.only("http.proxy.host", ""),
     ]
 
+    static let usage = SettingUsage(
+        unlisted: ["https.ssl."],
+        rules: [
+            .unsupported(
+                "reporter.", "report.errors.as",
+                reason:
+                    "The sink writes no reporter topics. For failed records, set errors.deadletterqueue.topic.name."
+            ),
+            .unsupported("confluent.", reason: "The sink needs no license."),
+            .requires(user.name, password.name, if: "auth.type is BASIC") {
+                $0[authentication] == .basic
+            },
+            .requires(prefix.name, suffix.name, separator.name, if: "request.body.format is string")
+            { $0[format] == .string },
+            .requires(isJSONArray.name, if: "request.body.format is json and batch.max.size is 1") {
+                $0[format] == .json && $0[batchSize] == 1
+            },
+        ])
+
     /// Returns a problem if the settings skip failed records and name a reporter topic, which the sink does not write.
     static func conflicts(in config: Config) -> [ConfigProblem] {
         let reporter = "reporter.error.topic.name"

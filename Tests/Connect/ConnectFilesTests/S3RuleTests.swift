@@ -39,6 +39,17 @@ struct S3RuleTests {
         }
     }
 
+    @Test func `a journal is corrupt if a line is malformed or its batches are out of order`() {
+        let cases: [(text: String, entryCount: Int?)] = [
+            ("", 0), ("0 -1 0 5\n1 7 9 5\n", 2), ("0 1 2\n", nil), ("0 1 2 x 3\n", nil),
+            ("5 1 4 0\n", nil),
+            ("-1 1 4 0\n", nil), ("0 1 4 0\n4 1 6 0\n", nil), ("0 1 99999999999999999999 0\n", nil),
+        ]
+        for (text, entryCount) in cases {
+            #expect(RotationJournal.entries(in: Array(text.utf8))?.count == entryCount, "\(text)")
+        }
+    }
+
     @Test func `a partition field value that would escape its S3 directory is a data error`() throws
     {
         var partitioner = try Partitioner(

@@ -51,15 +51,19 @@ public struct PluginDescriptor: Sendable {
     /// One sentence that describes the plug-in.
     public var summary: String
     public var config: ConfigDefinition
+    /// The declaration from which the worker warns of settings that have no effect. If it is nil, the plug-in may read
+    /// any setting, and the worker does not warn.
+    public var usage: SettingUsage?
 
     public init(
         className: String, aliases: [String] = [], version: String? = nil, summary: String,
-        config: ConfigDefinition = []
+        config: ConfigDefinition = [], usage: SettingUsage? = nil
     ) {
         self.className = className
         self.aliases = aliases
         self.version = version
         self.summary = summary
         self.config = config
+        self.usage = usage
     }
 }

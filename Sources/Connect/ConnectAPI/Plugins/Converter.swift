@@ -2,6 +2,11 @@
 public protocol Converter: AnyObject {
     /// Serializes a key or a value. A nil result produces a null key or value in Kafka.
     func encode(_ data: SchemaAndValue, topic: String) throws(ConnectError) -> [UInt8]?
+    /// Serializes a key or a value whose format may depend on the record's headers. The worker calls this method. The
+    /// default implementation ignores the headers.
+    func encode(_ data: SchemaAndValue, topic: String, headers: [Header]) throws(ConnectError)
+        -> [UInt8]?
+
     /// Deserializes a key or a value, which is untrusted input.
     func decode(_ bytes: [UInt8]?, topic: String) throws(ConnectError) -> SchemaAndValue
     /// Deserializes a key or a value whose format may depend on a header of the record. The worker calls this method.
@@ -13,6 +18,12 @@ public protocol Converter: AnyObject {
 }
 
 extension Converter {
+    public func encode(_ data: SchemaAndValue, topic: String, headers: [Header])
+        throws(ConnectError) -> [UInt8]?
+    {
+        try encode(data, topic: topic)
+    }
+
     public func decode(_ bytes: [UInt8]?, topic: String, header: (String) -> [UInt8]?)
         throws(ConnectError) -> SchemaAndValue
     {

@@ -5,7 +5,7 @@ final class S3SinkConnector: SinkConnector {
     static let descriptor = PluginDescriptor(
         className: "io.confluent.connect.s3.S3SinkConnector",
         summary: "Writes records to an S3 bucket.",
-        config: S3Settings.definition)
+        config: S3Settings.definition, usage: S3Settings.usage)
 
     private let config: Config
 

@@ -15,6 +15,7 @@ final class S3SinkTask: SinkTask {
     private var partitioner: Partitioner
     private var retrier: PutRetrier
     private var writers: [SinkPartition: PartitionWriter] = [:]
+    private var reportedStalls: [String] = []
 
     init(_ config: Config, context: any SinkTaskContext) throws(ConnectError) {
         self.context = context
@@ -32,6 +33,8 @@ final class S3SinkTask: SinkTask {
 
     func put(_ records: [SinkRecord]) throws(ConnectError) {
         let (pending, now) = (retrier.pending(of: records), context.currentTimeMillis)
+        let stalls = sortedWriters.compactMap { $0.stallWarning(now: now) }
+        if stalls != exchange(&reportedStalls, with: stalls) { context.reportWarnings(stalls) }
         var writtenCount = 0
         client.beginPut(until: retrier.deadline())
         do {
@@ -56,6 +59,7 @@ final class S3SinkTask: SinkTask {
         var safe = current
         for (partition, position) in current {
             if let writer = writers[partition] {
+                writer.advance(to: position)
                 safe[partition] = writer.committableOffset(upTo: position)
             }
         }

@@ -9,7 +9,7 @@ final class MirrorCheckpointConnector: SourceConnector {
     static let descriptor = PluginDescriptor(
         className: MirrorSetting.packageName + "MirrorCheckpointConnector",
         summary: "Translates the offsets of consumer groups to the mirrored topics.",
-        config: MirrorSetting.checkpoint)
+        config: MirrorSetting.checkpoint, usage: ClusterSettings.usage)
 
     /// The task setting that lists the task's groups.
     private static let groupsSetting = "task.assigned.groups"
@@ -53,7 +53,7 @@ final class MirrorCheckpointConnector: SourceConnector {
         let before = groups
         try timer.runIfDue(context) { () throws(ConnectError) in
             groups = try findGroups()
-            return true
+            return []
         }
         if groups != before { context.requestTaskReconfiguration() }
         return PeriodicTimer.delay(until: timer, now: context.uptime)

@@ -92,8 +92,8 @@ final class MirrorCheckpointTask: SourceTask {
         }
     }
 
-    /// Appends a record for each checkpoint that has changed. Returns false if some group could not be read.
-    private func emitCheckpoints(into records: inout [SourceRecord]) throws(ConnectError) -> Bool {
+    /// Appends a record for each checkpoint that has changed. Returns a warning for each group that cannot be read.
+    private func emitCheckpoints(into records: inout [SourceRecord]) throws(ConnectError) -> [String] {
         let results = try source.performEach("read group offsets", for: Array(checkpoints.keys)) {
             try await $0.listGroupOffsets($1)
         }
@@ -104,7 +104,7 @@ final class MirrorCheckpointTask: SourceTask {
             consumed.formUnion(offsets.keys.map(flow.remotePartition))
         }
         try readTargetEndOffsets(of: consumed.filter { histories[$0] != nil })
-        var isComplete = true
+        var warnings: [String] = []
         for (group, result) in results {
             switch result {
             case .success(let offsets):
@@ -120,11 +120,13 @@ final class MirrorCheckpointTask: SourceTask {
                     checkpoints[group]?[checkpoint.partition] = checkpoint
                 }
             case .failure(let error):
-                isComplete = false
+                warnings.append(
+                    "Group \(group) gets no checkpoints, because its offsets cannot be read: \(error)"
+                )
                 context.log.warn("groupOffsetsNotRead", ["group": group, "cause": "\(error)"])
             }
         }
-        return isComplete
+        return warnings
     }
 
     /// Translates a group's offsets into checkpoints. A checkpoint moves backwards only if the group's offset has moved
@@ -155,7 +157,7 @@ final class MirrorCheckpointTask: SourceTask {
 
     /// Commits the checkpoints of groups that have no members in the target cluster. An offset never moves backwards,
     /// because the group may have made progress there (KIP-545).
-    private func commitOffsetsInTarget() throws(ConnectError) -> Bool {
+    private func commitOffsetsInTarget() throws(ConnectError) -> [String] {
         try readTargetEndOffsets(of: Set(checkpoints.values.flatMap(\.keys)))
         // If a recreated partition has already grown beyond a checkpoint, only its new syncs reveal the loss.
         try syncReader.readToEnd(addOffsetSync)
@@ -180,12 +182,14 @@ final class MirrorCheckpointTask: SourceTask {
                 guard case .rejected(.unknownMemberId, _) = failure else { throw failure }
             }
         }
-        var isComplete = true
+        var warnings: [String] = []
         for case (let group, .failure(let error)) in results {
-            isComplete = false
+            warnings.append(
+                "The offsets of group \(group.key) cannot be committed in cluster \(target.alias): \(error)"
+            )
             context.log.warn("groupOffsetsNotCommitted", ["group": group.key, "cause": "\(error)"])
         }
-        return isComplete
+        return warnings
     }
 
     var needsRecordCommits: Bool { true }

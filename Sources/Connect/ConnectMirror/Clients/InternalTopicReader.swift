@@ -31,7 +31,10 @@ final class InternalTopicReader<Record: MirrorRecord> {
     /// Passes the next records to `receive`. Waits for up to `timeout` if there are none.
     func poll(for timeout: Duration, _ receive: (Record) -> Void) throws(ConnectError) {
         var (malformed, lastProblem) = (0, "")
-        for chunk in try consumer.pollChunks(from: cluster, for: timeout, context) {
+        let chunks = try consumer.pollChunks(
+            from: cluster, for: timeout, context,
+            onNotice: { $0.log(as: "source", to: context.log) })
+        for chunk in chunks {
             try chunk.readRecords(from: cluster) { record in
                 do { receive(try Record(key: record.key, value: record.value)) } catch {
                     (malformed, lastProblem) = (
@@ -85,12 +88,10 @@ extension TaskConsumer {
     ///   consumer returns errors before data, and keeps retrying the partitions that have failed.
     func pollChunks(
         from cluster: MirrorCluster, for timeout: Duration, _ context: any PluginContext,
-        tolerates: (ClientError) -> Bool = { _ in false }
+        onNotice: (ConsumerNotice) -> Void, tolerates: (ClientError) -> Bool = { _ in false }
     ) throws(ConnectError) -> [FetchedChunk] {
         func nextEvent(within timeout: Duration) throws(ConnectError) -> Event {
-            try poll(for: timeout, takesRecords: true, context.interruption) {
-                $0.log(as: "source", to: context.log)
-            }
+            try poll(for: timeout, takesRecords: true, context.interruption, onNotice: onNotice)
         }
         var event = try nextEvent(within: timeout)
         for _ in 0..<Self.skippedErrorsMax {

@@ -14,6 +14,15 @@ struct ClusterClientSettings {
 
     static let tokenURLSetting = "sasl.oauthbearer.token.endpoint.url"
 
+    /// The client settings that the connectors read in addition to the settings in their tables.
+    static let usage = SettingUsage(
+        unlisted: MirrorSetting.Side.allCases.flatMap { side in
+            Role.connectionSettingNames.map { "\(side).cluster.\($0)" }
+                + Role.allCases.flatMap { role in
+                    role.settingNames.flatMap { ["\(role).\($0)", "\(side).\(role).\($0)"] }
+                }
+        })
+
     let flow: ReplicationFlow
     let side: MirrorSetting.Side
 

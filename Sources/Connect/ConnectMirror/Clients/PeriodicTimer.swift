@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectWorker
 
 /// The timer of work that a connector or task repeats, such as looking for new topics.
 struct PeriodicTimer {
@@ -15,19 +16,26 @@ struct PeriodicTimer {
         (self.name, self.interval, due) = (name, interval, interval == nil ? nil : first)
     }
 
-    /// Runs `body` if the work is due. If a cluster fails, the timer logs the error and schedules an early retry.
+    /// Runs `body` if the work is due. After a failure, the status shows the cause, and the timer schedules an early retry.
     ///
-    /// - Parameter body: Returns false if a part of the work failed.
-    mutating func runIfDue(_ context: any PluginContext, _ body: () throws(ConnectError) -> Bool)
-        throws(ConnectError)
-    {
+    /// - Parameter body: Returns a warning for each part of the work that failed.
+    mutating func runIfDue(
+        _ context: any PluginContext, _ body: () throws(ConnectError) -> [String]
+    ) throws(ConnectError) {
         guard let interval, let due, context.uptime >= due else { return }
-        var isComplete = false
-        do { isComplete = try body() } catch {
+        let warnings: [String]
+        do { warnings = try body() } catch {
             guard error.kind == .failed || error.isRetriable else { throw error }
             context.log.warn(name + "Failed", ["cause": error])
+            warnings = ["\(error) MirrorMaker keeps retrying."]
         }
-        self.due = context.uptime + (isComplete ? interval : min(interval, Self.retryBackoff))
+        try show(warnings, context)
+        self.due = context.uptime + (warnings.isEmpty ? interval : min(interval, Self.retryBackoff))
+    }
+
+    /// Replaces this work's warnings in the status of the connector or task.
+    func show(_ warnings: [String], _ context: any PluginContext) throws(ConnectError) {
+        try context.workerServices().setWarnings(warnings.sorted(), about: name)
     }
 
     /// Returns the time until the first of the timers is due, or nil if all timers are disabled.

@@ -8,7 +8,7 @@ final class MirrorHeartbeatConnector: SourceConnector {
     static let descriptor = PluginDescriptor(
         className: MirrorSetting.packageName + "MirrorHeartbeatConnector",
         summary: "Writes heartbeats, whose mirrored copies show that replication works.",
-        config: MirrorSetting.heartbeat)
+        config: MirrorSetting.heartbeat, usage: ClusterSettings.usage)
 
     private static let topic = Identifier(ReplicationPolicy.heartbeatsTopic)
 
@@ -78,7 +78,7 @@ final class MirrorHeartbeatConnector: SourceConnector {
                     sourceAlias: flow.sourceAlias, targetAlias: flow.targetAlias,
                     time: Timestamp(time))
                 records = [try heartbeat.sourceRecord(in: topic, of: partition, at: time)]
-                return true
+                return []
             }
             return records
         }

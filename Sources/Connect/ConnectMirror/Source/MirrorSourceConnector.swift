@@ -8,7 +8,7 @@ final class MirrorSourceConnector: SourceConnector {
     static let descriptor = PluginDescriptor(
         className: MirrorSetting.packageName + "MirrorSourceConnector",
         summary: "Copies records, topic settings and ACLs from another Kafka cluster.",
-        config: MirrorSetting.source)
+        config: MirrorSetting.source, usage: ClusterSettings.usage)
 
     /// The task setting that lists the task's source partitions, such as `orders-0,orders-1`.
     static let assignmentSetting = "task.assigned.partitions"
@@ -62,19 +62,20 @@ final class MirrorSourceConnector: SourceConnector {
                 flow.offsetSyncsTopic, replicas: config[MirrorSetting.offsetSyncsReplicas])
         }
         let topics = try TopicSynchronizer(flow, context: context)
-        let isComplete = try topics.refreshTopics()
+        let warnings = try topics.refreshTopics()
         let (now, interval) = (context.uptime, MirrorSetting.refreshTopics.interval(in: config))
         work = TopicSyncTimers(
             topics: topics,
             refresh: PeriodicTimer(
                 "topicRefresh", every: interval,
-                firstAt: now + (isComplete ? interval ?? .zero : Self.firstSyncDelay)),
+                firstAt: now + (warnings.isEmpty ? interval ?? .zero : Self.firstSyncDelay)),
             configs: PeriodicTimer(
                 "topicConfigSync", every: MirrorSetting.syncConfigs.interval(in: config),
                 firstAt: now + Self.firstSyncDelay),
             acls: PeriodicTimer(
                 "topicAclSync", every: MirrorSetting.syncAcls.interval(in: config),
                 firstAt: now + Self.firstSyncDelay))
+        try work?.refresh.show(warnings, context)
     }
 
     func refresh() throws(ConnectError) -> Duration? {

@@ -92,9 +92,11 @@ final class MirrorSourceTask: SourceTask {
     func poll() throws(ConnectError) -> [SourceRecord] {
         try keepAlive()
         partitionErrors.expire()
-        let chunks = try consumer.pollChunks(from: source, for: pollTimeout, context) {
-            partitionErrors.record($0)
-        }
+        let services = try context.workerServices()
+        let chunks = try consumer.pollChunks(
+            from: source, for: pollTimeout, context,
+            onNotice: { services.report($0, as: "source") },
+            tolerates: { partitionErrors.record($0) })
         if chunks.isEmpty { try checkSourceIfIdle() } else { lastContact = context.uptime }
         var records: [SourceRecord] = []
         for chunk in chunks {

@@ -44,13 +44,16 @@ final class OffsetSyncWriter {
     private let topic: Identifier
     private let cluster: MirrorCluster
     private let context: any PluginContext
+    private let services: any WorkerServices
     private var producer: TaskProducer?
     private var inFlight: [OffsetSync] = []
     private var pending: [OffsetSync] = []
     private var retryAt = Duration.zero
 
     init(_ flow: ReplicationFlow, context: any PluginContext) throws(ConnectError) {
-        (topic, self.context) = (flow.offsetSyncsTopic, context)
+        (topic, self.context, services) = (
+            flow.offsetSyncsTopic, context, try context.workerServices()
+        )
         cluster = try MirrorCluster(flow.offsetSyncsSide, of: flow, context: context)
     }
 
@@ -66,6 +69,7 @@ final class OffsetSyncWriter {
             let producer = try producer ?? cluster.makeProducer("offset-syncs-producer")
             self.producer = producer
             guard try producer.waitUntilAcknowledged(for: timeout) else { return }
+            if !inFlight.isEmpty { services.setWarnings([], about: "offsetSyncs") }
             inFlight = exchange(&pending, with: [])
             guard !inFlight.isEmpty else { return }
             producer.submit(
@@ -77,6 +81,9 @@ final class OffsetSyncWriter {
             context.log.warn(
                 "offsetSyncsNotWritten",
                 ["cluster": cluster.alias, "topic": topic, "cause": "\(error)"])
+            let effect =
+                "Group offsets cannot be translated, because topic \(topic) receives no offset syncs."
+            services.setWarnings(["\(effect) \(error)"], about: "offsetSyncs")
             producer.take()?.close()
             // Only the latest syncs are retried, because repeating older syncs would look like a rewind of the
             // partition.

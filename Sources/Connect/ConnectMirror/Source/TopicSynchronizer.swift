@@ -4,8 +4,8 @@ internal import Model
 
 /// The part of the source connector that creates the target topics, and copies the topics' settings and ACLs.
 ///
-/// Each method returns false if a cluster rejected the work for some topic. The method logs the cause and continues
-/// with the other topics.
+/// If a cluster rejects the work for a topic, a method logs the cause and continues with the other topics. Each method
+/// returns the warnings for the connector's status.
 final class TopicSynchronizer {
     private typealias Entry = ClientRuntime::ConfigEntry
 
@@ -22,6 +22,8 @@ final class TopicSynchronizer {
     /// For each source topic, the number of partitions that exist in both clusters. Tasks copy only these partitions,
     /// because a missing target partition would stall the task's other partitions.
     private(set) var mirrored: [Identifier: Int] = [:]
+    /// The warnings of the method that is running.
+    private var warnings: [String] = []
 
     init(_ flow: ReplicationFlow, context: any PluginContext) throws(ConnectError) {
         (self.flow, log, filter) = (flow, context.log, flow.makeTopicFilter())
@@ -40,16 +42,19 @@ final class TopicSynchronizer {
         return mirrorsHeartbeats && policy.isHeartbeats(name) ? true : try filter.accepts(name)
     }
 
+    /// Logs a failure and adds it to `warnings`. `effect` states what is missing, and `remedy` what to do.
     private func warnAboutTopic(
-        _ event: String, _ topic: Identifier, _ cause: any Error, remedy: String
+        _ event: String, _ topic: Identifier, _ cause: any Error, effect: String, remedy: String
     ) {
         log.warn(event, ["topic": topic, "cause": "\(cause)", "remedy": remedy])
+        warnings.append("\(effect): \(cause). \(remedy)")
     }
 
     // MARK: Topics and partitions
 
     /// Updates `mirrored`, after creating the topics and partitions that the target cluster lacks.
-    func refreshTopics() throws(ConnectError) -> Bool {
+    func refreshTopics() throws(ConnectError) -> [String] {
+        warnings = []
         var wanted: [Identifier: Int] = [:]
         for (topic, count) in try source.partitionCounts() where try shouldMirror(topic) {
             wanted[topic] = count
@@ -70,14 +75,21 @@ final class TopicSynchronizer {
             case .failure(let error):
                 warnAboutTopic(
                     "partitionsNotAdded", flow.remoteTopic(topic.key), error,
-                    remedy: "The new partitions are not mirrored until the target topic has them.")
+                    effect:
+                        "Some partitions of topic \(topic.key) are not mirrored, because they cannot be added",
+                    remedy:
+                        "Check the ACLs in cluster \(target.alias), or add the partitions there.")
             }
         }
         if ready != mirrored {
             log.info("mirroring", ["topics": ready.count, "partitions": ready.values.reduce(0, +)])
         }
         mirrored = ready
-        return ready == wanted
+        guard warnings.isEmpty, let late = wanted.keys.filter({ ready[$0] != wanted[$0] }).min()
+        else { return warnings }
+        return [
+            "Topic \(late) is not mirrored yet, because cluster \(target.alias) does not list its copy."
+        ]
     }
 
     /// Creates the target topics. Returns the partition count of each source topic whose target topic now exists.
@@ -104,9 +116,11 @@ final class TopicSynchronizer {
             case .failure(let error):
                 warnAboutTopic(
                     "topicNotCreated", topic.copy.name, error,
+                    effect:
+                        "Topic \(topic.source) is not mirrored, because its copy cannot be created",
                     remedy:
-                        "Mirroring starts when the target topic exists. Check replication.factor, "
-                        + "config.properties.exclude and the target cluster's ACLs.")
+                        "Check replication.factor, config.properties.exclude and the target cluster's ACLs."
+                )
             }
         }
         return created
@@ -126,6 +140,8 @@ final class TopicSynchronizer {
             do { found[topic] = try result.get() } catch {
                 warnAboutTopic(
                     "topicConfigsNotRead", topic, error,
+                    effect:
+                        "Topic \(topic) cannot be created or updated, because its settings cannot be read",
                     remedy: "Allow DescribeConfigs on the topic in cluster \(cluster.alias).")
             }
         }
@@ -145,7 +161,8 @@ final class TopicSynchronizer {
     }
 
     /// Updates each target topic whose settings differ from the settings of its source topic.
-    func syncConfigs() throws(ConnectError) -> Bool {
+    func syncConfigs() throws(ConnectError) -> [String] {
+        warnings = []
         let originals = try describeConfigs(of: Array(mirrored.keys), in: source)
         let copies = try describeConfigs(of: originals.keys.map(flow.remoteTopic), in: target)
         var updates: [(topic: Identifier, changes: [ConfigChange])] = []
@@ -162,22 +179,24 @@ final class TopicSynchronizer {
         let results = try target.performEach("change topic settings", for: updates) {
             try await $0.alterConfigs(of: ConfigResource(.topic, $1.topic), $1.changes)
         }
-        var isComplete = copies.count == mirrored.count
+
         for case (let update, .failure(let error)) in results {
-            isComplete = false
+
             warnAboutTopic(
                 "topicConfigsNotCopied", update.topic, error,
+                effect:
+                    "The settings of topic \(update.topic) differ from the source, and cannot be changed",
                 remedy: "Check config.properties.exclude and the target cluster's ACLs.")
         }
-        return isComplete
+        return warnings
     }
 
     // MARK: ACLs
 
     /// Copies the literal ACLs of the selected topics. Only MirrorMaker may write to a target topic, so an ACL that
     /// allows WRITE is omitted, and an ACL that allows ALL is reduced to READ. As in Kafka, ACLs are never deleted.
-    func syncAcls() throws(ConnectError) -> Bool {
-        guard let originals = try literalTopicAcls(in: source) else { return true }
+    func syncAcls() throws(ConnectError) -> [String] {
+        guard let originals = try literalTopicAcls(in: source) else { return [] }
         var copies: Set<AclBinding> = []
         for acl in originals where try shouldMirror(acl.name) {
             let allowed = acl.permission == .allow ? acl.operation : nil
@@ -188,7 +207,7 @@ final class TopicSynchronizer {
                     allowed == .all ? .read : acl.operation, on: .topic, flow.remoteTopic(acl.name))
             )
         }
-        guard !copies.isEmpty, let existing = try literalTopicAcls(in: target) else { return true }
+        guard !copies.isEmpty, let existing = try literalTopicAcls(in: target) else { return [] }
         // DENY ACLs are created first, so that an interrupted sync never allows more than the source cluster does.
         let missing = copies.subtracting(existing).sorted {
             $0.permission == .deny && $1.permission != .deny
@@ -197,7 +216,7 @@ final class TopicSynchronizer {
             let batch = Array(missing[start...].prefix(Self.aclsPerRequest))
             try target.perform("create ACLs") { try await $0.createAcls(batch) }
         }
-        return true
+        return []
     }
 
     /// Returns the literal topic ACLs of a cluster, or nil if it has no authorizer.

@@ -12,6 +12,7 @@ struct ConnectorValidation {
     private var values: JobSettings
     private var entries: [Setting] = []
     private(set) var problems: [ConfigProblem] = []
+    private var warnings: [SettingWarning] = []
 
     /// Validates the unresolved settings `raw`. The call blocks, because a connector may check its external system.
     /// Throws if there is no such connector class.
@@ -30,6 +31,7 @@ struct ConnectorValidation {
                 recordingProblem("connector.class") { try $0.checkConnector(interruption) }
             }
         }
+        warnings = worker.settingWarnings(values, of: plugin)
         problems = problems.map { ConfigProblem($0.name, $0.message.masking(secrets)) }
     }
 
@@ -278,6 +280,14 @@ struct ConnectorValidation {
         return JSONValue(fields: [
             "name": .string(plugin.descriptor.className), "error_count": .integer(problems.count),
             "groups": .array(groups.map(JSONValue.string)), "configs": .array(configs),
+            "warnings": warnings.isEmpty
+                ? nil
+                : .array(
+                    warnings.map {
+                        JSONValue(fields: [
+                            "name": .string($0.name), "message": .string($0.message),
+                        ])
+                    }),
         ])
     }
 }

@@ -26,6 +26,12 @@ extension RESTAPI {
             ]
             page.add(1, labels: job.metricLabels + labels)
         }
+        for (name, isTask) in [("connector_metrics", false), ("connector_task_metrics", true)] {
+            page.begin(name + "_warning_count", .gauge, "The number of warnings in the status.")
+            for job in jobs where job.isTask == isTask {
+                page.add(recorded[job]?.activity.warnings.count ?? 0, labels: job.metricLabels)
+            }
+        }
         page.addTaskCounters(tasks, now: now)
         page.addTaskStatistics(tasks, now: now)
         for (family, samples) in worker.pluginMetrics.families {

@@ -10,7 +10,32 @@ package import TextFormats
 package struct ClientSettings: Sendable {
     package enum Role: String, CaseIterable {
         case producer, consumer, admin
+
+        /// The settings that select and secure a cluster. A name that ends with a dot is a prefix.
+        package static let connectionSettingNames = [
+            "bootstrap.servers", "security.protocol", "ssl.", "sasl.",
+        ]
+
+        /// The settings that a client with this role reads, apart from the settings of a consumer group.
+        package var settingNames: [String] {
+            let own: [Setting] =
+                switch self {
+                case .producer: ProducerConfiguration.settings.map(\.entry)
+                case .consumer: ConsumerConfiguration.settings.map(\.entry)
+                case .admin: []
+                }
+            // The worker chooses the transactional ID itself.
+            return Self.connectionSettingNames
+                + (ClientConfiguration.settings.map(\.entry) + own).map(\.name).filter {
+                    $0 != "transactional.id"
+                }
+        }
     }
+
+    /// The additional settings that a sink's consumer reads. The worker always commits the offsets itself.
+    static let sinkSettingNames =
+        ["group.id", "max.poll.records"]
+        + GroupConfiguration.settings.map(\.entry.name).filter { !$0.contains("auto.commit") }
 
     let worker: Config
     let connector: JobSettings

@@ -135,12 +135,6 @@ extension WorkerTaskContext {
     func reportProgress(_ progress: TaskProgress?) {
         services.worker.metrics.setProgress(progress, of: services.job)
     }
-    func reportWarnings(_ warnings: [String]) {
-        let (countMax, lengthMax) = (20, 1_000)
-        let shown = warnings.prefix(countMax).map {
-            String($0.masking(services.secrets).prefix(lengthMax))
-        }
-        services.worker.metrics.setWarnings(shown, of: services.job)
-    }
+    func reportWarnings(_ warnings: [String]) { services.setWarnings(warnings, about: "plugin") }
     func requestCommit() { services.isCommitRequested = true }
 }

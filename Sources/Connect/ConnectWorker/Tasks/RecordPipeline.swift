@@ -129,11 +129,15 @@ final class RecordPipeline {
                         key: SharedBytes(utf8: field.key), value: bytes.map { SharedBytes($0) }))
             }
             stage = .keyConverter
-            encoded.key = try key.converter.encode(record.key, topic: record.topic).map {
+            encoded.key = try key.converter.encode(
+                record.key, topic: record.topic, headers: record.headers
+            ).map {
                 SharedBytes($0)
             }
             stage = .valueConverter
-            encoded.value = try value.converter.encode(record.value, topic: record.topic).map {
+            encoded.value = try value.converter.encode(
+                record.value, topic: record.topic, headers: record.headers
+            ).map {
                 SharedBytes($0)
             }
         } catch {

@@ -25,6 +25,8 @@ package final class TaskProducer: Sendable {
         /// The number of batches with records that are not in the producer's buffer yet.
         var backlog = 0
         var failure: ClientError?
+        /// The token of the first record of the batch that Kafka rejected.
+        var rejectedToken: UInt64?
         var receipts: [Receipt] = []
         /// The time of the last acknowledgement, or of the submission that ended an idle period.
         var lastProgress = Instant.zero
@@ -45,6 +47,7 @@ package final class TaskProducer: Sendable {
     /// The token of the next submitted record. Tokens count up by one.
     var nextToken: UInt64 { state.withLock { $0.batches.nextToken } }
 
+    var rejectedToken: UInt64? { state.withLock { $0.rejectedToken } }
     var unacknowledgedCount: Int { state.withLock { $0.batches.unacknowledgedCount } }
 
     /// The time since Kafka last acknowledged a record, or zero if no record is waiting.
@@ -157,6 +160,7 @@ private final class RecordAppender {
             guard error.rejectsRecord, tokens.count == 1, let onSkipped = state.options.onSkipped
             else {
                 (state.failure, hasFailed) = (state.failure ?? error, true)
+                if error.rejectsRecord { state.rejectedToken = tokens.first }
                 return
             }
             onSkipped(error)

@@ -69,6 +69,13 @@ final class Worker: Sendable {
         }
     }
 
+    /// Returns a warning for each of a connector's settings that has no effect. Warnings contain no values.
+    func settingWarnings(_ settings: JobSettings, of plugin: Plugin) -> [SettingWarning] {
+        // A dedicated MirrorMaker passes most of its file to every connector, and checks the file itself.
+        guard cluster?.restPath.isEmpty != false else { return [] }
+        return SettingAudit(settings, of: plugin, plugins: plugins).warnings
+    }
+
     func admin(for setup: ConnectorSetup, _ interruption: Interruption?) throws(ConnectError)
         -> BlockingAdmin
     {

@@ -19,6 +19,12 @@ struct WorkerConnector {
 
     /// Runs the connector until it fails or is interrupted.
     func run() throws(ConnectError) {
+        let ineffective = services.worker.settingWarnings(
+            services.setup.settings.values, of: services.setup.plugin)
+        for warning in ineffective {
+            services.log.warn("settingIgnored", ["warning": warning.message])
+        }
+        services.setWarnings(ineffective.map(\.message), about: "settings")
         let connector = try services.makeConnector()
         defer { connector.stop() }
         try connector.start()

@@ -20,6 +20,7 @@ enum TaskCounter: String, CaseIterable {
     case deadLetters = "task_error_metrics_deadletterqueue_produce_requests"
     case deadLetterFailures = "task_error_metrics_deadletterqueue_produce_failures"
     case failures = "connector_task_metrics_failure_total"
+    case lostOffsets = "connector_task_metrics_lost_offset_total"
 
     var help: String {
         switch self {
@@ -37,6 +38,7 @@ enum TaskCounter: String, CaseIterable {
         case .deadLetters: "Records that were sent to the dead-letter topic."
         case .deadLetterFailures: "Writes to the dead-letter topic that failed."
         case .failures: "Runs of the task that failed."
+        case .lostOffsets: "Offsets that Kafka deleted before the task had read them."
         }
     }
 }
@@ -92,8 +94,22 @@ final class WorkerMetrics: Sendable {
         var statistics: [TaskStatistic: SampleWindow] = [:]
         var gauges: [TaskGauge: Int] = [:]
         var activity = TaskActivity()
+        /// The reports of records that the task will never read. Unlike other warnings, they outlast a run of the task.
+        fileprivate var losses: [String] = []
+        /// The other warnings, by their subject.
+        fileprivate var warnings: [String: [String]] = [:]
         private var state: (value: ConnectorOrTaskStatus.State, since: Instant)?
         private var timeInState: [ConnectorOrTaskStatus.State: Duration] = [:]
+
+        /// Copies the warnings to `activity`, with the reports of lost records first.
+        fileprivate mutating func showWarnings() {
+            let all = losses + warnings.sorted { $0.key < $1.key }.flatMap(\.value)
+            let omitted = all.count - WorkerMetrics.warningsMax
+            activity.warnings =
+                all.prefix(WorkerMetrics.warningsMax)
+                + (omitted > 0
+                    ? ["The status omits \(omitted) further warnings. See the worker's log."] : [])
+        }
 
         fileprivate mutating func enterState(_ next: ConnectorOrTaskStatus.State, now: Instant) {
             if let state { timeInState[state.value, default: .zero] += now - state.since }
@@ -114,6 +130,9 @@ final class WorkerMetrics: Sendable {
         let isTask: Bool
         let succeeded: Bool
     }
+
+    /// The limits on the warnings in one status, and on the reports of lost records among them.
+    private static let (warningsMax, lossesMax) = (20, 10)
 
     private let tasks = Mutex<[Job: TaskMetrics]>([:])
     private let startups = Mutex<[Startup: Int]>([:])
@@ -146,8 +165,19 @@ final class WorkerMetrics: Sendable {
         updateMetrics(job) { $0.activity.progress = progress }
     }
 
-    func setWarnings(_ warnings: [String], of job: Job) {
-        updateMetrics(job) { $0.activity.warnings = warnings }
+    func setWarnings(_ warnings: [String], about subject: String, of job: Job) {
+        updateMetrics(job) {
+            $0.warnings[subject] = warnings
+            $0.showWarnings()
+        }
+    }
+
+    /// Adds a report of lost records to a task's status, where it replaces the oldest report if there are too many.
+    func addLoss(_ report: String, of job: Job) {
+        updateMetrics(job) {
+            $0.losses = ($0.losses.filter { $0 != report } + [report]).suffix(Self.lossesMax)
+            $0.showWarnings()
+        }
     }
 
     func setRetryCause(_ cause: String?, of job: Job) {
@@ -158,11 +188,12 @@ final class WorkerMetrics: Sendable {
         startups.withLock { $0[Startup(isTask: job.isTask, succeeded: succeeded), default: 0] += 1 }
     }
 
-    /// Clears the activity and the gauges of a task that has ended. The task's counters remain.
+    /// Clears the activity and the gauges of a task that has ended. The counters and the reports of losses remain.
     func runEnded(of job: Job) {
         updateMetrics(job) { task in
             task.enterState(.unassigned, now: SystemClock.monotonic())
-            task.activity = TaskActivity()
+            (task.activity, task.warnings) = (TaskActivity(), [:])
+            task.showWarnings()
             task.gauges = task.gauges.filter { $0.key == .lastError }
         }
     }

@@ -1,6 +1,7 @@
 package import ClientRuntime
 package import ConnectAPI
 internal import ConnectCore
+internal import Model
 private import Synchronization
 
 /// The worker's additional services for built-in connectors that are Kafka clients themselves, such as MirrorMaker's.
@@ -9,6 +10,11 @@ package protocol WorkerServices {
     func nextRuntime() -> ClientRuntime
     /// Replaces the task's own samples in `/metrics`.
     func publish(_ metrics: [PluginMetric])
+    /// Replaces the warnings about one subject in the status of the connector or task.
+    func setWarnings(_ warnings: [String], about subject: String)
+    /// Logs a notice of the consumer that reads the task's records. If records may be missing, this method also
+    /// reports that in the task's status and metrics (decision 0189). `role` is "sink" or "source".
+    func report(_ notice: ConsumerNotice, as role: String)
 }
 
 /// One sample of a metric that a plug-in defines.
@@ -54,6 +60,23 @@ final class PluginMetrics: Sendable {
 extension PluginServices: WorkerServices {
     func nextRuntime() -> ClientRuntime { worker.nextRuntime() }
     func publish(_ metrics: [PluginMetric]) { worker.pluginMetrics.set(metrics, of: job) }
+
+    func setWarnings(_ warnings: [String], about subject: String) {
+        let lengthMax = 1_000
+        worker.metrics.setWarnings(
+            warnings.map { String($0.masking(secrets).prefix(lengthMax)) }, about: subject, of: job)
+    }
+
+    func report(_ notice: ConsumerNotice, as role: String) {
+        notice.log(as: role, to: log)
+        switch notice {
+        case .recordsLost(_, let expected, let actual):
+            if actual > expected { count(.lostOffsets, Int(actual.rawValue &- expected.rawValue)) }
+        case .topicRecreated: break
+        case .topicDeleted, .leftGroup: return
+        }
+        worker.metrics.addLoss(notice.description, of: job)
+    }
 }
 
 extension PluginContext {

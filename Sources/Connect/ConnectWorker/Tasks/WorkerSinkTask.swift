@@ -107,6 +107,22 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
     var assignment: [SinkPartition] { stateMachine.assignment }
     var errantRecordReporter: (any ErrantRecordReporter)? { errors.hasReporter ? self : nil }
 
+    func endOffset(of partition: SinkPartition) throws(ConnectError) -> Int64 {
+        // The consumer's credentials may describe the topic, whereas the admin client may have no credentials.
+        let client = try services.setup.clients.client(
+            .consumer, id: "connector-consumer-\(services.job)")
+        let admin = BlockingAdmin(
+            client: client, runtime: services.worker.nextRuntime(),
+            interruption: control.interruption)
+        return try admin.perform("read the end offset of \(partition)") {
+            let results = try await $0.listOffsets([(TopicPartition(partition), .latest)])
+            guard let end = try results.first?.result.get() else {
+                throw ClientError.rejected(.unknownTopicOrPartition, message: nil)
+            }
+            return end.offset.rawValue
+        }
+    }
+
     func seek(to offsets: [SinkPartition: Int64]) {
         stateMachine.requestedSeeks.merge(offsets) { $1 }
     }
@@ -173,7 +189,7 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
     }
 
     private func handleNotice(_ notice: ConsumerNotice) {
-        notice.log(as: "sink", to: services.log)
+        services.report(notice, as: "sink")
         guard case .topicRecreated(let partition, _, _) = notice else { return }
         // The offsets of the deleted topic must not be committed for the new topic.
         stateMachine.forgetPositions(of: [SinkPartition(partition)])

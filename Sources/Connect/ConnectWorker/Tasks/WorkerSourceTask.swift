@@ -66,7 +66,9 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
         }
         while true {
             let step = stateMachine.nextStep(control.stopSignals, now: SystemClock.monotonic())
-            if case .finish(let failure) = step { if let failure { throw failure } else { return } }
+            if case .finish(let failure) = step {
+                if let failure { throw addingRejectedRecord(to: failure) } else { return }
+            }
             do {
                 if step == .startTask { try startTask(type, config) } else { try perform(step) }
                 stateMachine.stepEnded(nil)
@@ -74,6 +76,16 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
                 stateMachine.stepEnded(error)
             }
         }
+    }
+
+    /// Adds the source position of a record that Kafka rejected. The position is known if the task confirms records.
+    private func addingRejectedRecord(to failure: ConnectError) -> ConnectError {
+        guard let token = producer.rejectedToken, let record = unconfirmedRecords?[token],
+            let offset = record.sourceOffset
+        else { return failure }
+        let position =
+            "The rejected batch starts at the offset \(offset) of \(record.sourcePartition)."
+        return ConnectError(failure.kind, "\(failure.message) \(position)", remedy: failure.remedy)
     }
 
     private func perform(_ step: SourceTaskStateMachine.Step) throws(ConnectError) {

@@ -147,6 +147,8 @@ extension APICall {
                 "state": value?["state"]?.string ?? "UNASSIGNED",
                 "worker": value?["worker_id"]?.string,
                 "trace": maskedMessage(value?["trace"]),
+                "warnings": (value?["warnings"]?.array ?? []).compactMap { maskedMessage($0) }
+                    as [String],
             ])
         }
         // Only Martlet's workers report progress, retries and warnings.
@@ -157,12 +159,8 @@ extension APICall {
                     "total": task["progress"]?["total"]?.number?.int64,
                 ])
             }
-            let warnings: [String] = (task["warnings"]?.array ?? []).compactMap {
-                maskedMessage($0)
-            }
             return statusJSON(task).adding([
                 "id": task["id"], "progress": progress, "retrying": maskedMessage(task["retrying"]),
-                "warnings": warnings,
             ])
         }
         return statusJSON(status?["connector"]).adding([

@@ -33,6 +33,7 @@ struct ConnectorStatus {
         return JSONValue(fields: [
             "name": .string(name), "type": .string(type), "state": member(connector, "state"),
             "workerId": member(connector, "worker_id"), "trace": member(connector, "trace"),
+            "warnings": connector["warnings"] ?? .array([]),
             "tasks": .array(tasks),
         ])
     }
@@ -46,7 +47,8 @@ struct ConnectorStatus {
             let warned = status.tasks.count { $0["warnings"] != nil }
             let counts = [(failed, "failed"), (retrying, "retrying"), (warned, "with warnings")]
             let notes =
-                counts.filter { $0.0 > 0 }.map { "\($0.0) \($0.1)" }
+                (status.connector["warnings"] == nil ? [] : ["connector has warnings"])
+                + counts.filter { $0.0 > 0 }.map { "\($0.0) \($0.1)" }
                 + status.tasks.compactMap(progress(of:)).prefix(1)
             return [
                 status.name, status.type, status.connector["state"]?.string ?? "",

@@ -5,7 +5,7 @@ internal import TextFormats
 struct DryRunReport {
     /// The validation errors, each with the name of its setting.
     let errors: [(setting: String, message: String)]
-    /// One message for each setting that is probably misspelled. A worker ignores such a setting.
+    /// One message for each setting that has no effect or is probably misspelled.
     let warnings: [String]
     /// The sample record at the input and after each transform, as `POST /dry-run` returns them.
     var steps: [JSONValue] = []
@@ -16,14 +16,16 @@ struct DryRunReport {
         errors = values.flatMap { value in
             (value["errors"]?.array ?? []).map { (value["name"]?.string ?? "", $0.string ?? "") }
         }
-        // Plug-ins also read settings that they do not list, so only a name that resembles the name of an unset setting
-        // is reported.
-        let known = values.compactMap { $0["name"]?.string }
+        let reported = validation["warnings"]?.array ?? []
+        // A Java worker reports no warnings, and its plug-ins also read settings that they do not list. Therefore, the
+        // tool itself reports only a name that resembles the name of an unset setting.
+        let known = (values + reported).compactMap { $0["name"]?.string }
         let unset = known.filter { settings[$0] == nil }
-        warnings = Set(settings.keys).subtracting(known).sorted().compactMap { name in
-            EditDistance.levenshtein.nearest(to: name, among: unset, limit: 2)
+        let misspelled = Set(settings.keys).subtracting(known).sorted().compactMap { name in
+            unset.first { EditDistance.levenshtein.between(name, $0, limit: 2) != nil }
                 .map { "The setting \(name) is unknown. Did you mean \($0)?" }
         }
+        warnings = reported.compactMap { $0["message"]?.string } + misspelled
     }
 
     var succeeded: Bool { errors.isEmpty && steps.last?["outcome"]?.string != "failed" }

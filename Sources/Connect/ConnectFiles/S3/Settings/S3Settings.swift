@@ -186,6 +186,40 @@ enum S3Settings {
             timeSource, timeField,
         ] + ConfigDefinition(fixed)
 
+    static let usage = SettingUsage(rules: [
+        .unsupported(
+            "enable.conditional.writes", reason: "The sink always overwrites an existing object."),
+        .unsupported(
+            "reporter.", reason: "For failed records, set errors.deadletterqueue.topic.name."),
+        .requires(secretKey.name, if: "aws.access.key.id is set") { !$0[accessKey].isEmpty },
+        .requires(compression.name, if: "the format is not AvroFormat, which uses avro.codec") {
+            $0[format] != .avro
+        },
+        .requires(compressionLevel.name, if: "objects are compressed with gzip") {
+            $0[compression] == .gzip && $0[format] != .avro
+        },
+        .requires(
+            avroCodec.name, enhancedAvro.name, AvroOptions.writesMetadata.name,
+            if: "the format is AvroFormat"
+        ) { $0[format] == .avro },
+        .requires(decimalFormat.name, if: "the format is JsonFormat") { $0[format] == .json },
+        .requires(bytesExtension.name, bytesSeparator.name, if: "the format is ByteArrayFormat") {
+            $0[format] == .bytes
+        },
+        .requires(partitionFields.name, if: "the partitioner is FieldPartitioner") {
+            $0[partitioner] == .field
+        },
+        .requires(
+            pathFormat.name, partitionDuration.name, if: "the partitioner is TimeBasedPartitioner"
+        ) { $0[partitioner] == .time },
+        .requires(timeSource.name, if: "the partitioner uses time, or rotate.interval.ms is set") {
+            ![.kafkaPartition, .field].contains($0[partitioner]) || $0[rotateInterval] > 0
+        },
+        .requires(timeField.name, if: "timestamp.extractor is RecordField") {
+            $0[timeSource] == .field
+        },
+    ])
+
     /// Returns the problems that involve several settings.
     static func problems(in config: Config) -> [ConfigProblem] {
         let kind = config[partitioner]

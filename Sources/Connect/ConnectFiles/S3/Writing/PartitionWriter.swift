@@ -17,6 +17,7 @@ struct EncodedRecord {
 final class PartitionWriter {
     private final class OpenBatch {
         let first: EncodedRecord
+        let startTime: Int64
         let deadline: Int64
         /// The batch's last offset according to the journal. If the offset is set, the rotation rules are ignored.
         let journaledEnd: Int64?
@@ -28,11 +29,14 @@ final class PartitionWriter {
         var objects: [ObjectUpload] = []
         var positions: [[UInt8]: Int] = [:]
 
-        init(first: EncodedRecord, deadline: Int64, journaledEnd: Int64?) {
+        init(first: EncodedRecord, startTime: Int64, deadline: Int64, journaledEnd: Int64?) {
             (self.first, self.deadline, self.journaledEnd) = (first, deadline, journaledEnd)
-            lastOffset = first.source.offset
+            (self.startTime, lastOffset) = (startTime, first.source.offset)
         }
     }
+
+    /// The milliseconds after which a journaled batch that is still open causes a warning.
+    private static let replayTimeMax: Int64 = 60_000
 
     private let partition: SinkPartition
     private let context: any SinkTaskContext
@@ -65,6 +69,22 @@ final class PartitionWriter {
     /// Returns nil if the position is before `boundary`, which happens when a `put` fails after starting a new batch.
     func committableOffset(upTo position: Int64) -> Int64? {
         position < boundary ? nil : batch == nil ? position : boundary
+    }
+
+    /// Ends a journaled batch once the worker's position has passed its end. The task never receives the batch's last
+    /// record if compaction or a transform has removed the record.
+    func advance(to position: Int64) {
+        if let batch, let end = batch.journaledEnd, position > end { batch.isClosing = true }
+    }
+
+    /// Returns a warning if a journaled batch is long overdue, which keeps its records out of S3.
+    func stallWarning(now: Int64) -> String? {
+        guard let batch, let end = batch.journaledEnd, now - batch.startTime > Self.replayTimeMax
+        else { return nil }
+        return
+            "The records of \(partition) from offset \(batch.first.source.offset) are not in S3 yet, because "
+            + "the journal continues their batch up to offset \(end). If this warning remains, delete the S3 object "
+            + "\(layout.journalKey(of: partition, connector: context.connectorName)) and restart the task."
     }
 
     /// Whether the batch may end now without causing duplicates after a crash.
@@ -152,14 +172,14 @@ final class PartitionWriter {
         throws(ConnectError) -> OpenBatch
     {
         if let batch { return batch }
-        let entry = journal?.entry(startingWith: record.source)
+        let entry = try journal?.entry(startingWith: record.source, context)
         var first = record
         if let entry, policy.usesWallClock {
             first.time = entry.time
             first.directory = try partitioner.directory(of: record.source, time: entry.time)
         }
         let started = OpenBatch(
-            first: first, deadline: policy.deadline(forBatchAt: now),
+            first: first, startTime: now, deadline: policy.deadline(forBatchAt: now),
             journaledEnd: entry?.lastOffset)
         (batch, boundary) = (started, record.source.offset)
         return started

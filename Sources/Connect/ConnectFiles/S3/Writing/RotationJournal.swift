@@ -19,38 +19,60 @@ struct RotationJournal {
     /// batch.
     private static let entriesMax = 500
 
+    private static let remedy =
+        "Delete the object and restart the task. Records that the task consumes again may then be stored twice."
+
     private let key: String
     private let client: SinkBucket
-    private var entries: [Entry] = []
+    private var entries: [Entry]
+    /// The end offset of the partition when it was last read.
+    private var knownEndOffset: Int64 = 0
 
     /// Reads the journal from S3. A missing object counts as an empty journal.
     init(key: String, client: SinkBucket) throws(ConnectError) {
-        self.key = key
-        self.client = client
+        (self.key, self.client) = (key, client)
         let object = try client.perform { s3 throws(ObjectStoreError) in try s3.object(key) }
-        for line in (object?.array ?? []).split(separator: UInt8(ascii: "\n")).suffix(
-            Self.entriesMax)
-        {
-            let numbers = String(decoding: line, as: UTF8.self).split(separator: " ").compactMap {
-                Int64($0)
-            }
-            guard numbers.count == 4 else {
-                throw ConnectError(
-                    .fatal, "The rotation journal in the S3 object \(key) is corrupt.",
-                    remedy: "Delete that S3 object and restart the task.")
-            }
+        guard let entries = Self.entries(in: object?.array ?? []) else {
+            throw ConnectError(.fatal, "The rotation journal in the S3 object \(key) is corrupt.", remedy: Self.remedy)
+        }
+        self.entries = entries
+    }
+
+    /// Parses a journal. Returns nil if a line is malformed, or if the batches overlap or are out of order.
+    static func entries(in bytes: [UInt8]) -> [Entry]? {
+        var entries: [Entry] = []
+        for line in bytes.split(separator: UInt8(ascii: "\n")).suffix(entriesMax) {
+            let words = String(decoding: line, as: UTF8.self).split(separator: " ")
+            let numbers = words.compactMap { Int64($0) }
+            guard words.count == 4, numbers.count == 4, numbers[0] > entries.last?.lastOffset ?? -1,
+                numbers[0] <= numbers[2]
+            else { return nil }
             entries.append(
                 Entry(
                     firstOffset: numbers[0], firstTimestamp: numbers[1], lastOffset: numbers[2],
                     time: numbers[3]))
         }
+        return entries
     }
 
-    /// Returns the stored batch that starts with this record, if any.
-    func entry(startingWith first: SinkRecord) -> Entry? {
-        entries.last {
+    /// Returns the stored batch that starts with this record, if any. Throws if the batch ends after the partition
+    /// does, because the task would wait for its last record and upload nothing.
+    mutating func entry(startingWith first: SinkRecord, _ context: any SinkTaskContext)
+        throws(ConnectError) -> Entry?
+    {
+        let found = entries.last {
             $0.firstOffset == first.offset && $0.firstTimestamp == first.record.timestamp ?? -1
         }
+        guard let found else { return nil }
+        if found.lastOffset >= knownEndOffset {
+            knownEndOffset = try context.endOffset(of: first.origin)
+        }
+        guard found.lastOffset >= knownEndOffset else { return found }
+        throw ConnectError(
+            .fatal,
+            "The S3 object \(key) lists a batch that ends at offset \(found.lastOffset), but \(first.origin) ends "
+                + "before offset \(knownEndOffset). The object is corrupt, or the partition has lost records.",
+            remedy: Self.remedy)
     }
 
     /// Writes a batch to the journal unless it is already there, and removes the entries that overlap or follow it.

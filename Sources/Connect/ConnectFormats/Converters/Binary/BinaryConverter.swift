@@ -11,7 +11,10 @@ final class BinaryConverter: Converter, HeaderConverter {
         return schemas.map { name, schema in
             let summary = "Converts \(schema.kind.rawValue) values to and from their binary form."
             let className = "org.apache.kafka.connect.converters.\(name)Converter"
-            return (PluginDescriptor(className: className, summary: summary), schema)
+            return (
+                PluginDescriptor(className: className, summary: summary, usage: SettingUsage()),
+                schema
+            )
         }
     }
 

@@ -29,7 +29,10 @@ public final class JSONConverter: Converter, HeaderConverter {
     static let descriptor = PluginDescriptor(
         className: "org.apache.kafka.connect.json.JsonConverter",
         summary: "Converts values to and from JSON.",
-        config: [schemasEnabled, cacheSize, schemaContent, decimalFormat, ConfigKey.replacesNull])
+        config: [schemasEnabled, cacheSize, schemaContent, decimalFormat, ConfigKey.replacesNull],
+        usage: SettingUsage(rules: [
+            .requires(schemaContent.name, if: "schemas.enable is true") { $0[schemasEnabled] }
+        ]))
 
     private let schemasEnabled: Bool
     private let encoder: JSONValueEncoder
@@ -113,7 +116,7 @@ public final class JSONConverter: Converter, HeaderConverter {
         return try decoder.data(from: payload, envelopes.cacheSchema(schema, of: bytes))
     }
 
-    private static func parseJSON(_ bytes: ArraySlice<UInt8>) throws(ConnectError) -> JSONValue {
+    static func parseJSON(_ bytes: ArraySlice<UInt8>) throws(ConnectError) -> JSONValue {
         let remedy = "Use the converter that matches the topic's format."
         guard let text = String(validating: bytes, as: UTF8.self) else {
             throw ConnectError(

@@ -29,7 +29,7 @@ public final class StringConverter: Converter, HeaderConverter {
     static let descriptor = PluginDescriptor(
         className: "org.apache.kafka.connect.storage.StringConverter",
         summary: "Converts values to and from text.",
-        config: [encoding])
+        config: [encoding], usage: SettingUsage())
 
     private let encoding: Encoding
 
@@ -82,7 +82,8 @@ public final class StringConverter: Converter, HeaderConverter {
 public final class SimpleHeaderConverter: HeaderConverter {
     static let descriptor = PluginDescriptor(
         className: "org.apache.kafka.connect.storage.SimpleHeaderConverter",
-        summary: "Converts header values to text, and infers the type of the text that it reads.")
+        summary: "Converts header values to text, and infers the type of the text that it reads.",
+        usage: SettingUsage())
 
     public init() {}
 

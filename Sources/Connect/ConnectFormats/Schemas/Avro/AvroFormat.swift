@@ -21,7 +21,7 @@ struct AvroFormat: RegistryFormat {
             RegistrySettings.only("generalized.sum.type.support", false),
             RegistrySettings.only("discard.type.doc.default", false),
             RegistrySettings.only("flatten.singleton.unions", false),
-        ])
+        ], usage: RegistrySettings.usage)
 
     private var options: AvroOptions
 

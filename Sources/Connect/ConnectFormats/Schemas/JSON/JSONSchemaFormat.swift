@@ -25,7 +25,7 @@ struct JSONSchemaFormat: RegistryFormat {
         config: RegistrySettings.definition + [
             JSONConverter.decimalFormat, additionalProperties, optionalProperties, validates,
             RegistrySettings.only("generalized.sum.type.support", false),
-        ])
+        ], usage: RegistrySettings.usage)
 
     /// The maximum nesting of a referenced schema.
     private static let schemaDepthMax = 256

@@ -21,7 +21,8 @@ struct ProtobufFormat: RegistryFormat {
     static let descriptor = PluginDescriptor(
         className: "io.confluent.connect.protobuf.ProtobufConverter",
         summary: "Converts values to and from Protobuf, with a schema registry.",
-        config: RegistrySettings.definition + ProtobufOptions.definition)
+        config: RegistrySettings.definition + ProtobufOptions.definition,
+        usage: RegistrySettings.usage)
 
     private let options: ProtobufOptions
 

@@ -16,6 +16,24 @@ enum RegistrySettings {
         "scrub.invalid.names", default: false,
         "Whether characters that the format forbids in names are replaced.")
 
+    private static let registersSchemas = ConfigKey.boolean(
+        "auto.register.schemas", default: true, "Whether the converter registers new schemas.")
+
+    static let usage = SettingUsage(
+        unlisted: [
+            "schema.registry.ssl.", "schema.registry.basic.auth.user.info",
+            "bearer.auth.credentials.source",
+            "http.connect.timeout.ms", "http.read.timeout.ms", "retries.wait.ms",
+            "retries.max.wait.ms",
+            "max.schemas.per.subject", "latest.cache.ttl.sec", "id.compatibility.strict",
+        ],
+        rules: [
+            .requires("use.latest.version", "use.schema.id", if: "auto.register.schemas is false") {
+                !$0[registersSchemas]
+            },
+            .unsupported("schemas.enable", reason: "Only JsonConverter has this setting."),
+        ])
+
     static let definition: ConfigDefinition = [
         ConfigKey.list("schema.registry.url", "The URLs of the schema registry.").importance(.high),
         ConfigKey.string(
@@ -24,8 +42,7 @@ enum RegistrySettings {
         ConfigKey.password(
             "basic.auth.user.info", default: "", "The credentials for USER_INFO, as user:password."),
         ConfigKey.password("bearer.auth.token", default: "", "A bearer token."),
-        ConfigKey.boolean(
-            "auto.register.schemas", default: true, "Whether the converter registers new schemas."),
+        registersSchemas,
         ConfigKey.boolean(
             "normalize.schemas", default: false, "Whether the registry normalizes the schemas."),
         ConfigKey.boolean(
@@ -43,6 +60,10 @@ enum RegistrySettings {
         ConfigKey.int(
             "max.retries", default: 3, in: 0...Int(Int32.max),
             "How often a request to the registry is retried."),
+        ConfigKey.string(
+            "rule.executors", default: "", "Rules such as field-level encryption are not supported."
+        )
+        .require("Rules are not supported, so fields would be written unencrypted.", \.isEmpty),
         cacheSize, keepsNull,
     ]
 

@@ -29,7 +29,10 @@ struct InsertField: KeyOrValueTransformation {
         transform: "InsertField", "Adds fields with the record's metadata or with a constant.",
         ConfigDefinition(InsertedValueSource.allCases.map(\.key)) + [
             constant, ConfigKey.replacesNull,
-        ])
+        ],
+        usage: SettingUsage(rules: [
+            .requires(constant.name, if: "static.field is set") { $0[InsertedValueSource.static.key] != nil }
+        ]))
 
     private let insertions: [(source: InsertedValueSource, name: String, schema: Schema)]
     private let constant: Value

@@ -26,7 +26,17 @@ struct ReplaceField: KeyOrValueTransformation {
     .require("Each element must have the form old:new.") { $0.allSatisfy { $0.count == 2 } }
     static let descriptor = PluginDescriptor(
         transform: "ReplaceField", "Removes and renames fields.",
-        [exclude, include, renames, ConfigKey.replacesNull])
+        [exclude, include, renames, ConfigKey.replacesNull],
+        usage: SettingUsage(
+            unlisted: ["blacklist", "whitelist"],
+            rules: [
+                .requires("blacklist", if: "exclude is not set") {
+                    $0.properties[exclude.name] == nil
+                },
+                .requires("whitelist", if: "include is not set") {
+                    $0.properties[include.name] == nil
+                },
+            ]))
 
     private let rules: FieldRules
     private let replacesNull: Bool

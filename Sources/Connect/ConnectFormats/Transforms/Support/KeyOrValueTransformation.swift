@@ -44,10 +44,13 @@ private final class KeyOrValueAdapter<Base: KeyOrValueTransformation>: Transform
 
 extension PluginDescriptor {
     /// Describes a class in Kafka's package of transforms.
-    init(transform name: String, _ summary: String, _ config: ConfigDefinition = []) {
+    init(
+        transform name: String, _ summary: String, _ config: ConfigDefinition = [],
+        usage: SettingUsage = SettingUsage()
+    ) {
         self.init(
             className: "org.apache.kafka.connect.transforms.\(name)", summary: summary,
-            config: config)
+            config: config, usage: usage)
     }
 }
 

@@ -52,6 +52,7 @@ function connectorPageContent(cluster, connector) {
   return [
     failure('Why the connector failed', trace),
     tasks.map((task) => failure(`Why task ${task.id} failed`, task.trace)),
+    connector.warnings.map((warning) => notice('warning', warning)),
     tasks.map(taskNotices),
     card(
       { title: 'Tasks' },

@@ -1,0 +1,85 @@
+/// A declaration of the settings that affect a plug-in, from which the worker derives warnings about all other settings
+/// (decision 0188). A name that ends with a dot stands for all names with that prefix.
+public struct SettingUsage: Sendable {
+    /// A condition under which some settings have no effect.
+    public struct Rule: Sendable {
+        let names: [String]
+        let reason: String
+        let applies: @Sendable (Config) -> Bool
+
+        /// Returns a rule for settings that have no effect unless `isMet` returns true.
+        ///
+        /// - Parameter condition: The words that complete "It applies only if".
+        public static func requires(
+            _ names: String..., if condition: String, _ isMet: @escaping @Sendable (Config) -> Bool
+        ) -> Rule {
+            Rule(names: names, reason: "It applies only if \(condition).") { !isMet($0) }
+        }
+
+        /// Returns a rule for settings of the Java plug-in that are not implemented. `reason` is a complete sentence.
+        public static func unsupported(_ names: String..., reason: String) -> Rule {
+            Rule(names: names, reason: reason) { _ in true }
+        }
+    }
+
+    /// The settings that the plug-in reads although its `ConfigDefinition` does not list them.
+    public var unlisted: [String]
+    public var rules: [Rule]
+
+    public init(unlisted: [String] = [], rules: [Rule] = []) {
+        (self.unlisted, self.rules) = (unlisted, rules)
+    }
+
+    /// Returns true if `name` is one of `patterns`, or starts with a pattern that ends with a dot.
+    package static func matches(_ name: String, _ patterns: [String]) -> Bool {
+        patterns.contains { $0.hasSuffix(".") ? name.hasPrefix($0) : name == $0 }
+    }
+}
+
+/// A message about a setting that is valid, but has no effect.
+package struct SettingWarning: Hashable, Sendable {
+    package let name: String
+    package let message: String
+
+    package init(_ name: String, message: String) { (self.name, self.message) = (name, message) }
+
+    /// Creates the warning about a known setting. `reason` consists of complete sentences.
+    package init(_ name: String, reason: String) {
+        self.init(name, message: "The setting \(name) has no effect. \(reason)")
+    }
+
+    /// Creates the warning about an unknown setting. Neither `name` nor `known` includes `prefix`.
+    package init(unknown name: String, among known: [String], prefix: String) {
+        self.name = prefix + name
+        message = Setting.unknownNameWarning(name, among: known, prefix: prefix)
+    }
+}
+
+extension PluginDescriptor {
+    /// Returns a warning for each of `properties` that has no effect, or no warning if the plug-in declares no usage.
+    ///
+    /// - Parameters:
+    ///   - prefix: The prefix that the names have in the connector's settings, such as `value.converter.`.
+    ///   - others: The settings among `properties` that the worker reads.
+    package func warnings(about properties: [String: String], prefix: String, others: [String])
+        -> [SettingWarning]
+    {
+        guard let usage else { return [] }
+        let entries = config.entries
+        let known = entries.map(\.name) + usage.unlisted + others
+        // Validation reports invalid settings as errors, and the rules need parsed settings.
+        let rules =
+            config.validate(properties).isEmpty
+            ? usage.rules.filter { $0.applies(Config(validated: properties, by: config)) } : []
+        return properties.sorted(by: <).compactMap { name, value in
+            if let rule = rules.first(where: { SettingUsage.matches(name, $0.names) }) {
+                let defaultText = entries.first { $0.name == name }?.defaultText
+                return value.trimmedAsInJava.lowercased() == defaultText?.lowercased()
+                    ? nil : SettingWarning(prefix + name, reason: rule.reason)
+            }
+            guard !SettingUsage.matches(name, known) else { return nil }
+            return SettingWarning(
+                unknown: name, among: known.filter { !$0.hasSuffix(".") }, prefix: prefix)
+        }
+    }
+}

@@ -1,0 +1,99 @@
+internal import ConnectAPI
+internal import ConnectCore
+
+/// The search for connector settings that neither the worker nor a plug-in reads (decision 0188). Kafka ignores such
+/// settings silently. The audit skips plug-ins that do not exist, because validation reports them as errors.
+struct SettingAudit {
+    /// The limit on the settings that are examined. The search for a similar name is slow.
+    private static let settingsMax = 1_000
+    private static let converters: KeyValuePairs<String, Plugin.Kind> = [
+        "key.converter": .converter, "value.converter": .converter,
+        "header.converter": .headerConverter,
+    ]
+
+    private let plugins: PluginRegistry
+    private let settings: JobSettings
+    /// The settings that no step of the audit has examined yet.
+    private var remaining: JobSettings
+    private(set) var warnings: [SettingWarning] = []
+
+    init(_ settings: JobSettings, of connector: Plugin, plugins: PluginRegistry) {
+        (self.plugins, self.settings, remaining) = (plugins, settings, settings)
+        guard settings.count <= Self.settingsMax else {
+            let reason =
+                "The worker does not check a configuration with more than \(Self.settingsMax) settings."
+            warnings = [SettingWarning("connector.class", message: reason)]
+            return
+        }
+        auditConverters()
+        auditAliases(
+            in: "transforms", kind: .transformation, others: ["type", "predicate", "negate"])
+        auditAliases(in: "predicates", kind: .predicate, others: ["type"])
+        auditClients(isSink: connector.kind == .sink)
+        let common = ConnectorSetting.definition(for: connector).entries.map(\.name)
+        warnings += connector.descriptor.warnings(
+            about: remaining, prefix: "",
+            others: common + (connector.kind == .sink ? [] : ["topic.creation."]))
+        warnings.sort { $0.name < $1.name }
+    }
+
+    /// Removes and returns the remaining settings under `prefix`, without the prefix.
+    private mutating func take(_ prefix: String) -> JobSettings {
+        let taken = remaining.withPrefix(prefix)
+        for name in taken.keys { remaining[prefix + name] = nil }
+        return taken
+    }
+
+    private mutating func discard(_ prefix: String, reason: String) {
+        warnings += take(prefix).keys.map { SettingWarning(prefix + $0, reason: reason) }
+    }
+
+    private mutating func audit(
+        _ className: String, kind: Plugin.Kind, prefix: String, others: [String]
+    ) {
+        let properties = take(prefix)
+        guard
+            case .success(let plugin) = Result(catching: {
+                try plugins.plugin(named: className, kinds: [kind])
+            })
+        else { return }
+        warnings += plugin.descriptor.warnings(
+            about: properties, prefix: prefix, others: others + ["plugin.version"])
+    }
+
+    private mutating func auditConverters() {
+        for (name, kind) in Self.converters {
+            if let className = settings[name] {
+                audit(className, kind: kind, prefix: name + ".", others: [])
+            } else {
+                discard(
+                    name + ".",
+                    reason: "The connector uses the worker's converter. Set \(name) too.")
+            }
+        }
+    }
+
+    private mutating func auditAliases(in list: String, kind: Plugin.Kind, others: [String]) {
+        // An alias may contain dots, so a longer alias takes its settings before an alias that is its prefix.
+        let aliases = (settings[list] ?? "").split(separator: ",").map(\.trimmedAsInJava)
+        for prefix in aliases.sorted(by: >).map({ "\(list).\($0)." }) {
+            audit(settings[prefix + "type"] ?? "", kind: kind, prefix: prefix, others: others)
+        }
+        discard(list + ".", reason: "Its alias is not listed in the setting \(list).")
+    }
+
+    private mutating func auditClients(isSink: Bool) {
+        if !isSink {
+            discard(
+                "consumer.override.", reason: "The worker has no consumer for a source connector.")
+        }
+        for role in ClientSettings.Role.allCases {
+            let prefix = "\(role).override."
+            let known =
+                role.settingNames + (role == .consumer ? ClientSettings.sinkSettingNames : [])
+            warnings += take(prefix).keys.filter { !SettingUsage.matches($0, known) }.map {
+                SettingWarning(unknown: $0, among: known, prefix: prefix)
+            }
+        }
+    }
+}
