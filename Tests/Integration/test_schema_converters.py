@@ -1,5 +1,6 @@
 """Tests the Avro, Protobuf and JSON Schema converters against Confluent's Python serializers."""
 
+import base64
 import datetime
 import json
 import os
@@ -449,3 +450,37 @@ class InAWorker(RegistryCase, SinkTestCase):
             [event] = self.worker.wait(kind, lambda: self.reader.read(topic), "the snapshot")
             self.assertEqual(self.python_read(kind, topic, event.value())["after"], {"id": 1, "name": "tea"})
             self.assertEqual(self.registry.get_versions(f"{topic}-key"), [1])
+
+    def test_cloudevents_carry_avro_data_that_python_and_a_sink_can_read(self):
+        postgres = self.start_database(PostgreSQL)
+        os.makedirs(f"{self.directory}/files", exist_ok=True)
+        for kind in "json", "avro":
+            database, path = f"events_{kind}", f"{self.directory}/files/events-{kind}"
+            topic = f"{database}.public.items"
+            postgres.sql(f"CREATE DATABASE {database}")
+            postgres.sql("CREATE TABLE items (id int PRIMARY KEY); INSERT INTO items VALUES (1)", database)
+            converters = {
+                "key.converter": "JsonConverter",
+                "value.converter": "io.debezium.converters.CloudEventsConverter",
+                "value.converter.serializer.type": kind,
+                "value.converter.data.serializer.type": "avro",
+                "value.converter.avro.schema.registry.url": REGISTRY_URL,
+            }
+            self.create(database, {**postgres.debezium_settings(database), **converters})
+            [message] = self.worker.wait(database, lambda: self.reader.read(topic), "the snapshot")
+            if kind == "json":
+                event = json.loads(message.value())
+                data, subject = base64.b64decode(event["data"]), topic
+            else:
+                event = self.python_read("avro", topic, message.value())
+                data, subject = event["data"], f"{topic}-data"
+            schema_id = self.registry.get_latest_version(f"{subject}-value").schema_id
+            self.assertEqual(event["dataschema"], f"{REGISTRY_URL}/schemas/ids/{schema_id}")
+            self.assertEqual((event["source"], event["iodebeziumop"]), (f"/debezium/postgresql/{database}", "r"))
+            self.assertEqual(self.python_read("avro", subject, data), {"before": None, "after": {"id": 1}})
+            self.create(
+                f"{database}-sink", {"connector.class": "FileStreamSink", "file": path, "topics": topic, **converters}
+            )
+            self.wait_for_commit(f"{database}-sink", 1)
+            with open(path) as file:
+                self.assertIn("data=Struct{after=Struct{id=1}}", file.read())

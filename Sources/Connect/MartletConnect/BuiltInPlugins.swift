@@ -11,7 +11,8 @@ public enum BuiltInPlugins {
     /// All built-in connectors, converters, transforms and predicates.
     public static let all: [Plugin] = Array(
         [
-            ConverterPlugins.all, SchemaConverterPlugins.all, TransformPlugins.all, FilePlugins.all,
+            ConverterPlugins.all, SchemaConverterPlugins.all,
+            CloudEventsPlugins.all, TransformPlugins.all, FilePlugins.all,
             HTTPPlugins.all, MirrorPlugins.all, PostgresPlugins.all, SQLPlugins.all,
         ].joined())
 }

@@ -1,0 +1,265 @@
+internal import Bytes
+public import ConnectAPI
+internal import RegistryClient
+internal import TextFormats
+
+/// The converters for CloudEvents.
+public enum CloudEventsPlugins {
+    public static var all: [Plugin] {
+        [
+            Plugin(
+                CloudEventsSettings.descriptor,
+                .converter { config, isKey throws(ConnectError) in
+                    try CloudEventsConverter(config, isKey: isKey)
+                })
+        ]
+    }
+}
+
+/// The converter that wraps Debezium's change events in CloudEvents 1.0, in structured mode. It corresponds to
+/// Debezium's class with the same name.
+final class CloudEventsConverter: Converter {
+    private typealias Keys = CloudEventsSettings
+    private typealias Attribute = ChangeEventParts.Attribute
+
+    /// The name suffixes of the schemas of a connector's records that describe no row.
+    private static let notificationSchemas = [
+        ".Heartbeat", ".TransactionMetadataValue", ".SchemaChangeValue",
+    ]
+
+    private let metadata: Keys.MetadataSource
+    private let (addsExtensions, addsTracing, readsDataSchemaName, adjustsName):
+        (Bool, Bool, Bool, Bool)
+    private let schemaName: String?
+    private let isAvroEvent: Bool
+    /// The URL of the schema registry without credentials, or nil if the data is JSON.
+    private let registryURL: String?
+    private let dataConverter: any Converter
+    private let eventConverter: any Converter
+    /// The latest schemas. Reusing the instances lets the inner converters find them in their caches quickly.
+    private var (dataSchema, eventSchema): (Schema?, Schema?)
+
+    init(_ config: Config, isKey: Bool) throws(ConnectError) {
+        metadata = config[Keys.metadataSource]
+        (addsExtensions, addsTracing) = (config[Keys.addsExtensions], config[Keys.addsTracing])
+        readsDataSchemaName =
+            config[Keys.readsDataSchemaName] && metadata.headerAttributes.contains("dataSchemaName")
+        (schemaName, adjustsName) = (config[Keys.schemaName], config[Keys.nameAdjustment] == .avro)
+        isAvroEvent = config[Keys.serializer] == .avro
+        guard !isKey else {
+            throw ConnectError(
+                .config, "CloudEventsConverter converts only values.",
+                remedy: "Change key.converter.")
+        }
+        if config[Keys.dataSerializer] == .avro {
+            let avro = try AvroFormat.descriptor.config.parse(
+                config.properties(withPrefix: "avro."))
+            dataConverter = try RegistryConverter(AvroFormat(avro), config: avro, isKey: false)
+            do {
+                registryURL = try RegistryClientConfiguration(properties: avro.properties).urls
+                    .first
+            } catch {
+                throw ConnectError(error)
+            }
+        } else if isAvroEvent {
+            throw ConnectError(
+                .config, "An Avro event cannot contain JSON data.",
+                remedy: "Set data.serializer.type=avro.")
+        } else {
+            let json = try JSONConverter.descriptor.config.parse(
+                config.properties(withPrefix: "json."))
+            (dataConverter, registryURL) = (try JSONConverter(json), nil)
+        }
+        eventConverter = isAvroEvent ? dataConverter : JSONConverter(schemasEnabled: false)
+    }
+
+    /// Returns the topic under which the data's schema is registered. An Avro event's own schema uses `topic`.
+    private func dataTopic(_ topic: String) -> String { isAvroEvent ? topic + "-data" : topic }
+
+    // MARK: Encoding
+
+    func encode(_ data: SchemaAndValue, topic: String) throws(ConnectError) -> [UInt8]? {
+        try encode(data, topic: topic, headers: [])
+    }
+
+    func encode(_ data: SchemaAndValue, topic: String, headers: [Header]) throws(ConnectError)
+        -> [UInt8]?
+    {
+        let name = data.schema?.name ?? ""
+        let isNotification =
+            name.hasPrefix("io.debezium.")
+            && Self.notificationSchemas.contains(where: name.hasSuffix)
+        // As in Debezium, heartbeats, transaction boundaries and schema changes are written without a value.
+        if data.value.isNull || isNotification { return nil }
+        let change = try changeEvent(data, headers)
+        let payload =
+            try dataConverter.encode(try eventData(data, change, headers), topic: dataTopic(topic))
+            ?? []
+        var attributes = try attributes(of: change, headers, payload: payload)
+        if registryURL != nil { attributes.append(("data", .bytes, .bytes(payload))) }
+        let generatedName =
+            "\(change.sourceText("name")).\(change.sourceText("db")).CloudEvents.Envelope"
+        let event = try makeStruct(
+            attributes, name: adjusted(schemaName ?? generatedName), reusing: &eventSchema)
+        let bytes = try eventConverter.encode(event, topic: topic) ?? []
+        // JSON data is already encoded, so it is inserted before the closing brace of the event.
+        return registryURL != nil
+            ? bytes : bytes.dropLast() + #","data":"#.utf8 + payload + "}".utf8
+    }
+
+    private func changeEvent(_ data: SchemaAndValue, _ headers: [Header]) throws(ConnectError)
+        -> ChangeEventParts
+    {
+        let envelope = data.schema?.name?.hasSuffix(".Envelope") == true ? data.value.struct : nil
+        let change = ChangeEventParts { name in
+            metadata.isInHeaders ? headers.last { $0.key == name }?.value.value : envelope?[name]
+        }
+        guard let change else {
+            throw ConnectError(
+                .data,
+                "The record is not a change event, because its \(metadata.isInHeaders ? "headers have" : "value has") "
+                    + "no source and op.",
+                remedy:
+                    "Remove the transforms that flatten events, or copy source, op and transaction to headers "
+                    + "with HeaderFrom and set metadata.source=header.")
+        }
+        return change
+    }
+
+    /// Returns the attribute `data`: the row before and after the change, or the whole value if the metadata is in
+    /// headers.
+    private func eventData(_ data: SchemaAndValue, _ change: ChangeEventParts, _ headers: [Header])
+        throws(ConnectError) -> SchemaAndValue
+    {
+        guard let contents = data.value.struct else { return data }
+        let fields = contents.schema.fields.filter {
+            metadata.isInHeaders || ["before", "after"].contains($0.name)
+        }
+        let name =
+            readsDataSchemaName
+            ? try text(ofHeader: "dataSchemaName", headers)
+            : "io.debezium.connector.\(change.connector).Data"
+        return try makeStruct(
+            fields.map { ($0.name, $0.schema, contents.values[$0.index]) }, name: name,
+            reusing: &dataSchema)
+    }
+
+    private func attributes(of change: ChangeEventParts, _ headers: [Header], payload: [UInt8])
+        throws(ConnectError) -> [Attribute]
+    {
+        let fromHeader = metadata.headerAttributes
+        var texts = [
+            (
+                "id",
+                fromHeader.contains("id")
+                    ? try text(ofHeader: "id", headers) : try change.generatedID()
+            ),
+            ("source", "/debezium/\(change.connector)/\(change.sourceText("name"))"),
+            ("specversion", "1.0"),
+            (
+                "type",
+                fromHeader.contains("type")
+                    ? try text(ofHeader: "type", headers)
+                    : "io.debezium.connector.\(change.connector).DataChangeEvent"
+            ),
+            ("time", change.time),
+            ("datacontenttype", registryURL == nil ? "application/json" : "application/avro"),
+        ]
+        if let registryURL {
+            // The schema ID follows the magic byte of the registry's wire format.
+            let id = payload.dropFirst().prefix(4).reduce(0) { $0 << 8 | Int($1) }
+            texts.append(("dataschema", "\(registryURL)/schemas/ids/\(id)"))
+        }
+        var attributes: [Attribute] = texts.map { ($0, .string, .string($1)) }
+
+        if addsTracing {
+            attributes.append(
+                ("traceparent", .string, .string(try text(ofHeader: "traceparent", headers))))
+        }
+        return addsExtensions ? attributes + change.extensions : attributes
+    }
+
+    private func text(ofHeader name: String, _ headers: [Header]) throws(ConnectError) -> String {
+        guard let value = headers.last(where: { $0.key == name })?.value.value, !value.isNull else {
+            throw ConnectError(
+                .data, "The record has no header \(name), which the CloudEvent needs.",
+                remedy:
+                    "Add the header with a transform, or change the converter's metadata.source.")
+        }
+        return value.javaText
+    }
+
+    /// Replaces the characters that Avro forbids in a full name, unless `schema.name.adjustment.mode` is `none`.
+    private func adjusted(_ name: String) -> String {
+        guard adjustsName else { return name }
+        return name.split(separator: ".", omittingEmptySubsequences: false).map { part in
+            let valid = String(part.map { $0.isASCII && ($0.isLetter || $0.isNumber) ? $0 : "_" })
+            return valid.first?.isNumber == true ? "_" + valid : valid
+        }.joined(separator: ".")
+    }
+
+    /// Returns a struct of `fields`. Its schema is `latest` if that still matches, and otherwise replaces `latest`.
+    private func makeStruct(_ fields: [Attribute], name: String?, reusing latest: inout Schema?)
+        throws(ConnectError) -> SchemaAndValue
+    {
+        if let latest, latest.name == name,
+            latest.fields.elementsEqual(
+                fields, by: { $0.name == $1.name && $0.schema == $1.schema })
+        {
+            return SchemaAndValue(Struct(latest, values: fields.map(\.value)))
+        }
+        let schema = try SchemaBuilder(.struct, name: name).build(
+            adding: fields.map { ($0.name, $0.schema) })
+        latest = schema
+        return SchemaAndValue(Struct(schema, values: fields.map(\.value)))
+    }
+
+    // MARK: Decoding
+
+    /// Returns the event's attributes and its decoded `data`, as a struct if the data has a schema and otherwise as a
+    /// map.
+    func decode(_ bytes: [UInt8]?, topic: String) throws(ConnectError) -> SchemaAndValue {
+        guard let bytes else { return .null }
+        let event = try eventConverter.decode(bytes, topic: topic).value
+        var entries: [MapEntry] = []
+        if case .map(let members) = event { entries = members }
+        if let contents = event.struct {
+            entries = zip(contents.schema.fields, contents.values).map { MapEntry($0.name, $1) }
+        }
+        guard ["id", "source", "specversion", "type"].allSatisfy({ entries[$0]?.string != nil })
+        else {
+            throw ConnectError(
+                .data,
+                "The record is not a CloudEvent, because it lacks id, source, specversion or type.",
+                remedy: "Use the converter that matches the topic's format.")
+        }
+        let data = try dataConverter.decode(
+            try payload(of: bytes, entries["data"] ?? .null), topic: dataTopic(topic))
+        guard let schema = data.schema else {
+            entries["data"] = data.value
+            return SchemaAndValue(nil, .map(entries))
+        }
+        let attributes: [Attribute] = entries.filter { $0.key.string != "data" }.map { entry in
+            let text = entry.value.isNull ? Value.null : .string(entry.value.literalText)
+            return (entry.key.javaText, .optionalString, text)
+        }
+        return try makeStruct(
+            attributes + [("data", schema, data.value)], name: nil, reusing: &eventSchema)
+    }
+
+    /// Returns the encoded data of the event `bytes`, whose attribute `data` has the value `attribute`.
+    private func payload(of bytes: [UInt8], _ attribute: Value) throws(ConnectError) -> [UInt8]? {
+        if attribute.isNull { return nil }
+        if case .bytes(let payload) = attribute { return payload }
+        // JSON data is parsed again, because a schemaless value has lost the digits of large numbers.
+        guard registryURL != nil else {
+            return try JSONConverter.parse(bytes[...])["data"].map { Array($0.text().utf8) }
+        }
+        guard let payload = attribute.string.flatMap({ SharedBytes(base64: $0) }) else {
+            throw ConnectError(
+                .data, "The event's data is not Avro in Base64.",
+                remedy: "Check data.serializer.type.")
+        }
+        return payload.array
+    }
+}

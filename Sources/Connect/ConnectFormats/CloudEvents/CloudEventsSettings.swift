@@ -1,0 +1,98 @@
+internal import ConnectAPI
+
+/// The settings of the CloudEvents converter. They have the same names as in Debezium's converter.
+enum CloudEventsSettings {
+    enum Serializer: String, CaseIterable {
+        case json, avro
+    }
+
+    enum NameAdjustment: String, CaseIterable {
+        case avro, none
+    }
+
+    /// The parsed value of `metadata.source`.
+    struct MetadataSource {
+        /// Whether `source`, `op` and `transaction` are headers, as they are after the outbox event router.
+        let isInHeaders: Bool
+        /// The attributes that are read from the header with the same name, instead of being generated.
+        private(set) var headerAttributes: Set<String>
+
+        init(_ items: [String]) throws(InvalidValue) {
+            let attributes = ["id", "type", "traceparent", "dataSchemaName"]
+            let invalid = InvalidValue(
+                "The list must start with value or header. Each further element must be NAME:generate or "
+                    + "NAME:header, where NAME is one of: \(attributes.joined(separator: ", ")).")
+            guard items.first == "value" || items.first == "header" else { throw invalid }
+            isInHeaders = items.first == "header"
+            headerAttributes = isInHeaders ? Set(attributes) : []
+            for parts in items.dropFirst().map({ $0.split(separator: ":").map(\.trimmedAsInJava) })
+            {
+                guard parts.count == 2, attributes.contains(parts[0]) else { throw invalid }
+                switch parts[1] {
+                case "header": headerAttributes.insert(parts[0])
+                case "generate": headerAttributes.remove(parts[0])
+                default: throw invalid
+                }
+            }
+        }
+    }
+
+    static let serializer = ConfigKey<Serializer>.choice(
+        "serializer.type", default: .json,
+        "The format of the event. Avro also needs data.serializer.type=avro.")
+    static let dataSerializer = ConfigKey<Serializer>.choice(
+        "data.serializer.type", default: .json,
+        "The format of the attribute data. Settings with the prefix json. or avro. configure its converter."
+    )
+    static let addsExtensions = ConfigKey.boolean(
+        "extension.attributes.enable", default: true,
+        "Whether the operation, the source and the transaction become attributes with the prefix iodebezium."
+    )
+    static let addsTracing = ConfigKey.boolean(
+        "opentelemetry.tracing.attributes.enable", default: false,
+        "Whether the header traceparent becomes an attribute.")
+    static let nameAdjustment = ConfigKey<NameAdjustment>.choice(
+        "schema.name.adjustment.mode", default: .avro,
+        "Whether underscores replace the characters of the event schema's name that Avro forbids.")
+    static let schemaName = ConfigKey.string(
+        "schema.cloudevents.name",
+        "The name of the event's Avro schema, instead of a generated name."
+    ).optional()
+    static let readsDataSchemaName = ConfigKey.boolean(
+        "schema.data.name.source.header.enable", default: false,
+        "Whether the header dataSchemaName may provide the name of the data's schema.")
+    static let metadataSource = ConfigKey.list(
+        "metadata.source",
+        default: [
+            "value", "id:generate", "type:generate", "traceparent:header",
+            "dataSchemaName:generate",
+        ],
+        "Whether the change's metadata is in the value or in headers, followed by the sources of single attributes."
+    ).map(MetadataSource.init)
+
+    static let descriptor = PluginDescriptor(
+        className: "io.debezium.converters.CloudEventsConverter",
+        summary: "Converts change events to and from structured CloudEvents.",
+        config: [
+            serializer, dataSerializer, addsExtensions, addsTracing, nameAdjustment, schemaName,
+            readsDataSchemaName, metadataSource,
+        ],
+        usage: SettingUsage(
+            unlisted: JSONConverter.descriptor.settingNames.map { "json." + $0 }
+                + AvroFormat.descriptor.settingNames.map { "avro." + $0 },
+            rules: [
+                .requires("json.", if: "data.serializer.type is json") {
+                    $0[dataSerializer] == .json
+                },
+                .requires("avro.", if: "data.serializer.type is avro") {
+                    $0[dataSerializer] == .avro
+                },
+                .requires(schemaName.name, if: "serializer.type is avro") {
+                    $0[serializer] == .avro
+                },
+            ]))
+}
+
+extension PluginDescriptor {
+    fileprivate var settingNames: [String] { config.entries.map(\.name) + (usage?.unlisted ?? []) }
+}
