@@ -2,13 +2,15 @@ internal import CSQL
 internal import Glibc
 internal import Model
 
-/// A connection to MariaDB or MySQL through MariaDB Connector/C. Sessions use `utf8mb4` and UTC.
+/// A connection to MariaDB or MySQL through MariaDB Connector/C. Sessions use `utf8mb4`.
 ///
 /// Like the JDBC drivers, this class sends parameters as escaped literals, which takes one round trip per statement.
 @safe final class MariaDBConnection: SQLConnection {
+    /// Overrides the server defaults that could lose data. Without strict mode, the server truncates values and
+    /// replaces NULL. Without autocommit, a session keeps reading one snapshot. `sql_select_limit` truncates results.
     private static let sessionSettings: SQLStatement = """
-        SET NAMES utf8mb4, time_zone = '+00:00', sql_mode = CONCAT_WS(',', 'STRICT_TRANS_TABLES',
-            NULLIF(TRIM(BOTH ',' FROM REPLACE(@@sql_mode, 'NO_BACKSLASH_ESCAPES', '')), ''))
+        SET NAMES utf8mb4, sql_mode = CONCAT_WS(',', 'STRICT_ALL_TABLES', IF(LENGTH(@@sql_mode), @@sql_mode, NULL)),
+            autocommit = 1, completion_type = 0, sql_select_limit = 18446744073709551615
         """
 
     // SAFETY: this object owns `handle` and `result`, and frees `result` first.
@@ -19,7 +21,7 @@ internal import Model
     /// A duplicate of the socket, because the library closes its own descriptor after an error.
     private var socket: Int32 = -1
     private var columns: [SQLColumn] = []
-    private var bitColumns: Set<Int> = []
+
     /// The server's `max_allowed_packet`. The server closes the connection if it receives a larger statement.
     private var packetBytesMax = Int64.max
     private(set) var affectedRows = 0
@@ -37,6 +39,8 @@ internal import Model
             throw SQLError(.transient, "The process has no free file descriptor")
         }
         cancellation.register(socket: socket)
+        if !address.keepsSessionDefaults { try execute("SET time_zone = '+00:00'") }
+        for assignment in address.sessionVariables { try execute("SET \(sql: assignment)") }
         try execute(Self.sessionSettings)
         packetBytesMax = try rows("SELECT @@max_allowed_packet").first?.first?.integer ?? .max
     }
@@ -100,6 +104,14 @@ internal import Model
         }
     }
 
+    /// As with the JDBC drivers, an isolation level also applies to the session's later transactions.
+    func begin(isolation: SQLIsolationLevel?, writes: Bool) throws(SQLError) {
+        if let isolation {
+            try execute("SET SESSION TRANSACTION ISOLATION LEVEL \(sql: isolation.rawValue)")
+        }
+        try execute("START TRANSACTION")
+    }
+
     func start(_ statement: SQLStatement) throws(SQLError) -> [SQLColumn] {
         while try nextRow() != nil {}
         guard !cancellation.isCancelled else { throw .cancelled }
@@ -129,9 +141,9 @@ internal import Model
         }
         columns = (0..<count).map {
             unsafe SQLColumn(
-                name: String(nullable: fields[$0].name), kind: Self.kind(of: fields[$0]))
+                name: String(nullable: fields[$0].name), kind: Self.kind(of: fields[$0]),
+                isRequired: fields[$0].flags & UInt32(NOT_NULL_FLAG) != 0)
         }
-        bitColumns = Set((0..<count).filter { unsafe fields[$0].type == MYSQL_TYPE_BIT })
         return columns
     }
 
@@ -150,7 +162,7 @@ internal import Model
             guard let start = unsafe row[index] else { return .null }
             let bytes = unsafe UnsafeRawBufferPointer(start: start, count: Int(lengths[index]))
             if columns[index].kind == .bytes { return .bytes(unsafe Array(bytes)) }
-            if bitColumns.contains(index) { return .integer(unsafe bytes.first == 0 ? 0 : 1) }
+            if case .bits = columns[index].kind { return .bytes(unsafe Array(bytes)) }
             return .text(unsafe String(decoding: bytes, as: UTF8.self))
         }
     }
@@ -164,7 +176,8 @@ internal import Model
                 throw SQLError(.data, "MariaDB cannot store the number \(number)")
             }
             return String(number)
-        case .text(let text): return product.literal(text)
+        // With the sql_mode EMPTY_STRING_IS_NULL, the server would read the literal '' as NULL.
+        case .text(let text): return text.isEmpty ? "_utf8mb4 x''" : product.literal(text)
         case .bytes(let bytes): return "x'\(bytes.hexadecimal)'"
         }
     }
@@ -175,15 +188,16 @@ internal import Model
         // Character set 63 is `binary`. The length of a decimal includes its sign and its point.
         return switch unsafe field.type {
         case MYSQL_TYPE_TINY: isUnsigned ? .int16 : .int8
-        case MYSQL_TYPE_SHORT, MYSQL_TYPE_YEAR: isUnsigned ? .int32 : .int16
-        case MYSQL_TYPE_INT24: .int32
-        case MYSQL_TYPE_LONG: isUnsigned ? .int64 : .int32
+        case MYSQL_TYPE_SHORT: isUnsigned ? .int32 : .int16
+        case MYSQL_TYPE_YEAR: .year
+        case MYSQL_TYPE_NULL: .other
+        case MYSQL_TYPE_INT24, MYSQL_TYPE_LONG: isUnsigned ? .int64 : .int32
         case MYSQL_TYPE_LONGLONG: .int64
         case MYSQL_TYPE_FLOAT: .float
         case MYSQL_TYPE_DOUBLE: .double
         case MYSQL_TYPE_DECIMAL, MYSQL_TYPE_NEWDECIMAL:
             .decimal(precision: length - (scale > 0 ? 1 : 0) - (isUnsigned ? 0 : 1), scale: scale)
-        case MYSQL_TYPE_BIT: length == 1 ? .boolean : .bytes
+        case MYSQL_TYPE_BIT: .bits(count: length)
         case MYSQL_TYPE_DATE: .date
         case MYSQL_TYPE_TIME: .time
         case MYSQL_TYPE_DATETIME: .timestamp

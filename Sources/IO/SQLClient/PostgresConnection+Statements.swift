@@ -32,13 +32,13 @@ extension PostgresConnection {
             unsafe pq.pointee.PQsendQueryParams(
                 handle, text, Int32(clamping: values.count), nil, $0, lengths, formats, 0)
         }
-        return try begin(sendStatus: status)
+        return try send(status: status)
     }
 
     /// Starts statements with the simple query protocol, which replication connections require.
     public func startScript(_ script: String) throws(SQLError) {
         try discardResults()
-        _ = try begin(sendStatus: unsafe pq.pointee.PQsendQuery(handle, script))
+        _ = try send(status: unsafe pq.pointee.PQsendQuery(handle, script))
     }
 
     /// Runs statements with the simple query protocol and discards their results.
@@ -64,8 +64,9 @@ extension PostgresConnection {
 
     func discardResults() throws(SQLError) { while try nextRow() != nil {} }
 
-    private func begin(sendStatus: Int32) throws(SQLError) -> [SQLColumn] {
-        guard sendStatus == 1 else { throw connectionFailure() }
+    /// Sends the request that libpq has queued with the result `status`, and returns the columns of the response.
+    func send(status: Int32) throws(SQLError) -> [SQLColumn] {
+        guard status == 1 else { throw connectionFailure() }
         isBusy = true
         _ = unsafe pq.pointee.PQsetSingleRowMode(handle)
         try flush()
@@ -124,15 +125,23 @@ extension PostgresConnection {
             case 701: .double
             case 1082: .date
             case 1083: .time
+            case 1266: .zonedTime
+            case 790: .money
+            case 1560: .bits(count: modifier + 4)
+            case 18, 19, 25, 114, 142, 1042, 1043, 2950, 3802: .text
             case 1114: .timestamp
             case 1184: .zonedTimestamp
             case 1700 where modifier < 0: .decimal(precision: 0, scale: 0)
             case 1700:
                 .decimal(precision: modifier >> 16, scale: ((modifier & 0x7FF) ^ 0x400) - 0x400)
-            default: .text
+            default: .other
             }
+        let origin = unsafe SQLColumn.Origin(
+            type: pq.pointee.PQftype(result, index), table: pq.pointee.PQftable(result, index),
+            number: pq.pointee.PQftablecol(result, index))
         return SQLColumn(
-            name: unsafe String(nullable: pq.pointee.PQfname(result, index)), kind: kind)
+            name: unsafe String(nullable: pq.pointee.PQfname(result, index)), kind: kind,
+            origin: origin)
     }
 
     private func error(in result: OpaquePointer) -> SQLError {
@@ -149,6 +158,15 @@ extension PostgresConnection {
         }
         // The detail of a constraint violation is omitted, because it contains row data that must not be logged.
         let parts = [field("M"), state.hasPrefix("23") ? nil : field("D"), field("H")]
-        return SQLError(sqlState: state, message: parts.compactMap { $0 }.joined(separator: ": "))
+        let message = parts.compactMap { $0 }.joined(separator: ": ")
+        let error = SQLError(sqlState: state, message: message)
+        // Types such as hstore and ltree report invalid input as a syntax error or an internal error. The context W
+        // then names the parameter. Because the context is translated, the server's source file F is checked too.
+        let isInvalidParameter =
+            field("W")?.includes("portal parameter $") == true
+            || ["hstore_io.c", "ltree_io.c", "tsvector_parser.c"].contains(field("F"))
+        // The SQLSTATE 08P01 for a parameter means that its bytes are not in the binary format of the column's type.
+        return isInvalidParameter && (error.kind == .statement || state == "08P01")
+            ? SQLError(.data, message, sqlState: state) : error
     }
 }

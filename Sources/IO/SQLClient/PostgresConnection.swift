@@ -4,7 +4,8 @@ internal import Platform
 
 /// A connection to PostgreSQL. It uses libpq's non-blocking functions, so every wait has a limit and can be cancelled.
 ///
-/// Sessions use UTF-8, UTC and fixed output formats, whatever the server's defaults are.
+/// Values use UTF-8, UTC and fixed output formats, whatever the server's defaults are. If the address has
+/// `keepsSessionDefaults`, this applies only inside the transactions that `begin` starts.
 @safe public final class PostgresConnection: SQLConnection {
     /// The longest time between two checks for cancellation.
     private static let cancellationInterval = Duration.milliseconds(100)
@@ -18,6 +19,7 @@ internal import Platform
     var handle: OpaquePointer?
     let pq: UnsafePointer<csql_postgres_functions>
     let timeout: Duration
+    let searchPath: String?
     private let cancellation: SQLCancellation
     /// True from sending a statement until its last result has been read.
     var isBusy = false
@@ -32,9 +34,10 @@ internal import Platform
             throw .libraryMissing(unsafe String(cString: cause), package: "libpq5")
         }
         unsafe pq = csql_postgres()
-        timeout = address.timeout
+        (timeout, searchPath) = (address.timeout, address.searchPath)
         self.cancellation = cancellation
         try address.tryHosts { host throws(SQLError) in try connect(to: host, address) }
+        guard !address.keepsSessionDefaults else { return }
         try executeScript(Self.sessionSettings)
         if let path = address.searchPath {
             try execute("SELECT set_config('search_path', \(path), false)")
@@ -175,5 +178,16 @@ extension SQLError {
                 .connection
             }
         self.init(kind, message)
+    }
+
+    /// Classifies the SQLSTATE 08P01. PostgreSQL uses it for protocol violations, and PgBouncer for all of its errors.
+    static func kind(ofProtocolViolation message: String) -> Kind {
+        let permanentCauses: KeyValuePairs<String, Kind> = [
+            "authentication failed": .authentication, "no such user": .authentication,
+            "login rejected": .authentication, "no such database": .configuration,
+            "unsupported startup parameter": .configuration, "statement pooling": .configuration,
+            "SSL required": .tls, "bind message": .statement,
+        ]
+        return permanentCauses.first { message.includes($0.key) }?.value ?? .connection
     }
 }

@@ -48,7 +48,10 @@ public final class PostgresReplicationStream {
     ) throws(SQLError) {
         self.connection = connection
         let product = SQLProduct.postgres
-        let list = options.map { "\(product.quoted($0.name)) \(product.literal($0.value))" }
+        // Replication commands accept only standard SQL literals, as SQLite does.
+        let list = options.map {
+            "\(product.quoted($0.name)) \(SQLProduct.sqlite.literal($0.value))"
+        }
         try connection.startScript(
             "START_REPLICATION SLOT \(product.quoted(slot)) LOGICAL \(start) (\(list.joined(separator: ", ")))"
         )

@@ -29,6 +29,7 @@ extension SQLAddress {
             let name = pair.prefix { $0 != "=" }
             parameters[name.lowercased()] = try Self.decode(pair.dropFirst(name.count + 1))
         }
+        usesMySQLDriverTypes = parts[1].lowercased() == "mysql"
         try apply(&parameters)
         // A name without a value may be the rest of a password that contains an unescaped ampersand.
         ignoredParameters = parameters.filter { !$0.value.isEmpty }.keys.sorted()
@@ -98,7 +99,10 @@ extension SQLAddress {
                 self[keyPath: path] = product == .postgres ? .seconds(count) : .milliseconds(count)
             }
         }
+        if product == .mariaDB { applyMariaDBParameters(&parameters) }
         guard product == .postgres else { return }
+        // Text parameters never have a type, which is the behaviour that this value selects.
+        if parameters["stringtype"] == "unspecified" { parameters["stringtype"] = nil }
         searchPath = parameters.removeValue(forKey: "currentschema")
         let keywords = [
             "applicationname": "application_name", "options": "options", "gssencmode": "gssencmode",
@@ -112,6 +116,22 @@ extension SQLAddress {
             postgresOptions["target_session_attrs"] = target
             parameters["targetservertype"] = nil
         }
+    }
+
+    private mutating func applyMariaDBParameters(_ parameters: inout [String: String]) {
+        func take(_ name: String) -> String? { parameters.removeValue(forKey: name) }
+        readsYearAsDate = take("yearisdatetype")?.lowercased() != "false"
+        // The drivers change the session's time zone only on request. Otherwise the connector's own zone applies.
+        var zone = usesMySQLDriverTypes ? nil : take("timezone")
+        if take("forceconnectiontimezonetosession")?.lowercased() == "true" {
+            zone = take("connectiontimezone") ?? take("servertimezone") ?? zone ?? "LOCAL"
+        }
+        if let zone, !["server", "disable"].contains(zone.lowercased()) {
+            // Connections treat the worker's own time zone as UTC. A server may lack the table of zone names.
+            let isUTC = ["utc", "local", "auto"].contains(zone.lowercased())
+            sessionVariables.append("time_zone = \(product.literal(isUTC ? "+00:00" : zone))")
+        }
+        sessionVariables += take("sessionvariables")?.split(separator: ";").map(String.init) ?? []
     }
 
     private static func tlsMode(_ parameters: inout [String: String]) throws(SQLError) -> TLSMode {

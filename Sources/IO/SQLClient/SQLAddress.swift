@@ -40,6 +40,15 @@ public struct SQLAddress: Sendable {
     public var postgresOptions: [String: String] = [:]
     /// PostgreSQL's `search_path`.
     public var searchPath: String?
+    /// True if the session keeps the server's defaults, as with a JDBC driver. A MariaDB session then stays in the
+    /// server's time zone instead of UTC, and a PostgreSQL connection applies its settings only within transactions.
+    public var keepsSessionDefaults = false
+    /// The assignments that a MariaDB connection makes after the login, such as `time_zone = '+03:00'`.
+    public var sessionVariables: [String] = []
+    /// False if the JDBC driver would return MariaDB's `YEAR` as an integer instead of a date.
+    public var readsYearAsDate = true
+    /// True if the URL selects MySQL's JDBC driver, which maps some types differently from MariaDB's driver.
+    public var usesMySQLDriverTypes = false
     /// The URL's parameters that have no effect, so that the caller can log them.
     public var ignoredParameters: [String] = []
 

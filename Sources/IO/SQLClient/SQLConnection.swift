@@ -7,6 +7,13 @@ public protocol SQLConnection: AnyObject {
     /// Starts a statement and returns the columns of its result. Unread rows of the previous result are discarded.
     func start(_ statement: SQLStatement) throws(SQLError) -> [SQLColumn]
 
+    /// Starts a query like `start`, and also determines which columns are NOT NULL and which are enums. In PostgreSQL,
+    /// this takes further round trips and must happen inside a transaction.
+    func startDescribed(_ query: SQLStatement) throws(SQLError) -> [SQLColumn]
+
+    /// Begins a transaction, which the statement COMMIT or ROLLBACK ends. A nil `isolation` is the server's default.
+    func begin(isolation: SQLIsolationLevel?, writes: Bool) throws(SQLError)
+
     /// Returns the next row of the current result, or nil after the last. Only this row is held in memory.
     func nextRow() throws(SQLError) -> [SQLValue]?
 
@@ -15,6 +22,10 @@ public protocol SQLConnection: AnyObject {
 }
 
 extension SQLConnection {
+    public func startDescribed(_ query: SQLStatement) throws(SQLError) -> [SQLColumn] {
+        try start(query)
+    }
+
     /// Runs a statement and discards its result.
     public func execute(_ statement: SQLStatement) throws(SQLError) {
         _ = try start(statement)
@@ -48,10 +59,16 @@ public enum SQLProduct: Sendable {
         Self.enclose(identifier, in: UInt8(ascii: self == .mariaDB ? "`" : "\""))
     }
 
-    /// Returns a string literal for statements that take no parameters, such as COPY and CREATE TABLE. The escaping
-    /// relies on the session settings that every connection of this module applies.
+    /// Returns a string literal for statements that take no parameters, such as COPY and CREATE TABLE. The result
+    /// is valid whether or not the session treats a backslash as an escape character.
     public func literal(_ text: String) -> String {
-        Self.enclose(text, in: UInt8(ascii: "'"), escapesBackslash: self == .mariaDB)
+        let quote = UInt8(ascii: "'")
+        guard self != .sqlite, text.utf8.contains(UInt8(ascii: "\\")) else {
+            return Self.enclose(text, in: quote)
+        }
+        return self == .postgres
+            ? "E" + Self.enclose(text, in: quote, escapesBackslash: true)
+            : "_utf8mb4 x'\(Array(text.utf8).hexadecimal)'"
     }
 
     /// Quotes text. This method compares bytes, because a quote and a following combining mark form one `Character`.
@@ -78,12 +95,32 @@ public struct SQLColumn: Hashable, Sendable {
         /// A decimal type. The precision is 0 if the column is declared without a precision.
         case decimal(precision: Int, scale: Int)
         case bytes, date, time, timestamp
-        /// PostgreSQL's `timestamptz` or MariaDB's `TIMESTAMP`. Connections return its values in UTC.
+        /// PostgreSQL's `timestamptz`, or MariaDB's `TIMESTAMP`, whose values are in the session's time zone.
         case zonedTimestamp
-        /// A character type, or any other type in its text form.
+        /// PostgreSQL's `timetz`.
+        case zonedTime
+        /// MariaDB's `YEAR`.
+        case year
+        /// PostgreSQL's `money`, whose text depends on the server's locale.
+        case money
+        /// A bit string of a fixed length. PostgreSQL returns binary digits, and MariaDB returns big-endian bytes.
+        case bits(count: Int)
+        /// A character type, an enum, JSON, XML or a UUID.
         case text
+        /// Any other type, such as an array or an interval, in its text form.
+        case other
+    }
+
+    /// The OIDs of a PostgreSQL column's type and table, and the column's number in that table.
+    struct Origin: Hashable {
+        let type: UInt32
+        let table: UInt32
+        let number: Int32
     }
 
     public let name: String
-    public let kind: Kind
+    public internal(set) var kind: Kind
+    /// True if the column comes from a NOT NULL column. An outer join can still make such a column null.
+    public internal(set) var isRequired = false
+    var origin: Origin?
 }

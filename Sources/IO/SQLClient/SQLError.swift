@@ -79,7 +79,7 @@ public struct SQLError: Error, Equatable, Sendable, CustomStringConvertible {
             case (_, "42501"): .permission
             case (_, "57014"): .timedOut
             case (_, "25006"), (_, "55006"), (_, "55P03"), ("40", _), ("53", _): .transient
-            case (_, "08P01"): .statement
+            case (_, "08P01"): Self.kind(ofProtocolViolation: message)
             case ("08", _), ("57", _), (_, "25P03"): .connection
             case ("28", _): .authentication
             case ("3D", _): .configuration

@@ -77,6 +77,11 @@ internal import Platform
         return !connection.cancellation.isCancelled && SystemClock.monotonic() < connection.deadline
     }
 
+    /// SQLite's transactions are always serializable, which satisfies every isolation level.
+    func begin(isolation: SQLIsolationLevel?, writes: Bool) throws(SQLError) {
+        try execute(writes ? "BEGIN IMMEDIATE" : "BEGIN")
+    }
+
     func start(_ source: SQLStatement) throws(SQLError) -> [SQLColumn] {
         finalize()
         deadline = SystemClock.monotonic() + timeout

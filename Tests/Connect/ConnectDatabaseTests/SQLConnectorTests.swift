@@ -53,7 +53,9 @@ private func sinkSettings(_ properties: [String: String]) throws -> SinkSettings
         let settings = try sourceSettings([
             "mode": mode, "incrementing.column.name": "id", "timestamp.column.name": "at",
         ])
-        let poller = try TablePoller(SQLTable(parts: ["t"]), settings: settings, context: context)
+        let poller = try TablePoller(
+            SQLTable(parts: ["t"]), settings: settings, context: context,
+            warnings: TaskWarnings(context))
         try poller.start(on: database)
         var ids: [Int64] = []
         while ids.count < limit, let (record, _) = try poller.next(on: database) {
@@ -98,12 +100,64 @@ private func sinkSettings(_ properties: [String: String]) throws -> SinkSettings
         }
     }
 
+    @Test func `a source without an offset reads negative IDs and timestamps before 1970`() throws {
+        for mode in ["incrementing", "timestamp", "timestamp+incrementing"] {
+            let database = try openDatabase(
+                "CREATE TABLE t (id int NOT NULL, at timestamp NOT NULL)",
+                "INSERT INTO t VALUES (-5, '1960-01-01')")
+            #expect(
+                try read(.max, mode: mode, from: database, RecordingTaskContext()) == [-5],
+                "\(mode)")
+        }
+    }
+
+    @Test func `a source warns if its offset is later than the database's clock`() throws {
+        let context = RecordingTaskContext()
+        context.storedOffsets[["table": .string("t")]] = ["timestamp": .int64(32_503_680_000_000)]
+        #expect(try read(.max, mode: "timestamp", from: fiveRows(), context).isEmpty)
+        #expect(
+            context.warnings.map { $0.hasPrefix("The offset of the table t is later") } == [true])
+    }
+
     @Test func `a SQL source resumes at an offset whose source partition has no protocol version`()
         throws
     {
         let context = RecordingTaskContext()
         context.storedOffsets[["table": .string("t")]] = ["incrementing": .int64(3)]
         #expect(try read(.max, mode: "incrementing", from: fiveRows(), context) == [4, 5])
+    }
+}
+
+@Suite struct DatabaseTimeTests {
+    private func calendar(_ zone: String) throws -> DatabaseCalendar {
+        try sourceSettings(["db.timezone": zone]).database.calendar
+    }
+
+    @Test func `the legacy calendar converts every Julian date to an epoch day and back`() throws {
+        let calendar = try calendar("UTC")
+        // The Gregorian calendar lacks February 29 in some Julian leap years, so the dates are the starting point.
+        let changed = stride(from: Int64(-800_000), to: -141_437, by: 7).filter {
+            calendar.date(ofEpochDay: calendar.epochDay(ofDate: $0)) != $0
+        }
+        #expect(changed.isEmpty)
+    }
+
+    @Test func `no query reads past a local time that the clock will show again`() throws {
+        let calendar = try calendar("America/New_York")
+        // The clocks went back at 2020-11-01 06:00 UTC. The test covers six hours around that time.
+        let instants = (-18...18).map {
+            SQLDateTime(milliseconds: 1_604_210_400_000 + $0 * 600_000)
+        }
+        let clocks = try instants.map { instant in
+            try DatabaseClock(delay: 0) { shifts in
+                shifts.map { calendar.local(instant.adding(milliseconds: $0), for: .timestamp) }
+            }
+        }
+        for (index, clock) in clocks.enumerated() {
+            let earliestFutureTime = clocks[index...].map(\.now.epochMilliseconds).min() ?? .max
+            #expect(clock.end.epochMilliseconds <= earliestFutureTime, "at step \(index)")
+        }
+        #expect(clocks.filter { $0.end != $0.now }.count == 12)
     }
 }
 
@@ -123,7 +177,9 @@ private func sinkSettings(_ properties: [String: String]) throws -> SinkSettings
             "insert.mode": "upsert", "pk.mode": "record_value", "pk.fields": "id",
             "batch.size": "1",
         ])
-        try TableWriter(database, settings: settings, warnings: TaskWarnings(context)).write(
+        try TableWriter(
+            database, settings: settings, warnings: TaskWarnings(context), workerProperties: [:]
+        ).write(
             records)
     }
 
@@ -144,13 +200,30 @@ private func sinkSettings(_ properties: [String: String]) throws -> SinkSettings
         #expect(context.warnings.isEmpty)
     }
 
-    @Test func `SQL sink validation rejects a primary key mode that conflicts with other settings`()
-        throws
+    @Test func `the sink names each setting that replaces NULL without having been chosen`() throws
     {
+        let (sink, converter) = (
+            "replace.null.with.default", "value.converter.replace.null.with.default"
+        )
+        let worker = ["value.converter": "JsonConverter", converter: "false"]
+        let cases: [(properties: [String: String], expected: [String])] = [
+            ([:], [sink]), ([sink: "true"], []),
+            (["value.converter": "JsonConverter"], [converter, sink]),
+            (["value.converter": "AvroConverter", sink: "false"], []),
+        ]
+        for (properties, expected) in cases {
+            #expect(
+                try sinkSettings(properties).implicitNullReplacements(worker: worker) == expected)
+        }
+    }
+
+    @Test func `SQL sink validation rejects settings that contradict each other`() throws {
         let cases: [(properties: [String: String], isValid: Bool)] = [
             (["delete.enabled": "true", "pk.mode": "record_key"], true),
             (["delete.enabled": "true", "pk.mode": "record_value"], false),
             (["insert.mode": "upsert"], false),
+            (["dialect.name": "SqliteDatabaseDialect"], true),
+            (["dialect.name": "OracleDatabaseDialect"], false),
             (["pk.mode": "kafka", "pk.fields": "a,b,c"], true),
             (["pk.mode": "kafka", "pk.fields": "a,b"], false),
         ]

@@ -34,6 +34,21 @@ import Testing
         }
     }
 
+    @Test func `only explicit URL parameters change the time zone of a MariaDB session`() throws {
+        let assignments = [
+            "mysql://h/d?serverTimezone=Asia/Tokyo": [],
+            "mysql://h/d?connectionTimeZone=SERVER&forceConnectionTimeZoneToSession=true": [],
+            "mysql://h/d?serverTimezone=UTC&forceConnectionTimeZoneToSession=true": [
+                "time_zone = '+00:00'"
+            ],
+            "mariadb://h/d?timezone=%2B03:00": ["time_zone = '+03:00'"],
+            "mariadb://h/d?sessionVariables=a=1;b=2": ["a=1", "b=2"],
+        ]
+        for (url, expected) in assignments {
+            #expect(try SQLAddress(jdbcURL: "jdbc:" + url).sessionVariables == expected, "\(url)")
+        }
+    }
+
     @Test func `an invalid URL is rejected without repeating its password`() {
         for url in [
             "oracle:thin:secret", "postgresql://u:secret@h/d", "postgresql://h:0/d", "mysql:d",
@@ -48,7 +63,8 @@ import Testing
 
     @Test func `a quote followed by a combining mark is still escaped`() {
         #expect(Array(SQLProduct.postgres.literal("'\u{301}").utf8) == Array("'''\u{301}'".utf8))
-        #expect(SQLProduct.mariaDB.literal(#"\'"#) == #"'\\'''"#)
+        #expect(SQLProduct.mariaDB.literal(#"\'"#) == "_utf8mb4 x'5c27'")
+        #expect(SQLProduct.postgres.literal(#"\'"#) == #"E'\\'''"#)
         #expect(SQLProduct.mariaDB.quoted("a`b") == "`a``b`")
     }
 }

@@ -12,6 +12,7 @@
     X(PQsendQueryParams) X(PQsetSingleRowMode) X(PQflush) X(PQconsumeInput) X(PQisBusy) X(PQgetResult) \
     X(PQresultStatus) X(PQresultErrorField) X(PQresultErrorMessage) X(PQclear) X(PQnfields) X(PQfname) X(PQftype) \
     X(PQfmod) X(PQgetisnull) X(PQgetvalue) X(PQgetlength) X(PQcmdTuples) \
+    X(PQsendPrepare) X(PQsendDescribePrepared) X(PQftable) X(PQftablecol) \
     X(PQgetCopyData) X(PQputCopyData) X(PQfreemem) X(PQgetCancel) X(PQcancel) X(PQfreeCancel)
 
 #define CSQL_MARIADB(X) \

@@ -8,6 +8,11 @@ internal import TimeFormats
 struct DatabaseSettings {
     enum Quoting: String, CaseIterable { case always, never }
 
+    enum CalendarSystem: String, CaseIterable {
+        case legacy = "LEGACY"
+        case prolepticGregorian = "PROLEPTIC_GREGORIAN"
+    }
+
     static let url = ConfigKey.string(
         "connection.url", "The JDBC URL of a PostgreSQL, MariaDB, MySQL or SQLite database."
     ).secret().map { url throws(InvalidValue) in
@@ -20,7 +25,7 @@ struct DatabaseSettings {
         .optional()
     static let timeZone = ConfigKey.string(
         "db.timezone", default: "UTC",
-        "The time zone of columns of the type timestamp without time zone."
+        "The time zone of times and timestamps that the database returns without an offset."
     ).map { id throws(InvalidValue) in
         guard let zone = TimeZone(id: id) else { throw InvalidValue("The time zone is unknown.") }
         return zone
@@ -30,14 +35,31 @@ struct DatabaseSettings {
         "Whether PostgreSQL table and column names keep their case. The value never converts them to lower case."
     )
 
+    static let calendarSystem = ConfigKey<CalendarSystem>.choice(
+        "date.calendar.system", default: .legacy,
+        "The calendar of dates before 1582-10-15. LEGACY is the Julian calendar.")
+    private static let attempts = ConfigKey.int(
+        "connection.attempts", in: 1...Int(Int32.max),
+        "How many consecutive connection attempts may fail before the task fails. By default, there is no limit."
+    ).optional()
+    private static let backoff = ConfigKey<Int>.long(
+        "connection.backoff.ms", in: 0...1 << 40,
+        "The minimum time between two connection attempts."
+    ).optional()
+    private static let dialect = ConfigKey.string(
+        "dialect.name", default: "",
+        "The SQL dialect, which must be the dialect of the database in connection.url.")
+
     private static let postgresNameBytesMax = 63
     /// Validation tests the login on a thread of the REST API, so the number of hosts and the timeout are limited.
     private static let probeLimits = (hosts: 3, timeout: Duration.seconds(10))
 
-    static let definition: ConfigDefinition = [url, user, password, timeZone, quoting]
+    static let definition: ConfigDefinition = [
+        url, user, password, attempts, backoff, dialect, timeZone, calendarSystem, quoting,
+    ]
 
     /// The settings of Confluent's JDBC connectors that validation rejects, each with the values that are accepted.
-    static let unsupported: KeyValuePairs<String, [String]> = [
+    private static let unsupported: KeyValuePairs<String, [String]> = [
         "jdbc.credentials.provider.class": [
             "io.confluent.connect.jdbc.util.DefaultJdbcCredentialsProvider"
         ],
@@ -45,7 +67,11 @@ struct DatabaseSettings {
     ]
 
     private(set) var address: SQLAddress
-    let timeZone: TimeZone
+    let calendar: DatabaseCalendar
+    let connectionAttempts: Int?
+    let connectionBackoff: Duration?
+    /// The problems of the connection settings that only their combination reveals.
+    let problems: [ConfigProblem]
     private let lowercasesNames: Bool
 
     /// Reads the settings. Any other setting whose name starts with `connection.` is treated as a JDBC URL parameter.
@@ -62,7 +88,23 @@ struct DatabaseSettings {
         }
         address.user = address.user ?? config[Self.user]
         address.password = address.password ?? config[Self.password]?.value
-        timeZone = config[Self.timeZone]
+        address.keepsSessionDefaults = true
+        calendar = DatabaseCalendar(
+            zone: config[Self.timeZone], isLegacy: config[Self.calendarSystem] == .legacy,
+            product: address.product)
+        connectionAttempts = config[Self.attempts]
+        connectionBackoff = config[Self.backoff].map { .milliseconds($0) }
+        let dialect =
+            switch address.product {
+            case .postgres: "PostgreSqlDatabaseDialect"
+            case .mariaDB: "MySqlDatabaseDialect"
+            case .sqlite: "SqliteDatabaseDialect"
+            }
+        problems =
+            config.problems(unsupported: Self.unsupported)
+            + config.problems(unsupported: [
+                Self.dialect.name: [dialect, "io.confluent.connect.jdbc.dialect." + dialect]
+            ])
         lowercasesNames = config[Self.quoting] == .never && address.product == .postgres
     }
 
@@ -90,10 +132,6 @@ struct DatabaseSettings {
         if product == .sqlite {
             address.database = try ConfinedPath(address.database, context: context).resolved()
         }
-        if !address.ignoredParameters.isEmpty {
-            context.log.warn(
-                "urlParametersIgnored", ["names": address.ignoredParameters.joined(separator: ",")])
-        }
         return try address.connect(cancellation: cancellation)
     }
 
@@ -115,17 +153,4 @@ struct DatabaseSettings {
         }
     }
 
-    /// Converts a UTC instant to the local time of `db.timezone`, unless the column's type includes a time zone.
-    func localDateTime(_ instant: SQLDateTime, for kind: SQLColumn.Kind) -> SQLDateTime {
-        guard kind != .zonedTimestamp else { return instant }
-        let offset = timeZone.offset(atMillis: instant.epochMilliseconds)
-        return SQLDateTime(days: instant.days, microseconds: instant.microseconds + offset * 1_000)
-    }
-
-    /// Converts a column's local time in `db.timezone` to UTC, unless the column's type includes a time zone.
-    func instant(_ local: SQLDateTime, from kind: SQLColumn.Kind) -> SQLDateTime {
-        guard kind != .zonedTimestamp else { return local }
-        let offset = local.epochMilliseconds - timeZone.millis(fromLocal: local.epochMilliseconds)
-        return SQLDateTime(days: local.days, microseconds: local.microseconds - offset * 1_000)
-    }
 }

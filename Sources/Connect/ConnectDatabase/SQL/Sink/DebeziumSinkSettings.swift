@@ -73,6 +73,14 @@ struct DebeziumSinkSettings {
             "io.debezium.sink.naming.DefaultColumnNamingStrategy",
             "io.debezium.connector.jdbc.naming.DefaultColumnNamingStrategy",
         ],
+        "collection.table.format": ["${table}"],
+        "connection.provider": ["org.hibernate.c3p0.internal.C3P0ConnectionProvider"],
+        "hibernate.default_schema": [], "hibernate.default_catalog": [],
+    ]
+    /// The prefixes of the settings that tune Hibernate or apply to other databases and to unsupported types.
+    private static let ignoredPrefixes = [
+        "connection.pool.", "connection.restart.on.errors", "use.reduction.buffer", "hibernate.",
+        "dialect.", "cloud.events.", "column.naming.", "collection.naming.", "openlineage.",
     ]
 
     let config: Config
@@ -88,6 +96,15 @@ struct DebeziumSinkSettings {
             config.properties["collection.naming.strategy"]?.trimmedAsInJava != Self.passthrough
         tableFormat = config.value(Self.tableFormat, deprecatedName: "table.name.format")
         usesSource = tableFormat.contains("${source.")
+    }
+
+    /// The configured settings that have no effect.
+    var ignoredSettings: [String] {
+        config.properties.keys.sorted().filter { name in
+            Self.ignoredPrefixes.contains(where: name.hasPrefix)
+                && !name.hasPrefix("hibernate.connection.")
+                && !name.hasSuffix(".strategy")
+        }
     }
 
     /// These settings, translated to the names and values of `SinkSettings`.
@@ -116,7 +133,8 @@ struct DebeziumSinkSettings {
             SinkSettings.batchSize.name: String(config[Self.batchSize]),
             SinkSettings.retriesMax.name: String(config[Self.retriesMax]),
             SinkSettings.retryBackoff.name: config.properties[Self.retryBackoff.name] ?? "1000",
-            SinkSettings.usesDefaults.name: "false",
+            SinkSettings.usesDefaults.name: "false", SinkSettings.dateTimeZone.name: "UTC",
+            DatabaseSettings.calendarSystem.name: "PROLEPTIC_GREGORIAN",
         ]
         return result.merging(derived) { $1 }
     }

@@ -37,7 +37,7 @@ final class SQLSinkTask: SinkTask {
     private let settings: SinkSettings
     private let context: any SinkTaskContext
     private let warnings: TaskWarnings
-    private let cancellation = SQLCancellation()
+    private let connections: ConnectionProvider
     private var writer: TableWriter?
     private var consecutiveFailures = 0
 
@@ -46,17 +46,25 @@ final class SQLSinkTask: SinkTask {
         self.settings = settings
         self.context = context
         warnings = TaskWarnings(context)
+        connections = ConnectionProvider(settings.database, context: context)
+        warnings.reportIgnored(
+            settings: settings.ignoredSettings, address: settings.database.address)
     }
 
     func put(_ records: [SinkRecord]) throws(ConnectError) {
         guard !records.isEmpty else { return }
         do {
-            try context.interruption.cancelling(cancellation) {
-                let writer =
-                    try writer
-                    ?? TableWriter(
-                        settings.database.connect(context, cancellation: cancellation),
-                        settings: settings, warnings: warnings)
+            try context.interruption.cancelling(connections.cancellation) {
+                do {
+                    if let writer { return try write(records, with: writer) }
+                } catch let error as SQLError where error.kind == .connection {
+                    // Servers close idle connections, so the first reconnection does not count as a retry.
+                    context.log.warn("databaseConnectionLost", ["error": error])
+                    writer = nil
+                }
+                let writer = TableWriter(
+                    try connections.connect(), settings: settings, warnings: warnings,
+                    workerProperties: context.workerProperties)
                 self.writer = writer
                 try write(records, with: writer)
             }
@@ -77,13 +85,16 @@ final class SQLSinkTask: SinkTask {
 
     /// Writes records. If the batch is rejected, this method bisects the batch to find and report each invalid record.
     private func write(_ records: [SinkRecord], with writer: TableWriter) throws {
-        let cause: any Error
+        var cause: any Error
         do { return try writer.write(records) } catch  where error.isCausedByRecord {
             cause = error
         }
         guard records.count == 1 else {
             try write(Array(records[..<(records.count / 2)]), with: writer)
             return try write(Array(records[(records.count / 2)...]), with: writer)
+        }
+        if let error = cause as? SQLError, settings[SinkSettings.hidesDatabaseMessages] {
+            cause = SQLError(.data, "The database rejected the record", sqlState: error.sqlState)
         }
         let message =
             "The record at offset \(records[0].offset) of \(records[0].origin) cannot be written. \(cause)"

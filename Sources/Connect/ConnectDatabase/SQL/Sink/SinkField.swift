@@ -6,6 +6,8 @@ struct SinkField {
         case topic, partition, offset
         /// The entire record key, if the key is a primitive value.
         case key
+        /// The entire record value, if the value is a string.
+        case value
         case keyField(Field)
         case valueField(Field)
     }
@@ -22,6 +24,7 @@ struct SinkField {
         case .partition: .int32(record.partition ?? sinkRecord.origin.partition)
         case .offset: .int64(sinkRecord.offset)
         case .key: record.key.value
+        case .value: record.value.value
         case .keyField(let field): record.key.value.struct?.values[field.index] ?? .null
         case .valueField(let field): record.value.value.struct?.values[field.index] ?? .null
         }
@@ -46,6 +49,10 @@ struct SinkField {
     {
         let keys = try keyFields(of: shape, settings: settings)
         guard shape.action == .write else { return keys }
+        if let schema = shape.value, schema.kind == .string, settings.debezium == nil {
+            let name = settings[SinkSettings.stringColumn]
+            return keys + [SinkField(name: name, schema: schema, origin: .value, isKey: false)]
+        }
         guard let schema = shape.value, schema.kind == .struct else {
             throw ConnectError(
                 .data, "The record's value is not a struct with a schema.",
@@ -129,6 +136,8 @@ struct RecordShape: Hashable {
         source = change.source
         // A transform may declare a schema that differs from the struct's schema. The values match the struct's schema.
         key = record.key.value.isNull ? nil : record.key.value.struct?.schema ?? record.key.schema
-        value = record.value.value.struct?.schema
+        value =
+            record.value.value.string == nil
+            ? record.value.value.struct?.schema : record.value.schema
     }
 }

@@ -6,6 +6,11 @@ internal import SQLClient
 struct SinkSettings {
     enum InsertMode: String, CaseIterable { case insert, upsert, update }
 
+    enum DateTimeZone: String, CaseIterable {
+        case database = "DB_TIMEZONE"
+        case utc = "UTC"
+    }
+
     enum KeyMode: String, CaseIterable {
         case noKey = "none"
         case kafka
@@ -44,15 +49,33 @@ struct SinkSettings {
         "replace.null.with.default", default: true,
         "Whether a null field is written as its schema's default.")
     static let placeholder = ConfigKey.string(
-        "unavailable.value.placeholder", default: "__debezium_unavailable_value",
+        "unavailable.value.placeholder", default: ToastPlaceholder.defaultText,
         "The placeholder value that leaves a column of an existing row unchanged. An empty string disables the check."
+    )
+
+    static let dateTimeZone = ConfigKey<DateTimeZone>.choice(
+        "date.timezone", default: .database,
+        "The time zone in which a date is written. With DB_TIMEZONE, a zone west of UTC stores the previous day."
+    )
+    static let stringColumn = ConfigKey.string(
+        "string.output.value.column.name", default: "record_value",
+        "The column for record values that are plain strings."
+    ).nonEmpty()
+    static let tableTypes = ConfigKey.list(
+        "table.types", default: [],
+        "The kinds of existing tables to which the sink may write. By default, all kinds are allowed."
+    )
+    static let hidesDatabaseMessages = ConfigKey.boolean(
+        "trim.sensitive.log", default: false,
+        "Whether errors about rejected records omit the database's message, which can contain values."
     )
 
     static let definition =
         DatabaseSettings.definition + [
             insertMode, keyMode, keyFields, valueFields, deletes, creates, evolves, tableFormat,
-            batchSize, retriesMax,
-            retryBackoff, usesDefaults, placeholder,
+            tableTypes, batchSize, retriesMax, retryBackoff, usesDefaults, placeholder,
+            dateTimeZone,
+            stringColumn, hidesDatabaseMessages,
         ]
 
     let config: Config
@@ -71,7 +94,28 @@ struct SinkSettings {
     }
 
     var encoder: ValueEncoder {
-        ValueEncoder(database: database, createsDebeziumTypes: debezium != nil)
+        ValueEncoder(
+            calendar: database.calendar, isDebeziumSink: debezium != nil,
+            shiftsDates: self[Self.dateTimeZone] == .database)
+    }
+
+    /// The configured settings that have no effect. They apply to SQL Server, or to a setting that is rejected.
+    var ignoredSettings: [String] {
+        debezium?.ignoredSettings
+            ?? ["mssql.use.merge.holdlock", "timestamp.precision.mode"].filter {
+                config.properties[$0] != nil
+            }
+    }
+
+    /// Returns the settings that replace NULL with a field's default although the user has not chosen their values.
+    func implicitNullReplacements(worker: [String: String]) -> [String] {
+        let own = (debezium?.config ?? config).properties
+        // A connector that names its own converter does not inherit the worker's converter settings.
+        let converter = own["value.converter"] == nil ? worker : own
+        let converterSetting = "value.converter." + Self.usesDefaults.name
+        let usesJSON = converter["value.converter"]?.lowercased().contains("json") == true
+        return (usesJSON && converter[converterSetting] == nil ? [converterSetting] : [])
+            + (config.properties[Self.usesDefaults.name] == nil ? [Self.usesDefaults.name] : [])
     }
 
     /// Returns the name under which the user configures a setting, for use in error messages.
@@ -102,7 +146,7 @@ struct SinkSettings {
             ),
         ]
         return checks.filter(\.isViolated).map { ConfigProblem(Self.keyMode.name, $0.message) }
-            + config.problems(unsupported: DatabaseSettings.unsupported)
+            + database.problems
     }
 
     /// Returns true if a field of the value becomes a column.

@@ -14,9 +14,15 @@ final class TableWriter {
     private let encoder: ValueEncoder
     private let warnings: TaskWarnings
     private let reader: RowChangeReader
+    /// The settings that replace NULL with a field's default although the user has not chosen their values.
+    private let implicitNullReplacements: [String]
     private var plans: [RecordShape: WritePlan] = [:]
 
-    init(_ connection: any SQLConnection, settings: SinkSettings, warnings: TaskWarnings) {
+    init(
+        _ connection: any SQLConnection, settings: SinkSettings, warnings: TaskWarnings,
+        workerProperties: [String: String]
+    ) {
+        implicitNullReplacements = settings.implicitNullReplacements(worker: workerProperties)
         self.connection = connection
         self.settings = settings
         self.warnings = warnings
@@ -31,14 +37,33 @@ final class TableWriter {
             try writePlan(for: RecordShape(change)).map { ($0, try $0.encodeRow(change.record)) }
         }
         guard !rows.isEmpty else { return }
-        try connection.execute(connection.product == .sqlite ? "BEGIN IMMEDIATE" : "BEGIN")
-        do {
+        try connection.transaction {
             var rest = rows[...]
             while !rest.isEmpty { rest = rest.dropFirst(try writeNextStatement(of: rest)) }
-            try connection.execute("COMMIT")
-        } catch  where error.isCausedByRecord {
-            try connection.execute("ROLLBACK")
-            throw error
+        }
+        for (plan, row) in rows { warnOfChangedValues(in: row, of: plan) }
+    }
+
+    /// Warns once for each plan if the default of a setting has changed a value, as it does in Confluent's sink.
+    private func warnOfChangedValues(in row: WritePlan.Row, of plan: WritePlan) {
+        if let index = row.defaultedIndex, !implicitNullReplacements.isEmpty,
+            plan.reportedWarnings.insert("nullReplaced").inserted
+        {
+            warnings.set(
+                "nullReplaced", about: plan.table.description,
+                "The sink wrote the default of \(plan.names(at: [index])) to \(plan.table), although the source may "
+                    + "have NULL. To keep NULL, set \(implicitNullReplacements.joined(separator: " and ")) to false, "
+                    + "and do the same for the source's converter. The value true hides this warning."
+            )
+        }
+        if row.hasShiftedDate, settings.config.properties[Keys.dateTimeZone.name] == nil,
+            plan.reportedWarnings.insert("dateShifted").inserted
+        {
+            warnings.set(
+                "dateShifted", about: plan.table.description,
+                "The sink writes dates to \(plan.table) one day earlier, because db.timezone is west of UTC. Set "
+                    + "date.timezone=UTC to keep the dates, or to DB_TIMEZONE to hide this warning."
+            )
         }
     }
 
@@ -58,14 +83,23 @@ final class TableWriter {
             batch.append(row.values)
             bytes = row.values.reduce(bytes) { $0 + $1.size }
         }
-        try execute(plan.makeStatement(batch), of: plan)
+        if try execute(plan.makeStatement(batch), of: plan) == 0, plan.operation == .update,
+            plan.reportedWarnings.insert("updateMatchedNoRow").inserted
+        {
+            warnings.set(
+                "updateMatchedNoRow", about: plan.table.description,
+                "The table \(plan.table) has no row for the record at offset \(first.record.offset) of "
+                    + "\(first.record.origin), so the sink skipped the record. "
+                    + "To insert rows, set insert.mode=upsert."
+            )
+        }
         return batch.count
     }
 
     /// Writes a row that has placeholders for unchanged values (decision 0133).
     private func writeRowWithPlaceholders(_ row: WritePlan.Row, of plan: WritePlan) throws {
-        try execute(plan.updateStatement(row.values, except: row.unchanged), of: plan)
-        guard connection.affectedRows == 0, plan.operation == .upsert else { return }
+        let updated = try execute(plan.updateStatement(row.values, except: row.unchanged), of: plan)
+        guard updated == 0, plan.operation == .upsert else { return }
         let columns = plan.names(at: row.unchanged)
         let headers = row.record.record.headers.map(\.key)
         let isSuperseded = headers.contains(ChangeEventHeader.superseded)
@@ -83,17 +117,48 @@ final class TableWriter {
         warnings.set(
             "placeholderInserted", about: plan.table.description,
             "The table \(plan.table) has no row for the update at offset \(row.record.offset) of "
-                + "\(row.record.origin), so the sink stored the placeholder for an unchanged TOAST value in "
+                + "\(row.record.origin), so the sink stored a placeholder for an unchanged TOAST value in "
                 + "\(columns). If the table still contains placeholders, request a snapshot of the source table."
         )
     }
 
-    private func execute(_ statement: SQLStatement, of plan: WritePlan) throws {
-        try settings.database.address.explainingPermissionErrors {
-            try connection.execute(statement)
-        } remedy: {
-            plan.table.grant(plan.privileges, to: $0)
+    /// Runs a statement of a plan, and returns the number of rows that the statement matched.
+    @discardableResult
+    private func execute(_ statement: SQLStatement, of plan: WritePlan) throws -> Int {
+        func run() throws -> Int {
+            try settings.database.address.explainingPermissionErrors {
+                try connection.execute(statement)
+            } remedy: {
+                plan.table.grant(plan.privileges, to: $0)
+            }
+            return connection.affectedRows
         }
+        guard plan.needsUTCSession else { return try run() }
+        try connection.execute("SET @session_zone = @@time_zone, time_zone = '+00:00'")
+        let outcome = Result(catching: run)
+        // The task keeps the connection only after a success or a rejected record.
+        if case .failure(let error) = outcome, !error.isCausedByRecord { throw error }
+        try connection.execute("SET time_zone = @session_zone")
+        return try outcome.get()
+    }
+
+    /// Returns a table's columns, or nil if the table does not exist. The search path applies only in a transaction.
+    private func columns(of table: SQLTable) throws -> [TableColumn]? {
+        try connection.transaction { try connection.columns(of: table) }
+    }
+
+    /// Throws if `table.types` is set and excludes the kind of an existing table.
+    private func checkType(of table: SQLTable) throws {
+        let types = settings[Keys.tableTypes].map { $0.uppercased() }
+        guard !types.isEmpty else { return }
+        let allowed = try connection.tables(
+            types: types, schemaPattern: table.parts.dropLast().last)
+        guard !allowed.contains(where: { $0.name.lowercased() == table.name.lowercased() }) else {
+            return
+        }
+        throw ConnectError(
+            .failed, "The kind of the table \(table) is not in table.types.",
+            remedy: "Add VIEW or PARTITIONED TABLE to table.types, or remove the setting.")
     }
 
     /// Returns the plan for a record shape, after creating or altering the table if necessary. Returns nil for a delete
@@ -104,11 +169,12 @@ final class TableWriter {
         let fields = try SinkField.fields(of: shape, settings: settings)
         try checkNames(of: table, fields: fields)
         let existing = try settings.database.address.explainingPermissionErrors {
-            try connection.columns(of: table)
+            try self.columns(of: table)
         } remedy: {
             "Run GRANT USAGE ON SCHEMA \(table.schemaSQL) TO \($0)."
         }
         if existing == nil, shape.action != .write, settings[SinkSettings.creates] { return nil }
+        if existing != nil { try checkType(of: table) }
         var columns = try existing ?? createTable(table, fields: fields)
         for field in fields where columnIndex(of: field, in: columns) == nil {
             columns = try addColumn(field, to: table)
@@ -199,11 +265,15 @@ final class TableWriter {
     private func runDDL(_ table: SQLTable, _ sql: String, isDone: ([TableColumn]) -> Bool) throws
         -> [TableColumn]
     {
-        let outcome = Result { () throws(SQLError) in try connection.execute("\(sql: sql)") }
-        if case .failure(let error) = outcome, error.kind != .statement, error.kind != .data {
+        let outcome = Result {
+            try connection.transaction { try connection.execute("\(sql: sql)") }
+        }
+        if case .failure(let error) = outcome,
+            ![.statement, .data].contains((error as? SQLError)?.kind)
+        {
             throw error
         }
-        if let columns = try connection.columns(of: table), isDone(columns) {
+        if let columns = try columns(of: table), isDone(columns) {
             warnings.log.info("tableChanged", ["statement": sql])
             return columns
         }

@@ -1,5 +1,6 @@
 internal import ConnectAPI
 internal import SQLClient
+internal import TextFormats
 
 /// An encoder that maps Connect schemas to SQL column types, and Connect values to statement parameters.
 struct ValueEncoder {
@@ -11,24 +12,33 @@ struct ValueEncoder {
         "io.debezium.time.NanoTimestamp": (1, 1_000),
     ]
     private static let variableScaleDecimal = "io.debezium.data.VariableScaleDecimal"
-    /// The numbers with which Debezium represents the timestamps `infinity` and `-infinity`.
-    private static let infinities: [Int64: String] = [
-        9_223_372_036_825_200_000: "infinity", -9_223_372_036_832_400_000: "-infinity",
+    /// The kinds of the PostgreSQL array elements whose encoding depends on the column instead of the schema.
+    private static let elementKinds: [String: SQLColumn.Kind] = [
+        "date": .date, "time without time zone": .time, "timestamp without time zone": .timestamp,
+        "timestamp with time zone": .zonedTimestamp,
     ]
     static let json = "io.debezium.data.Json"
+    static let zonedTimestamp = "io.debezium.time.ZonedTimestamp"
 
-    let database: DatabaseSettings
-    /// True if new columns have the SQL types that Debezium's logical types stand for.
-    let createsDebeziumTypes: Bool
+    let calendar: DatabaseCalendar
+    /// True if new columns have the SQL types of Debezium's logical types, and times of day ignore the time zone.
+    let isDebeziumSink: Bool
+    /// True if a date is midnight UTC converted to `db.timezone`, as `date.timezone=DB_TIMEZONE` specifies.
+    let shiftsDates: Bool
 
-    private var product: SQLProduct { database.product }
+    private var product: SQLProduct { calendar.product }
+
+    /// Returns true if `date.timezone` makes the sink store the day before the given date.
+    func movesToPreviousDay(_ days: Int32) -> Bool {
+        shiftsDates && localDate(days).days < calendar.date(ofEpochDay: Int64(days))
+    }
 
     /// Returns the SQL type and the kind of a new column, or nil if the database has no type for the schema.
     func columnType(_ schema: Schema, isKey: Bool) -> (sql: String, kind: SQLColumn.Kind)? {
         func typeNameForDialect(_ postgres: String, _ mariaDB: String, _ sqlite: String) -> String {
             product == .postgres ? postgres : product == .mariaDB ? mariaDB : sqlite
         }
-        if createsDebeziumTypes, let type = debeziumColumnType(schema) { return type }
+        if isDebeziumSink, let type = debeziumColumnType(schema) { return type }
         let number = SQLColumn.Kind.decimal(precision: 0, scale: 0)
         switch schema.logicalType {
         case .decimal(let scale):
@@ -75,6 +85,8 @@ struct ValueEncoder {
             return schema.valueSchema.flatMap { columnType($0, isKey: false) }.map {
                 ($0.sql + "[]", .text)
             }
+        case .map where isDebeziumSink && schema.valueSchema?.kind == .string:
+            return (pick("HSTORE", "JSON", "TEXT"), .text)
         case .array, .map, .struct: return nil
         }
     }
@@ -85,26 +97,30 @@ struct ValueEncoder {
     func parameter(_ value: Value, schema: Schema, kind: SQLColumn.Kind, typeName: String)
         -> SQLValue?
     {
-        if product == .postgres, let name = schema.name,
-            let text = Self.postgresText(value, name: name, schema: schema, typeName: typeName)
+        if product == .postgres,
+            let text = Self.postgresText(value, schema: schema, typeName: typeName)
         {
             return .text(text)
         }
-        if [.date, .time, .timestamp, .zonedTimestamp].contains(kind),
-            let time = debeziumTime(value, schema: schema)
-        {
-            return text(time, kind: kind)
+        if [.date, .time, .timestamp, .zonedTimestamp].contains(kind) {
+            if let infinity = Self.infinity(value, schema: schema) {
+                return product == .postgres ? .text(infinity) : nil
+            }
+            if let time = debeziumTime(value, schema: schema, kind: kind) {
+                return text(time, kind: kind)
+            }
         }
+        let holdsText = kind == .text || kind == .other
         switch value {
         case .null: return .null
-        case .boolean(let flag): return kind == .text ? .text(String(flag)) : .integer(flag ? 1 : 0)
+        case .boolean(let flag): return holdsText ? .text(String(flag)) : .integer(flag ? 1 : 0)
         case .int8, .int16, .int32, .int64: return value.integer.map { .integer($0) }
         case .float32(let number): return .double(Double(String(number)) ?? Double(number))
         case .float64(let number): return .double(number)
         case .string(let text): return .text(text)
         // PostgreSQL would read the bytes as the binary format of the column's type.
         case .bytes(let bytes):
-            return product != .postgres || kind == .bytes || kind == .text ? .bytes(bytes) : nil
+            return product != .postgres || kind == .bytes || holdsText ? .bytes(bytes) : nil
         case .decimal(let number): return .text(number.plainText)
         case .date(let days):
             return encodeDateOrTime(SQLDateTime(days: Int64(days)), valueKind: .date, kind: kind)
@@ -115,23 +131,29 @@ struct ValueEncoder {
             return encodeDateOrTime(
                 SQLDateTime(milliseconds: time), valueKind: .timestamp, kind: kind)
         case .array(let elements):
-            return schema.valueSchema.flatMap { encodeArray(elements, schema: $0) }
+            return schema.valueSchema.flatMap { encodeArray(elements, schema: $0, typeName: typeName) }
         case .struct(let contents):
             guard schema.name == Self.variableScaleDecimal,
                 case .bytes(let bytes) = contents["value"],
                 case .int32(let scale) = contents["scale"]
             else { return nil }
             return BigDecimal(unscaledBytes: bytes, scale: scale).map { .text($0.plainText) }
-        case .map: return nil
+        case .map: return holdsText ? value.stringMapJSON.map { .text($0.text()) } : nil
         }
     }
 
     /// Returns a value as SQL text, for the default of a column.
     func literal(_ value: SQLValue) -> String {
-        guard case .bytes(let bytes) = value else {
-            return value.text.map(product.literal) ?? "NULL"
+        if case .bytes(let bytes) = value {
+            return product == .postgres
+                ? product.literal("\\x" + bytes.hexadecimal) : "x'\(bytes.hexadecimal)'"
         }
-        return product == .postgres ? "'\\x\(bytes.hexadecimal)'" : "x'\(bytes.hexadecimal)'"
+        guard let text = value.text else { return "NULL" }
+        // MariaDB corrupts the default of a text column if the default is a hexadecimal literal with a character set.
+        guard product == .mariaDB, text.utf8.contains(UInt8(ascii: "\\")) else {
+            return product.literal(text)
+        }
+        return "(CONVERT(x'\(Array(text.utf8).hexadecimal)' USING utf8mb4))"
     }
 
     private func debeziumColumnType(_ schema: Schema) -> (sql: String, kind: SQLColumn.Kind)? {
@@ -155,29 +177,42 @@ struct ValueEncoder {
         }
     }
 
-    /// Converts Debezium's intervals, bit strings and infinite timestamps to PostgreSQL's text format.
-    private static func postgresText(_ value: Value, name: String, schema: Schema, typeName: String)
-        -> String?
-    {
-        if name == "io.debezium.time.MicroDuration", typeName == "interval",
-            let number = value.integer
-        {
-            let fraction = String(1_000_000 + number.magnitude % 1_000_000).dropFirst()
-            let (hours, seconds) = (number.magnitude / 1_000_000).quotientAndRemainder(
-                dividingBy: 3_600)
-            return "\(number < 0 ? "-" : "")\(hours):\(seconds / 60):\(seconds % 60).\(fraction)"
+    /// Converts Debezium's intervals, bit strings and hstores to PostgreSQL's text format.
+    private static func postgresText(_ value: Value, schema: Schema, typeName: String) -> String? {
+        if typeName == "interval", schema.name == "io.debezium.time.MicroDuration" {
+            return value.integer.map(PostgresText.interval)
         }
-        if name == "io.debezium.data.Bits", typeName.hasPrefix("bit"),
-            case .bytes(let bytes) = value
+        if case .bytes(let bytes) = value, schema.name == "io.debezium.data.Bits",
+            typeName.hasPrefix("bit")
         {
-            // The bytes are little-endian. Only a column of the type bit(n) has a known number of leading zeros.
-            let digits = bytes.reversed().map { String(256 + Int($0), radix: 2).dropFirst() }
-                .joined().drop { $0 == "0" }
-            let length = schema.parameter("length").flatMap { UInt16($0) }.map(Int.init) ?? 1
-            return String(repeating: "0", count: max(length - digits.count, 0)) + digits
+            let length = schema.parameter("length").flatMap { UInt16($0) } ?? 1
+            return PostgresText.bits(littleEndian: bytes, length: Int(length))
         }
-        guard typeName.hasPrefix("timestamp"), debeziumUnits[name] != nil else { return nil }
-        return value.integer.flatMap { infinities[$0] }
+        return typeName.utf8.reversed().starts(with: "hstore".utf8.reversed())
+            ? PostgresText.hstore(value) : nil
+    }
+
+    /// Returns `infinity` or `-infinity` if a date or a timestamp is a number that stands for that PostgreSQL value.
+    private static func infinity(_ value: Value, schema: Schema) -> String? {
+        let number: Int64
+        let isMilliseconds: Bool
+        switch value {
+        case .date(let days): return days == .max ? "infinity" : days == .min ? "-infinity" : nil
+        case .int32(let days) where schema.name == "io.debezium.time.Date":
+            return infinity(.date(days), schema: schema)
+        case .timestamp(let time): (number, isMilliseconds) = (time, true)
+        case .int64(let time):
+            guard let unit = schema.name.flatMap({ debeziumUnits[$0] }) else { return nil }
+            (number, isMilliseconds) = (time, unit.multiplier == 1_000)
+        default: return nil
+        }
+        // Debezium treats the JDBC driver's milliseconds as microseconds, so its millisecond types divide them.
+        let (positive, negative) = DatabaseCalendar.infinity
+        if number >= positive || (isMilliseconds && number == positive / 1_000) {
+            return "infinity"
+        }
+        return number <= negative || (isMilliseconds && number == negative / 1_000)
+            ? "-infinity" : nil
     }
 
     /// Encodes a date, time or timestamp. A numeric column receives milliseconds, as SQLite's JDBC driver writes.
@@ -186,12 +221,23 @@ struct ValueEncoder {
     )
         -> SQLValue
     {
-        switch kind {
-        case .int64, .decimal: return .integer(time.epochMilliseconds)
-        default:
-            let local = valueKind == .timestamp ? database.localDateTime(time, for: kind) : time
-            return text(local, kind: valueKind)
+        if case .decimal = kind { return .integer(time.epochMilliseconds) }
+        guard kind != .int64 else { return .integer(time.epochMilliseconds) }
+        if valueKind == .date {
+            let date = text(localDate(Int32(clamping: time.days)), kind: .date)
+            return kind == .year ? .text(String((date.text ?? "").prefix(4))) : date
         }
+        guard valueKind == .time else {
+            return text(calendar.local(time, for: kind), kind: .timestamp)
+        }
+        let keepsUTC = isDebeziumSink || !calendar.isLocal(kind)
+        return text(keepsUTC ? time : calendar.timeOfDay(time, toUTC: false), kind: .time)
+    }
+
+    private func localDate(_ days: Int32) -> SQLDateTime {
+        shiftsDates
+            ? calendar.local(SQLDateTime(days: Int64(days)), for: .date)
+            : SQLDateTime(days: calendar.date(ofEpochDay: Int64(days)))
     }
 
     private func text(_ time: SQLDateTime, kind: SQLColumn.Kind) -> SQLValue {
@@ -201,9 +247,12 @@ struct ValueEncoder {
 
     /// Decodes Debezium's numeric dates and times, which are local times. For MariaDB, this method also parses zoned
     /// timestamps, because that server does not accept their ISO 8601 format.
-    private func debeziumTime(_ value: Value, schema: Schema) -> SQLDateTime? {
-        if product == .mariaDB, schema.name == "io.debezium.time.ZonedTimestamp" {
-            return value.string.flatMap { SQLDateTime(timestamp: Array($0.utf8)[...]) }
+    private func debeziumTime(_ value: Value, schema: Schema, kind: SQLColumn.Kind) -> SQLDateTime?
+    {
+        if product == .mariaDB, schema.name == Self.zonedTimestamp {
+            let instant = value.string.flatMap { SQLDateTime(timestamp: Array($0.utf8)[...]) }
+            let zone = DatabaseCalendar(zone: calendar.zone, isLegacy: false, product: product)
+            return kind == .zonedTimestamp ? instant : instant.map { zone.local($0, for: kind) }
         }
         guard let unit = schema.name.flatMap({ Self.debeziumUnits[$0] }), let number = value.integer
         else { return nil }
@@ -212,21 +261,19 @@ struct ValueEncoder {
         return Int32(exactly: days).map { SQLDateTime(days: Int64($0), microseconds: Int64(rest)) }
     }
 
-    private func encodeArray(_ elements: [Value], schema: Schema) -> SQLValue? {
+    private func encodeArray(_ elements: [Value], schema: Schema, typeName: String) -> SQLValue? {
+        let elementType = typeName.hasSuffix("[]") ? String(typeName.dropLast(2)) : ""
         guard product == .postgres, schema.kind != .array,
-            let kind = columnType(schema, isKey: false)?.kind
+            let kind = Self.elementKinds[elementType] ?? columnType(schema, isKey: false)?.kind
         else { return nil }
-        var items: [String] = []
+        var items: [String?] = []
         for element in elements {
-            guard var value = parameter(element, schema: schema, kind: kind, typeName: "") else {
-                return nil
+            switch parameter(element, schema: schema, kind: kind, typeName: elementType) {
+            case nil: return nil
+            case .bytes(let bytes): items.append("\\x" + bytes.hexadecimal)
+            case let value?: items.append(value.text)
             }
-            if case .bytes(let bytes) = value { value = .text("\\x" + bytes.hexadecimal) }
-            let escaped = value.text?.utf8.flatMap {
-                #""\"#.utf8.contains($0) ? [UInt8(ascii: "\\"), $0] : [$0]
-            }
-            items.append(escaped.map { "\"\($0[...].string)\"" } ?? "NULL")
         }
-        return .text("{\(items.joined(separator: ","))}")
+        return .text(PostgresText.array(items))
     }
 }

@@ -10,6 +10,10 @@ final class WritePlan {
         var values: [SQLValue] = []
         /// The positions of the parameters that are placeholders for unchanged values.
         var unchanged: [Int] = []
+        /// The position of an optional field whose value is its default, and so may originally have been NULL.
+        var defaultedIndex: Int?
+        /// True if `date.timezone` has moved a date to the previous day.
+        var hasShiftedDate = false
         let record: SinkRecord
     }
 
@@ -24,18 +28,21 @@ final class WritePlan {
     let keyCount: Int
     /// The number of rows that fit in one statement.
     let rowsMax: Int
+    /// True if a MariaDB `TIMESTAMP` column receives Debezium's zoned timestamps, which are written in UTC.
+    let needsUTCSession: Bool
+    /// The events of the warnings that were shown for this plan, so that each warning is formatted only once.
+    var reportedWarnings: Set<String> = []
 
     private let columns: [(field: SinkField, target: TableColumn)]
     private let names: [String]
     private let encoder: ValueEncoder
     private let usesDefaults: Bool
-    /// The forms of Debezium's placeholder for an unchanged value in string, bytes and array fields.
-    private let placeholders: [Value]
+    private let placeholder: ToastPlaceholder?
     /// The clause that lets an INSERT set an identity column, as Debezium's sink does.
     private let overriding: String
     private let fieldsSetting: String
 
-    private var product: SQLProduct { encoder.database.product }
+    private var product: SQLProduct { encoder.calendar.product }
 
     /// Creates a plan. `targets` has the column of each field.
     init(
@@ -62,15 +69,13 @@ final class WritePlan {
                 ? Self.conditionsMax : Self.parametersMax / max(fields.count, 1)
         rowsMax = max(min(limit, settings[SinkSettings.batchSize]), 1)
         let marker = settings[SinkSettings.placeholder]
-        let (text, bytes) = (Value.string(marker), Value.bytes(Array(marker.utf8)))
-        placeholders =
-            marker.isEmpty || mode == .insert
-            ? []
-            : [
-                text, bytes, .array([text]), .array([bytes]),
-                .array(marker.utf8.map { .int32(Int32($0)) }),
-                .array(marker.utf8.map { .int64(Int64($0)) }),
-            ]
+        placeholder = marker.isEmpty || mode == .insert ? nil : ToastPlaceholder(marker)
+        needsUTCSession =
+            settings.database.product == .mariaDB
+            && columns.contains {
+                $0.target.kind == .zonedTimestamp
+                    && $0.field.schema.name == ValueEncoder.zonedTimestamp
+            }
         overriding =
             settings.debezium != nil && settings.database.product == .postgres
             ? " OVERRIDING SYSTEM VALUE" : ""
@@ -101,11 +106,18 @@ final class WritePlan {
             guard !field.isKey || !value.isNull else {
                 throw ConnectError(.data, "The field '\(field.name)' of the primary key is null.")
             }
-            if !field.isKey, placeholders.contains(value) {
+            if field.schema.isOptional, !value.isNull, value == field.schema.defaultValue {
+                row.defaultedIndex = row.values.count
+            }
+            if case .date(let days) = value, target.kind == .date, encoder.movesToPreviousDay(days)
+            {
+                row.hasShiftedDate = true
+            }
+            if !field.isKey, placeholder?.matches(value) == true {
                 row.unchanged.append(row.values.count)
-                // If the row must be inserted, a JSON column accepts the placeholder only as a JSON string.
-                if field.schema.name == ValueEncoder.json, let text = value.string {
-                    value = .string("\"\(text)\"")
+                if let substitute = placeholder?.substitute(in: target, schema: field.schema) {
+                    row.values.append(substitute)
+                    continue
                 }
             }
             guard

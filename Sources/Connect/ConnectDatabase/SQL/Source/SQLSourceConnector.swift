@@ -59,23 +59,38 @@ final class SQLSourceTask: SourceTask {
 
     private let settings: SourceSettings
     private let context: any SourceTaskContext
-    private let cancellation = SQLCancellation()
+    private let warnings: TaskWarnings
+    private let connections: ConnectionProvider
     private var connection: (any SQLConnection)?
     private var pollers: [TablePoller] = []
     private var nextDiscoveryTime = Duration.zero
+    /// The poller whose query the current call of `poll` runs.
+    private var activePoller: TablePoller?
 
     init(_ settings: SourceSettings, context: any SourceTaskContext) {
         self.settings = settings
         self.context = context
+        warnings = TaskWarnings(context)
+        connections = ConnectionProvider(settings.database, context: context)
+        warnings.reportIgnored(
+            settings: settings.ignoredSettings, address: settings.database.address)
     }
 
     func poll() throws(ConnectError) -> [SourceRecord] {
         var records: [SourceRecord] = []
+        activePoller = nil
         do {
-            try context.interruption.cancelling(cancellation) { try readRecords(into: &records) }
+            try context.interruption.cancelling(connections.cancellation) {
+                try readRecords(into: &records)
+            }
         } catch {
             connection = nil
-            pollers.forEach { $0.abandonQuery() }
+            activePoller?.abandonQuery()
+            let limit = settings[Keys.queryAttempts]
+            if error.isRetriable, limit > 0, activePoller?.consecutiveFailures ?? 0 >= limit {
+                throw ConnectError(
+                    .failed, "The query failed \(limit) times (query.retry.attempts). \(error)")
+            }
             guard error.isRetriable, !records.isEmpty else { throw error }
             context.log.warn("databaseConnectionLost", ["error": error])
         }
@@ -85,11 +100,11 @@ final class SQLSourceTask: SourceTask {
     func stop() { connection = nil }
 
     private func readRecords(into records: inout [SourceRecord]) throws {
-        let connection =
-            try connection ?? settings.database.connect(context, cancellation: cancellation)
+        let connection = try connection ?? connections.connect()
         self.connection = connection
-        guard let poller = try pollers.first(where: \.isRunning) ?? startDueQuery(on: connection)
-        else { return }
+        activePoller = pollers.first(where: \.isRunning)
+        if activePoller == nil { try startDueQuery(on: connection) }
+        guard let poller = activePoller else { return }
         defer {
             if let offset = poller.takeOffset() {
                 records.append(
@@ -97,7 +112,8 @@ final class SQLSourceTask: SourceTask {
                         sourcePartition: poller.partition, sourceOffset: offset, record: nil))
             }
         }
-        let batchSize = settings[Keys.batchSize]
+        let bufferSize = settings[Keys.bufferSize]
+        let batchSize = min(settings[Keys.batchSize], bufferSize > 0 ? bufferSize : .max)
         var bytes = 0
         while records.count < batchSize, bytes < Self.batchBytesMax,
             let (record, size) = try poller.next(on: connection)
@@ -106,11 +122,13 @@ final class SQLSourceTask: SourceTask {
                 SourceRecord(sourcePartition: poller.partition, sourceOffset: nil, record: record))
             bytes += size
         }
-        if !poller.isRunning { poller.nextQueryTime = context.uptime + settings[Keys.pollInterval] }
+        guard !poller.isRunning else { return }
+        poller.nextQueryTime = context.uptime + settings[Keys.pollInterval]
+        try connection.execute("COMMIT")
     }
 
-    /// Starts the most overdue query. If no query is due, this method waits briefly and returns nil.
-    private func startDueQuery(on connection: any SQLConnection) throws -> TablePoller? {
+    /// Starts the most overdue query in a new transaction. If no query is due, this method waits briefly instead.
+    private func startDueQuery(on connection: any SQLConnection) throws {
         if context.uptime >= nextDiscoveryTime { try discoverTables(on: connection) }
         let poller = pollers.min { $0.nextQueryTime < $1.nextQueryTime }
         guard let poller, poller.nextQueryTime <= context.uptime else {
@@ -118,15 +136,16 @@ final class SQLSourceTask: SourceTask {
                 for: min(
                     poller.map { $0.nextQueryTime - context.uptime } ?? Self.pollTimeout,
                     Self.pollTimeout))
-            return nil
+            return
         }
+        try connection.begin(isolation: settings[Keys.isolation].level, writes: false)
+        activePoller = poller
         try settings.database.address.explainingPermissionErrors {
             try poller.start(on: connection)
         } remedy: { user in
             poller.table?.grant("SELECT", to: user)
                 ?? "Grant \(user) the SELECT privilege on the query's tables."
         }
-        return poller
     }
 
     private func discoverTables(on connection: any SQLConnection) throws {
@@ -138,10 +157,13 @@ final class SQLSourceTask: SourceTask {
                 types: settings[Keys.tableTypes].map { $0.uppercased() },
                 schemaPattern: pattern.isEmpty ? nil : pattern
             ).filter(settings.selects)
+            warnOfMissingTables(found)
             guard !found.isEmpty else {
                 throw ConnectError(
                     .retriable, "No table matches the connector's table filters.",
-                    remedy: "Create the table, or check table.include.list.")
+                    remedy:
+                        "Create the table, or check table.include.list, table.types and the user's privileges."
+                )
             }
             if let shared = Dictionary(grouping: found, by: \.name).filter({ $0.value.count > 1 })
                 .keys.min()
@@ -160,8 +182,19 @@ final class SQLSourceTask: SourceTask {
         }
         let existing = Dictionary(pollers.map { ($0.table, $0) }) { first, _ in first }
         pollers = try tables.map {
-            try existing[$0] ?? TablePoller($0, settings: settings, context: context)
+            try existing[$0]
+                ?? TablePoller($0, settings: settings, context: context, warnings: warnings)
         }
         nextDiscoveryTime = context.uptime + settings[Keys.discoveryInterval]
+    }
+
+    private func warnOfMissingTables(_ found: [SQLTable]) {
+        let names = Set(
+            found.flatMap { settings.names(of: $0) + [$0.sql(settings.database.product)] })
+        let missing = settings[Keys.namesIncluded].filter { !names.contains($0) }
+        let text =
+            "These tables of table.whitelist were not found: \(missing.joined(separator: ", ")). "
+            + "Check their names, table.types and the privileges of the database user."
+        warnings.set("tablesMissing", missing.isEmpty ? nil : text)
     }
 }

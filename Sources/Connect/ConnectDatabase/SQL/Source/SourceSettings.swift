@@ -28,6 +28,18 @@ struct SourceSettings {
         case nanosecondsISO = "nanos_iso_datetime_string"
     }
 
+    enum IsolationMode: String, CaseIterable {
+        case serverDefault = "DEFAULT"
+        case readUncommitted = "READ_UNCOMMITTED"
+        case readCommitted = "READ_COMMITTED"
+        case repeatableRead = "REPEATABLE_READ"
+        case serializable = "SERIALIZABLE"
+
+        var level: SQLIsolationLevel? {
+            SQLIsolationLevel(rawValue: rawValue.replacing("_", with: " "))
+        }
+    }
+
     /// An assignment of columns to the tables that match a pattern, written as `PATTERN:[a|b]` or `PATTERN:a`.
     struct ColumnMapping {
         let tables: NamePatterns
@@ -100,14 +112,29 @@ struct SourceSettings {
     static let granularity = ConfigKey<TimestampGranularity>.choice(
         "timestamp.granularity", default: .logical, "The representation of timestamps.")
 
+    static let isolation = ConfigKey<IsolationMode>.choice(
+        "transaction.isolation.mode", default: .serverDefault,
+        "The isolation level of the transaction of each query.")
+    static let queryAttempts = ConfigKey.int(
+        "query.retry.attempts", default: -1,
+        "How many consecutive queries of a table may fail before the task fails. -1 means no limit."
+    )
+    static let bufferSize = ConfigKey.int(
+        "max.buffer.size", default: 0, in: 0...Int(Int32.max),
+        "The maximum number of rows that the task holds in memory. 0 means batch.max.rows.")
+    static let includesUnknownTypes = ConfigKey.boolean(
+        "include.unknown.datatypes", default: false,
+        "Whether to read arrays, intervals and other types that Connect lacks as strings instead of omitting them."
+    )
+
     static let definition =
         DatabaseSettings.definition + [
             mode, incrementingColumn, timestampColumns, incrementingMapping, timestampMapping,
-            initialTimestamp, delay,
-            validatesNotNull, query, querySuffix, namesIncluded, namesExcluded, included, excluded,
-            schemaPattern,
-            catalogPattern, tableTypes, topicPrefix, pollInterval, discoveryInterval, batchSize,
-            numericMapping, mapsPrecision, granularity,
+            initialTimestamp, delay, validatesNotNull, query, querySuffix, isolation, queryAttempts,
+            namesIncluded, namesExcluded, included, excluded, schemaPattern, catalogPattern,
+            tableTypes,
+            topicPrefix, pollInterval, discoveryInterval, batchSize, bufferSize, numericMapping,
+            mapsPrecision, granularity, includesUnknownTypes,
         ]
 
     let config: Config
@@ -120,14 +147,27 @@ struct SourceSettings {
 
     subscript<Parsed>(key: ConfigKey<Parsed>) -> Parsed { config[key] }
 
+    /// The configured settings that have no effect. They either tune Java's threads or do not apply to this database.
+    var ignoredSettings: [String] {
+        var names = ["poll.linger.ms", "table.monitoring.startup.polling.limit.ms"]
+        if database.product != .postgres { names.append(Self.schemaPattern.name) }
+        if database.product != .mariaDB { names.append(Self.catalogPattern.name) }
+        if database.product == .mariaDB {
+            names += [Self.numericMapping.name, Self.mapsPrecision.name]
+        }
+        return names.filter { config.properties[$0]?.isEmpty == false }
+    }
+
+    /// As in Confluent's connector, the mapping applies only to the JDBC type NUMERIC, which MariaDB never reports.
     var effectiveNumericMapping: NumericMapping {
+        guard database.product != .mariaDB else { return .decimal }
         let usesDeprecatedSetting =
             self[Self.mapsPrecision] && config.properties[Self.numericMapping.name] == nil
         return usesDeprecatedSetting ? .precisionOnly : self[Self.numericMapping]
     }
 
     var problems: [ConfigProblem] {
-        var problems = config.problems(unsupported: DatabaseSettings.unsupported)
+        var problems = database.problems
         let selectsTables = !self[Self.namesIncluded].isEmpty || !self[Self.included].isEmpty
         if !self[Self.query].isEmpty, selectsTables || self[Self.topicPrefix].isEmpty {
             problems.append(

@@ -7,7 +7,7 @@ final class TablePoller {
 
     /// The state of a query whose rows are being read.
     private struct RunningQuery {
-        let converter: RowConverter
+        var converter: RowConverter
         let incrementingIndex: Int?
         /// The type of the extra timestamp column that the query appends to each row in the timestamp modes.
         let timestampKind: SQLColumn.Kind?
@@ -15,12 +15,21 @@ final class TablePoller {
         var pendingTimestamp: SQLDateTime?
     }
 
+    /// 0001-01-01, at which a poller without an offset starts. This bound excludes MariaDB's zero dates.
+    private static let earliestTimestamp = SQLDateTime(days: -719_162)
+
     /// The table, or nil for the configured query.
     let table: SQLTable?
     let partition: SourcePartition
     var nextQueryTime = Duration.zero
 
+    /// The number of queries that have failed since the last complete query.
+    private(set) var consecutiveFailures = 0
+
     private let settings: SourceSettings
+    private let context: any SourceTaskContext
+    private let warnings: TaskWarnings
+    private var nextTableCheckTime = Duration.zero
     private let topic: String
     private var incrementing: Int64?
     private var timestamp: SQLDateTime?
@@ -29,9 +38,13 @@ final class TablePoller {
 
     /// Creates a poller that resumes at the stored offset. The poller looks up the source partition under several table
     /// names, because releases of Confluent's JDBC source qualify the name differently.
-    init(_ table: SQLTable?, settings: SourceSettings, context: any SourceTaskContext) throws {
-        self.table = table
-        self.settings = settings
+    init(
+        _ table: SQLTable?, settings: SourceSettings, context: any SourceTaskContext,
+        warnings: TaskWarnings
+    ) throws {
+        (self.table, self.settings, self.context, self.warnings) = (
+            table, settings, context, warnings
+        )
         topic = settings[Keys.topicPrefix] + (table?.name ?? "")
         var candidates: [SourcePartition] = [["query": .string("query")]]
         if let table {
@@ -54,6 +67,9 @@ final class TablePoller {
 
     var isRunning: Bool { scan != nil }
 
+    /// The table or the query, for use in messages.
+    private var subject: String { table.map { "table \($0)" } ?? "query" }
+
     /// Returns the offset after the rows that `next` has returned, or nil if the previous call returned that offset.
     func takeOffset() -> SourceOffset? {
         var offset: SourceOffset = [:]
@@ -65,8 +81,12 @@ final class TablePoller {
     }
 
     /// Discards the running query after its connection has failed.
-    func abandonQuery() { scan = nil }
+    func abandonQuery() {
+        scan = nil
+        consecutiveFailures += 1
+    }
 
+    /// Starts the next query. The connection must be in a transaction.
     func start(on connection: any SQLConnection) throws {
         var query = settings[Keys.query]
         while query.last == ";" { query.removeLast() }
@@ -86,26 +106,41 @@ final class TablePoller {
             statement = try incrementalQuery(source: source, key: key, dates: dates, on: connection)
         }
         statement.append(sql: suffix)
-        let result = try connection.start(statement).dropLast(dates.isEmpty ? 0 : 1).map { column in
+        try checkForHiddenRows(in: source, key: mode == .incrementing ? key : nil, on: connection)
+        let moneyScale =
+            connection.product == .postgres
+            ? try connection.rows("SELECT scale(0::money::numeric)").first?.first?.integer : nil
+        // Only SQLite's results do not identify NOT NULL columns.
+        let required = connection.product == .sqlite ? columns.filter(\.isRequired).map(\.name) : []
+        let result = try connection.startDescribed(statement).dropLast(dates.isEmpty ? 0 : 1).map {
             TableColumn(
-                name: column.name, kind: column.kind,
-                isRequired: columns.contains { $0.name == column.name && $0.isRequired })
+                name: $0.name, kind: $0.kind,
+                isRequired: $0.isRequired || required.contains($0.name))
         }
+        let converter = try RowConverter(
+            result, name: table?.name, settings: settings, moneyScale: Int(moneyScale ?? 0))
+        warn(
+            "columnsOmitted",
+            if: !converter.omittedColumns.isEmpty
+                && settings.config.properties[Keys.includesUnknownTypes.name] == nil,
+            "The records of the \(subject) omit the columns \(converter.omittedColumns.joined(separator: ", ")), "
+                + "because Connect lacks their types. Set include.unknown.datatypes=true to read them as strings, "
+                + "or to false to hide this warning.")
         scan = RunningQuery(
-            converter: try RowConverter(result, name: table?.name, settings: settings),
-            incrementingIndex: key.flatMap { result.index(named: $0.name) },
+            converter: converter, incrementingIndex: key.flatMap { result.index(named: $0.name) },
             timestampKind: dates.first?.kind)
     }
 
     /// Returns the next record and its size in bytes, or nil at the end of the query.
     func next(on connection: any SQLConnection) throws -> (record: ConnectRecord, size: Int)? {
-        guard let current = scan else { return nil }
+        guard var current = scan else { return nil }
         guard let row = try connection.nextRow() else {
             timestamp = current.pendingTimestamp ?? timestamp
-            scan = nil
+            (scan, consecutiveFailures) = (nil, 0)
             return nil
         }
         let value = try current.converter.convert(row)
+        defer { scan = current }
         if let index = current.incrementingIndex {
             guard let number = row[index].integer else {
                 throw trackingColumnError("has an incrementing value that is not an integer")
@@ -120,12 +155,72 @@ final class TablePoller {
                 timestamp = time
             } else if time != current.pendingTimestamp {
                 timestamp = current.pendingTimestamp ?? timestamp
-                scan?.pendingTimestamp = time
+                current.pendingTimestamp = time
             }
         }
         return (
             ConnectRecord(topic: topic, value: SchemaAndValue(value)),
             row.reduce(0) { $0 + $1.size }
+        )
+    }
+
+    /// Warns of conditions under which queries succeed but skip rows. The checks run every `table.poll.interval.ms`.
+    private func checkForHiddenRows(
+        in source: String, key: TableColumn?, on connection: any SQLConnection
+    ) throws {
+        guard table != nil, context.uptime >= nextTableCheckTime else { return }
+        if connection.product == .postgres {
+            let row = try connection.rows("SELECT row_security_active(\(source)::text)").first
+            warn(
+                "rowSecurityActive", if: row?.first?.isTrue == true,
+                "Row-level security may hide rows of the \(subject). To read all rows, give the database user the "
+                    + "attribute BYPASSRLS.")
+        }
+        if let key, let incrementing {
+            let column = connection.product.quoted(key.name)
+            let highest = try connection.rows("SELECT max(\(sql: column)) FROM \(sql: source)")
+                .first?.first?.integer
+            warn(
+                "offsetAheadOfTable", if: highest ?? .max < incrementing,
+                "The offset \(incrementing) is above the highest \(key.name) in the \(subject), so new rows up to "
+                    + "that value are skipped. If the table was recreated or restored, reset the connector's offsets."
+            )
+        }
+        nextTableCheckTime = context.uptime + settings[Keys.discoveryInterval]
+    }
+
+    /// Shows a warning about this table in the task's status, or removes the warning if `condition` is false.
+    private func warn(_ event: String, if condition: Bool, _ text: @autoclosure () -> String) {
+        warnings.set(event, about: subject, condition ? text() : nil)
+    }
+
+    /// Returns the bounds for the timestamps of the next query's rows, as SQL text.
+    private func timestampRange(kind: SQLColumn.Kind, on connection: any SQLConnection) throws -> (
+        start: String, end: String
+    ) {
+        let calendar = settings.database.calendar
+        let clock = try DatabaseClock(
+            delay: Int64(settings[Keys.delay]), kind: kind, calendar: calendar, on: connection)
+        let initial = Int64(settings[Keys.initialTimestamp])
+        if timestamp == nil, initial != 0 {
+            timestamp =
+                initial < 0
+                ? calendar.instant(clock.now, from: kind) : SQLDateTime(milliseconds: initial)
+        }
+        let start = timestamp.map { calendar.local($0, for: kind) } ?? Self.earliestTimestamp
+        warn(
+            "repeatedHour", if: clock.isInRepeatedHour,
+            "Daylight saving time is ending, so local timestamps are ambiguous. New rows of the \(subject) are "
+                + "delayed for up to two hours, until the repeated hour has passed.")
+        warn(
+            "offsetAheadOfClock",
+            if: !clock.isInRepeatedHour && start.epochMilliseconds > clock.now.epochMilliseconds,
+            "The offset of the \(subject) is later than the database's clock, so new rows are skipped. Check "
+                + "db.timezone, timestamp.initial and the server's time zone.")
+        let digits = connection.product == .sqlite ? 3 : 6
+        return (
+            start.sqlText(hasDate: true, hasTime: true, digits: digits),
+            clock.end.sqlText(hasDate: true, hasTime: true, digits: digits)
         )
     }
 
@@ -151,32 +246,12 @@ final class TablePoller {
                 "CASE typeof(\(date)) WHEN 'integer' THEN \(format)\(date) / 1000.0, 'unixepoch') "
                 + "ELSE \(format)\(date)) END"
         }
-        let clock = try connection.rows(
-            SQLStatement(
-                sql: product == .sqlite ? "SELECT \(format)'now')" : "SELECT CURRENT_TIMESTAMP(6)"))
-        guard
-            let now = clock.first?.first?.text.flatMap({
-                SQLDateTime(timestamp: Array($0.utf8)[...])
-            })
-        else {
-            throw ConnectError(.failed, "The database did not return its current time.")
-        }
-        func formatTimestamp(_ instant: SQLDateTime) -> String {
-            settings.database.localDateTime(instant, for: kind).sqlText(
-                hasDate: true, hasTime: true, digits: product == .sqlite ? 3 : 6)
-        }
-        let initial = Int64(settings[Keys.initialTimestamp])
-        if timestamp == nil, initial != 0 {
-            timestamp = initial < 0 ? now : SQLDateTime(milliseconds: initial)
-        }
-        let start = formatTimestamp(timestamp ?? SQLDateTime())
-        let end = formatTimestamp(
-            SQLDateTime(
-                days: now.days, microseconds: now.microseconds - Int64(settings[Keys.delay]) * 1_000
-            ))
+        let (start, end) = try timestampRange(kind: kind, on: connection)
         let head = "SELECT \(table?.sql(product) ?? "q").*, \(date) FROM \(source) WHERE \(date)"
         guard key != nil else {
-            return "\(sql: head) > \(start) AND \(sql: date) < \(end) ORDER BY \(sql: date)"
+            let comparison = timestamp == nil ? ">=" : ">"
+            return
+                "\(sql: head) \(sql: comparison) \(start) AND \(sql: date) < \(end) ORDER BY \(sql: date)"
         }
         return """
             \(sql: head) >= \(start) AND \(sql: date) < \(end)
@@ -227,7 +302,7 @@ final class TablePoller {
 
     private func trackingColumnError(_ problem: String) -> ConnectError {
         ConnectError(
-            .failed, "The \(table.map { "table \($0)" } ?? "query") \(problem).",
+            .failed, "The \(subject) \(problem).",
             remedy:
                 "Correct the settings for the incrementing and timestamp columns, or exclude the table."
         )

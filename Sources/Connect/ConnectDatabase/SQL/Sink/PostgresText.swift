@@ -1,0 +1,61 @@
+internal import ConnectAPI
+internal import TextFormats
+
+/// Encoders for the text formats of PostgreSQL types that have no counterpart in Connect.
+enum PostgresText {
+    /// Returns the text of an array. A nil element is NULL.
+    static func array(_ elements: [String?]) -> String {
+        "{\(elements.map(quoted).joined(separator: ","))}"
+    }
+
+    /// Returns the text of an `hstore`. Debezium represents this type as a map of strings or as a JSON object.
+    static func hstore(_ value: Value) -> String? {
+        guard let members = value.stringMapJSON?.members else { return nil }
+        return members.map { member in
+            let text = member.value == .null ? nil : member.value.string ?? member.value.text()
+            return "\(quoted(member.name))=>\(quoted(text))"
+        }.joined(separator: ",")
+    }
+
+    static func interval(microseconds: Int64) -> String {
+        let fraction = String(1_000_000 + microseconds.magnitude % 1_000_000).dropFirst()
+        let (hours, seconds) = (microseconds.magnitude / 1_000_000).quotientAndRemainder(
+            dividingBy: 3_600)
+        return "\(microseconds < 0 ? "-" : "")\(hours):\(seconds / 60):\(seconds % 60).\(fraction)"
+    }
+
+    /// Returns the digits of a bit string, with leading zeros up to `length` digits.
+    static func bits(littleEndian bytes: [UInt8], length: Int) -> String {
+        let digits = bytes.reversed().map { String(256 + Int($0), radix: 2).dropFirst() }.joined()
+            .drop { $0 == "0" }
+        return String(repeating: "0", count: max(length - digits.count, 0)) + digits
+    }
+
+    private static func quoted(_ text: String?) -> String {
+        let escaped = text?.utf8.flatMap {
+            #""\"#.utf8.contains($0) ? [UInt8(ascii: "\\"), $0] : [$0]
+        }
+        return escaped.map { "\"\($0[...].string)\"" } ?? "NULL"
+    }
+}
+
+extension Value {
+    /// A map of strings as a JSON object, or a string parsed as JSON. The result is nil for any other value.
+    var stringMapJSON: JSONValue? {
+        if let string {
+            // The database validates a string that is not JSON, and reports the error.
+            do { return try JSONValue(parsing: string) } catch { return nil }
+        }
+        guard case .map(let entries) = self,
+            entries.allSatisfy({
+                $0.key.string != nil && ($0.value.string != nil || $0.value.isNull)
+            })
+        else { return nil }
+        return .object(
+            entries.map {
+                JSONValue.Member(
+                    name: $0.key.string ?? "", value: $0.value.string.map(JSONValue.string) ?? .null
+                )
+            })
+    }
+}

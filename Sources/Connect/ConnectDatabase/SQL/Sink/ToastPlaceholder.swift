@@ -1,0 +1,48 @@
+internal import ConnectAPI
+internal import SQLClient
+internal import TextFormats
+
+/// The value with which a change event marks a large (TOAST) column that an update did not change (decision 0133).
+struct ToastPlaceholder {
+    static let defaultText = "__debezium_unavailable_value"
+    /// In an array of UUIDs, Debezium uses the name-based UUID of the placeholder. This is the UUID of `defaultText`.
+    private static let defaultUUID = "b68a35a7-17ad-35b3-af2a-ae46edb4545a"
+    private static let textTypes = [
+        "text", "character varying", "character", "citext", "bytea", "xml", "tsvector",
+    ]
+
+    private let text: String
+    /// The placeholder in each kind of field.
+    private let forms: [Value]
+
+    init(_ text: String) {
+        self.text = text
+        let (string, bytes) = (Value.string(text), Value.bytes(Array(text.utf8)))
+        forms =
+            [
+                string, bytes, .array([string]), .array([bytes]),
+                .map([MapEntry(key: string, value: string)]),
+                .array(text.utf8.map { .int32(Int32($0)) }),
+                .array(text.utf8.map { .int64(Int64($0)) }),
+            ] + (text == Self.defaultText ? [.array([.string(Self.defaultUUID)])] : [])
+    }
+
+    func matches(_ value: Value) -> Bool { forms.contains(value) }
+
+    /// Returns the value to insert if the row does not exist. Returns nil if the column accepts the placeholder itself.
+    func substitute(in column: TableColumn, schema: Schema) -> SQLValue? {
+        let type = column.typeName
+        if type.hasSuffix("[]") {
+            return Self.textTypes.contains(String(type.dropLast(2))) ? nil : .text("{}")
+        }
+        if type.hasSuffix("hstore") {
+            return PostgresText.hstore(.map([MapEntry(text, .null)])).map(SQLValue.text)
+        }
+        if type.hasPrefix("json") || schema.name == ValueEncoder.json {
+            return .text(JSONValue.string(text).text())
+        }
+        let holdsText =
+            column.kind == .text || column.kind == .bytes || Self.textTypes.contains(type)
+        return holdsText ? nil : .null
+    }
+}

@@ -1,0 +1,53 @@
+internal import ConnectAPI
+internal import SQLClient
+
+/// A reading of the database's clock, in the form in which a timestamp column would store it.
+struct DatabaseClock {
+    private static let hour: Int64 = 3_600_000
+
+    let now: SQLDateTime
+    /// The exclusive upper bound for the timestamps of the rows that a query may read now.
+    let end: SQLDateTime
+    /// True within an hour of the end of daylight saving time. Local times then occur twice, so a new row can have an
+    /// earlier timestamp than a row that was already read. `end` therefore stays before the repeated hour.
+    let isInRepeatedHour: Bool
+
+    /// - Parameter delay: `timestamp.delay.interval.ms`.
+    /// - Parameter localTimes: returns the column's value for the current time plus each number of milliseconds.
+    init(delay: Int64, localTimes: ([Int64]) throws -> [SQLDateTime]) throws {
+        let shifts = [0, -delay, -delay - Self.hour, -delay + Self.hour, -delay - 2 * Self.hour]
+        let times = try localTimes(shifts)
+        guard times.count == shifts.count else {
+            throw ConnectError(.failed, "The database did not return its current time.")
+        }
+        // Two real hours appear shorter if the clocks go back in between. One minute of tolerance absorbs rounding.
+        isInRepeatedHour =
+            times[3].epochMilliseconds - times[2].epochMilliseconds < 2 * Self.hour - 60_000
+        (now, end) = (times[0], isInRepeatedHour ? times[4] : times[1])
+    }
+
+    /// Reads the clock. MariaDB uses the session's time zone, and the other databases use `db.timezone`.
+    init(
+        delay: Int64, kind: SQLColumn.Kind, calendar: DatabaseCalendar,
+        on connection: any SQLConnection
+    ) throws {
+        func select(_ expressions: [String]) throws -> [SQLDateTime] {
+            let row = try connection.rows("SELECT \(sql: expressions.joined(separator: ", "))")
+                .first
+            return (row ?? []).compactMap {
+                SQLDateTime(timestamp: Array(($0.text ?? "").utf8)[...])
+            }
+        }
+        try self.init(delay: delay) { shifts in
+            guard connection.product != .mariaDB else {
+                return try select(shifts.map { "FROM_UNIXTIME(@@timestamp + \($0) / 1000)" })
+            }
+            let clock =
+                connection.product == .sqlite
+                ? "strftime('%Y-%m-%d %H:%M:%f', 'now')" : "CURRENT_TIMESTAMP"
+            return try select([clock]).flatMap { now in
+                shifts.map { calendar.local(now.adding(milliseconds: $0), for: kind) }
+            }
+        }
+    }
+}
