@@ -215,6 +215,29 @@ class PostgreSQL(Server):
         }
 
 
+class PgBouncer(Server):
+    """A connection pooler in transaction mode, which resets the server session after every transaction."""
+
+    def __init__(self, port, postgres):
+        super().__init__(port, "postgres")
+        with open(os.path.join(self.directory, "users"), "w") as file:
+            file.write(f'"martlet" "{PASSWORD}"\n')
+        with open(os.path.join(self.directory, "pgbouncer.ini"), "w") as file:
+            file.write(
+                f"[databases]\npostgres = host=127.0.0.1 port={postgres.port}\n"
+                f"[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\n"
+                "auth_type = scram-sha-256\nauth_file = users\npool_mode = transaction\n"
+                "server_reset_query_always = 1\n"
+            )
+        self.launch(shutil.which("pgbouncer") or "/usr/sbin/pgbouncer", "pgbouncer.ini")
+
+    def is_ready(self):
+        return "process up" in self.log()
+
+    def kill(self):
+        self.halt(signal.SIGKILL)
+
+
 class MariaDB(Server):
     """A MariaDB server with the database `test` and the user `martlet`."""
 

@@ -80,6 +80,17 @@ class ChangeEvents(SinkTestCase):
             self.sql(columns.format("lower(attname)", "items")),
         )
 
+    def test_sink_stores_infinite_dates_and_timestamps_in_every_time_precision_mode(self):
+        table = "CREATE TABLE items (id int PRIMARY KEY, day date, at timestamp, ms timestamp(3), times timestamp[]);"
+        rows = """INSERT INTO items VALUES (1, 'infinity', 'infinity', 'infinity', '{infinity,2020-01-01}'),
+            (2, '-infinity', '-infinity', '-infinity', '{-infinity}');"""
+        for mode in ("adaptive", "connect", "nanoseconds"):
+            with self.subTest(mode):
+                self.prepare_pipeline(f"infinite_{mode}", setup=table + rows, target=table, time_precision_mode=mode)
+                self.start_streaming()
+                self.start_sink()
+                self.assert_copied()
+
     def test_sink_applies_each_change_event_to_the_table_named_in_its_source_field(self):
         table = 'CREATE TABLE "Other" ("Id" int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, version int);'
         self.prepare_pipeline(
@@ -131,7 +142,10 @@ class ChangeEvents(SinkTestCase):
             CREATE TABLE items (id int PRIMARY KEY, day date, at timestamp, zoned timestamptz, doc jsonb);""",
         )
         self.start_streaming()
+        mariadb.sql("CREATE TABLE instants (id int PRIMARY KEY, zoned timestamp NULL)")
         self.start_sink(mariadb.jdbc_settings())
+        settings = {"table_name_format": "instants", "field_include_list": "zoned"}
+        self.create("instants-sink", self.sink_config(mariadb.jdbc_settings(), **settings))
         self.sql("""DELETE FROM items WHERE id = 1;
             UPDATE items SET day = '2020-02-29', at = '2020-02-29 01:02:03.4',
                 zoned = '2020-02-29 06:00+05', doc = '[1]'""")
@@ -140,6 +154,7 @@ class ChangeEvents(SinkTestCase):
             run=mariadb.sql,
             expected=[["2", "2020-02-29", "2020-02-29 01:02:03.400000", "2020-02-29 01:00:00.000000", "[1]"]],
         )
+        self.assert_target("SELECT * FROM instants", run=mariadb.sql, expected=[["2", "2020-02-29 01:00:00"]])
 
     def test_sink_status_names_each_missing_privilege_until_the_privilege_is_granted(self):
         self.prepare_pipeline("denied", rows=1, target="CREATE ROLE writer LOGIN PASSWORD 'pw-1'")
@@ -181,6 +196,19 @@ class UnchangedValues(SinkTestCase):
             UPDATE items SET version = 1""")
         self.assert_copied("SELECT id, version, md5(body) FROM items ORDER BY id")
         self.assertNotIn("warnings", self.status("rekey-sink"))
+
+    def test_toast_values_of_any_type_survive_two_key_changes_in_one_transaction(self):
+        table = """CREATE EXTENSION hstore;
+            CREATE TABLE items (id int PRIMARY KEY, members uuid[], hosts inet[], tags hstore, docs jsonb[]);"""
+        self.prepare_pipeline("twice", setup=table, target=table)
+        self.start_streaming()
+        self.start_sink()
+        self.sql("""INSERT INTO items SELECT 1, array_agg(gen_random_uuid()), array_agg('::'::inet + (hashint4(n)::bigint
+                + 2147483648)), hstore(array_agg(md5(n::text)), array_agg('"\\' || n)), array_agg(to_jsonb(md5(n::text)))
+            FROM generate_series(1, 3000) n;
+            BEGIN; UPDATE items SET id = 2; UPDATE items SET id = 3; COMMIT; UPDATE items SET id = id;
+            INSERT INTO items (id) VALUES (4)""")
+        self.assert_copied("SELECT id, md5(items::text) FROM items ORDER BY id")
 
     def test_an_update_keeps_unchanged_toast_values_whose_types_cannot_hold_the_placeholder(self):
         self.prepare_pipeline(

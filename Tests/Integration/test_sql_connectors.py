@@ -30,8 +30,8 @@ KEY = [field("id", "int32", False)]
 ROW = [*KEY, field("name", "string")]
 
 
-class Scenarios:
-    """The tests that every database must pass. A subclass sets `database` and the names of some types."""
+class SQLConnectorFixture:
+    """Methods that create SQL connectors for the test case's `database` and check their results."""
 
     def produce(self, topic, *records):
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
@@ -72,6 +72,16 @@ class Scenarios:
 
         eventually(lambda: len(ids()) >= len(expected), lambda: f"{expected}\n{self.worker.log()[-1500:]}")
         self.assertEqual(ids(), expected)
+
+    def wait_for_status(self, name, *texts):
+        def status():
+            return json.dumps(self.worker.request("GET", f"/connectors/{name}/status")[1])
+
+        eventually(lambda: all(json.dumps(text)[1:-1] in status() for text in texts), lambda: f"{texts} in {status()}")
+
+
+class Scenarios(SQLConnectorFixture):
+    """The tests that every database must pass. A subclass sets `database` and the names of some types."""
 
     def test_sql_sink_applies_mixed_changes_to_a_table_in_record_order(self):
         wider = [*ROW, field("rank", "int64", False, default=7)]
@@ -229,7 +239,9 @@ class Scenarios:
         self.database.sql("INSERT INTO orders (amount) VALUES (4)")
         self.source("orders", **settings)
         self.assert_ids("orders", [1, 2, 3, 4])
-        self.assertEqual(self.reader.payloads("from-orders")[3]["amount"], 4)
+        # As in Confluent's connector, numeric.mapping does not apply to MariaDB's decimals.
+        amount = base64.b64encode(b"\4").decode() if isinstance(self.database, MariaDB) else 4
+        self.assertEqual(self.reader.payloads("from-orders")[3]["amount"], amount)
 
     def test_sql_source_in_a_timestamp_mode_misses_no_changed_row(self):
         self.database.sql(f"""CREATE TABLE dated (id int NOT NULL, created {self.TIMESTAMP} NOT NULL,

@@ -1,0 +1,230 @@
+"""Tests that the SQL connectors agree with Confluent's JDBC connectors, whatever the server's session defaults are."""
+
+import base64
+import json
+
+import jdbc_cases
+from databases import MariaDB, PgBouncer, PostgreSQL, eventually
+from standalone_worker import WorkerTestCase
+from test_sql_connectors import KEY, ROW, SPECIAL_TEXT, SQLConnectorFixture, field, struct
+
+with open(jdbc_cases.RECORDED) as file:
+    RECORDED = json.load(file)
+
+DEAD_LETTERS = {"errors_tolerance": "all", "errors_deadletterqueue_topic_replication_factor": 1}
+BY_ID = {"mode": "incrementing", "incrementing_column_name": "id"}
+
+
+class RecordedScenarios(SQLConnectorFixture):
+    """The comparison with recorded results. A subclass sets `database` and the names of its JDBC `DRIVERS`."""
+
+    def connection(self, driver):
+        return jdbc_cases.connection(self.database, driver)
+
+    def test_source_produces_the_schemas_values_and_offsets_of_confluents_connector(self):
+        for driver in self.DRIVERS:
+            for case, (table, settings) in jdbc_cases.SOURCES[driver].items():
+                with self.subTest(driver=driver, case=case):
+                    self.compare_source(f"{driver}-{case}", table, {**self.connection(driver), **settings})
+
+    def compare_source(self, name, table, settings):
+        defaults = {"mode": "bulk", "topic.prefix": name, "poll.interval.ms": 600_000}
+        self.connector(name, "Source", {**defaults, **({"table.whitelist": table} if table else {}), **settings})
+        topic, expected = name + (table or ""), RECORDED["source"][name]
+        self.worker.wait(name, lambda: len(self.reader.read(topic)) >= 2, "two records")
+        values = [json.loads(record.value()) for record in self.reader.read(topic)]
+        self.assertEqual([value["schema"] for value in values], [expected["schema"]] * 2)
+        self.assertEqual([value["payload"] for value in values], expected["payloads"])
+        if expected["offset"]:
+            self.worker.wait(name, lambda: self.worker.offset(name), "the offset")
+            self.assertEqual(
+                self.worker.request("GET", f"/connectors/{name}/offsets")[1]["offsets"],
+                [{"partition": expected["partition"], "offset": expected["offset"]}],
+            )
+        self.worker.delete(name)
+
+    def test_sink_stores_the_dates_and_times_that_confluents_connector_stores(self):
+        driver = self.DRIVERS[0]
+        for case, (values, settings) in jdbc_cases.SINKS[driver].items():
+            with self.subTest(case):
+                self.database.sql(f"CREATE TABLE {case} ({jdbc_cases.SINK_COLUMNS[driver]})")
+                self.produce(case, *((None, value) for value in values))
+                self.connector(case, "Sink", {"topics": case, **self.connection(driver), **settings})
+                eventually(lambda: self.database.sql(f"SELECT 1 FROM {case}") or self.worker.failure(case), "a row")
+                self.assert_rows(f"SELECT * FROM {case} ORDER BY id", RECORDED["sink"][f"{driver}-{case}"])
+        self.wait_for_status("west", "one day earlier", "date.timezone=UTC")
+
+    def test_source_runs_its_queries_at_the_configured_isolation_level(self):
+        self.source(
+            "isolated",
+            mode="bulk",
+            query=self.ISOLATION_QUERY,
+            transaction_isolation_mode="SERIALIZABLE",
+            topic_prefix="isolated",
+        )
+        self.worker.wait(
+            "isolated", lambda: "serializable" in str(self.reader.payloads("isolated")).lower(), "the isolation level"
+        )
+
+    def test_source_makes_a_not_null_column_optional_if_an_outer_join_yields_null(self):
+        query = "SELECT b.id FROM events a LEFT JOIN events b ON b.id = a.id + 1 ORDER BY a.id"
+        self.source("joined", mode="bulk", query=query, topic_prefix="from-joined", poll_interval_ms=600_000)
+        self.assert_ids("joined", [2, None])
+
+    def test_source_warns_if_its_offset_is_above_the_highest_id_of_a_recreated_table(self):
+        self.database.sql("CREATE TABLE refilled (id int NOT NULL); INSERT INTO refilled VALUES (9)")
+        self.source("refilled", table_whitelist="refilled,absent", table_poll_interval_ms=200, **BY_ID)
+        self.assert_ids("refilled", [9])
+        self.database.sql("UPDATE refilled SET id = 1")
+        self.wait_for_status("refilled", "The offset 9 is above the highest id", "were not found: absent")
+
+
+class WithPostgreSQLBehindPgBouncer(RecordedScenarios, WorkerTestCase):
+    DRIVERS = ["postgresql"]
+    ISOLATION_QUERY = "SELECT current_setting('transaction_isolation')"
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.database = cls.start_database(
+            PostgreSQL,
+            DateStyle="SQL,DMY",
+            bytea_output="escape",
+            extra_float_digits=-5,
+            standard_conforming_strings="off",
+            array_nulls="off",
+            synchronous_commit="off",
+        )
+        cls.database.sql(jdbc_cases.POSTGRES_SETUP)
+        cls.pooler = PgBouncer(cls.cluster.port_base + 51, cls.database)
+        cls.addClassCleanup(cls.pooler.stop)
+        cls.url = f"jdbc:postgresql://127.0.0.1:{cls.pooler.port}/postgres"
+
+    def connection(self, driver):
+        return {"connection.url": self.url}
+
+    def test_sink_applies_its_search_path_and_settings_in_every_transaction(self):
+        self.database.sql("""CREATE SCHEMA other; CREATE TABLE other.pooled
+            (id int, tags text[], durability text DEFAULT current_setting('synchronous_commit'))""")
+        fields = [
+            *KEY,
+            field("tags", "array", items={"type": "string", "optional": True}),
+            field("added", "string", False, default=SPECIAL_TEXT),
+        ]
+        self.produce("pooled", (None, struct(fields, 1, [None], "a")))
+        self.sink("pooled", connection_url=self.url + "?currentSchema=other", auto_evolve=True)
+        self.assert_rows("SELECT tags[1] IS NULL, durability FROM other.pooled", [["t", "local"]])
+        self.database.sql("INSERT INTO other.pooled (id) VALUES (2)")
+        self.assert_rows("SELECT added FROM other.pooled WHERE id = 2", [[SPECIAL_TEXT]])
+
+    def test_validation_reports_a_password_that_the_pooler_rejects(self):
+        config = {"connector.class": "JdbcSink", "topics": "t", "connection.url": f"{self.url}?user=martlet&password=x"}
+        self.assertIn("Check the user name", self.worker.request("PUT", "/connectors/x/config", config)[1]["message"])
+
+    def test_source_keeps_the_values_that_confluents_connector_truncates_or_rejects(self):
+        query = (
+            "SELECT 1.5::numeric AS plain, -1234.5::numeric::money::numeric * 1::money AS cost, '{1}'::int[] AS list"
+        )
+        query += ", '01:00+02'::timetz AS clock"
+        settings = {"numeric_mapping": "best_fit", "include_unknown_datatypes": True}
+        self.source("exact", mode="bulk", query=query, topic_prefix="exact", **settings)
+        row = self.worker.wait("exact", lambda: self.reader.payloads("exact"), "a row")[0]
+        self.assertEqual(int.from_bytes(base64.b64decode(row.pop("plain"))), 15 * 10**126)
+        self.assertEqual(row, {"cost": -1234.5, "list": "{1}", "clock": 23 * 3_600_000})
+
+    def test_source_status_names_a_missing_privilege_hidden_rows_omitted_columns_and_ignored_settings(self):
+        self.database.sql("""CREATE ROLE reader LOGIN PASSWORD 'pw-1'; CREATE TABLE guarded (id int NOT NULL, a int[]);
+            ALTER TABLE guarded ENABLE ROW LEVEL SECURITY""")
+        url = self.database.jdbc_settings()["connection.url"] + "?user=reader&password=pw-1&prepareThreshold=0"
+        self.source("guarded", connection_url=url, poll_linger_ms=5, **BY_ID)
+        self.wait_for_status("guarded", 'GRANT SELECT ON "public"."guarded" TO "reader"')
+        self.database.sql("GRANT SELECT ON guarded TO reader")
+        self.wait_for_status("guarded", "BYPASSRLS", "omit the columns a,", "poll.linger.ms", "preparethreshold")
+
+    def test_source_fails_after_the_configured_number_of_queries_or_connection_attempts(self):
+        cancelled = "SELECT pg_cancel_backend(pg_backend_pid()), pg_sleep(60)"
+        self.source("queries", mode="bulk", query=cancelled, query_retry_attempts=2)
+        self.source("logins", mode="bulk", connection_url="jdbc:postgresql://127.0.0.1:1/d", connection_attempts=2)
+        self.wait_for_status("queries", "failed 2 times (query.retry.attempts)")
+        self.wait_for_status("logins", "in 2 attempts (connection.attempts)")
+
+    def test_sink_converts_json_to_hstore_and_sends_invalid_extension_values_to_the_dead_letter_topic(self):
+        self.database.sql("""CREATE EXTENSION hstore; CREATE EXTENSION ltree;
+            CREATE TABLE tagged (id int, tags hstore, path ltree)""")
+        fields = [*KEY, field("tags", "string"), field("path", "string")]
+        rows = [(1, '{"a": "1", "b": null}', "a.b"), (2, "not a pair", None), (3, "c=>d", None), (4, None, "..")]
+        self.produce("tagged", *((None, struct(fields, *row)) for row in rows))
+        self.sink("tagged", errors_deadletterqueue_topic_name="untagged", **DEAD_LETTERS)
+        self.assert_rows("SELECT id, tags FROM tagged ORDER BY id", [[1, '"a"=>"1", "b"=>NULL'], [3, '"c"=>"d"']])
+        eventually(lambda: len(self.reader.read("untagged")) == 2, "the dead letters")
+
+    def test_sink_warns_if_it_replaces_null_with_a_default_or_updates_no_row(self):
+        self.database.sql("CREATE TABLE defaulted (id int, name text)")
+        self.produce("defaulted", (None, struct([*KEY, field("name", "string", default="x")], 1, None)))
+        self.sink("defaulted", insert_mode="update", pk_mode="record_value", pk_fields="id")
+        self.wait_for_status("defaulted", "value.converter.replace.null.with.default", "insert.mode=upsert")
+
+    def test_sink_refuses_a_kind_of_table_that_table_types_excludes(self):
+        self.produce("events", (None, struct(KEY, 1)))
+        self.sink("events", table_types="VIEW")
+        self.wait_for_status("events", "is not in table.types")
+
+    def test_sink_omits_the_databases_message_about_a_record_if_trim_sensitive_log_is_set(self):
+        self.database.sql("CREATE TABLE private (id int, name int)")
+        self.produce("private", (None, struct(ROW, 1, "card-4111")))
+        self.sink("private", trim_sensitive_log=True)
+        self.wait_for_status("private", "SQLSTATE 22P02")
+        self.assertNotIn("card-4111", self.worker.log())
+
+
+class WithMariaDBAndUnusualDefaults(RecordedScenarios, WorkerTestCase):
+    DRIVERS = ["mariadb", "mysql"]
+    ISOLATION_QUERY = "SELECT @@tx_isolation"
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.database = cls.start_database(MariaDB)
+        cls.database.sql(jdbc_cases.MARIADB_SETUP)
+        cls.database.sql("""SET GLOBAL autocommit = 0, GLOBAL sql_select_limit = 1, GLOBAL completion_type = 'CHAIN',
+            GLOBAL sql_mode = 'NO_BACKSLASH_ESCAPES,ANSI_QUOTES,EMPTY_STRING_IS_NULL', GLOBAL wait_timeout = 2""")
+        run = cls.database.sql
+        cls.database.sql = lambda statements: run(f"SET autocommit = 1, sql_select_limit = 99; {statements}")
+
+    def test_source_reads_a_new_row_with_the_servers_local_time_at_once(self):
+        self.database.sql(
+            "CREATE TABLE fresh (id int, at datetime NOT NULL); INSERT INTO fresh VALUES (1, '1960-01-01')"
+        )
+        self.source("fresh", mode="timestamp", timestamp_column_name="at")
+        self.assert_ids("fresh", [1])
+        self.database.sql("SET time_zone = DEFAULT; INSERT INTO fresh VALUES (2, NOW())")
+        self.assert_ids("fresh", [1, 2])
+
+    def test_source_query_runs_with_the_servers_sql_mode_and_the_urls_session_variables(self):
+        url = self.database.jdbc_settings()["connection.url"] + "?sessionVariables=div_precision_increment=7"
+        query = r"SELECT length('\n') + @@div_precision_increment AS id"
+        self.source("mode", mode="bulk", query=query, connection_url=url, topic_prefix="from-mode")
+        self.assertEqual(self.worker.wait("mode", lambda: self.reader.payloads("from-mode"), "a row")[0], {"id": 9})
+
+    def test_sink_rejects_null_for_a_not_null_column_of_a_table_without_transactions(self):
+        self.database.sql("CREATE TABLE plain (id int PRIMARY KEY, name text NOT NULL) ENGINE = MyISAM")
+        self.produce("plain", (None, struct(ROW, 1, SPECIAL_TEXT)), (None, struct(ROW, 2, None)))
+        upsert = {"insert_mode": "upsert", "pk_mode": "record_value", "pk_fields": "id"}
+        self.sink("plain", errors_deadletterqueue_topic_name="nulls", **upsert, **DEAD_LETTERS)
+        eventually(lambda: self.reader.read("nulls"), "the dead letter")
+        self.assert_rows("SELECT * FROM plain", [[1, SPECIAL_TEXT]])
+
+    def test_sink_stores_an_empty_string_although_the_sql_mode_treats_it_as_null(self):
+        self.database.sql("CREATE TABLE blank (id int, name text)")
+        self.produce("blank", (None, struct(ROW, 1, "")))
+        self.sink("blank")
+        self.assert_rows("SELECT id, length(name) FROM blank", [[1, 0]])
+
+    def test_sink_without_retries_reconnects_after_the_server_has_closed_its_idle_connection(self):
+        self.database.sql("CREATE TABLE idle (id int, name text)")
+        self.produce("idle", (None, struct(ROW, 1, "a")))
+        self.sink("idle", max_retries=0)
+        self.assert_rows("SELECT id FROM idle", [[1]])
+        self.assert_rows("SELECT id FROM information_schema.processlist WHERE user = 'martlet'", [])
+        self.produce("idle", (None, struct(ROW, 2, "b")))
+        self.worker.wait("idle", lambda: len(self.database.sql("SELECT id FROM idle")) == 2, "the second row")
