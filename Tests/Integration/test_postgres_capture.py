@@ -181,12 +181,14 @@ class Snapshots(CaptureTestCase):
         self.worker.kill()
         self.sql(
             "DELETE FROM items WHERE id IN (1, 2500); UPDATE items SET version = 1 WHERE id IN (2, 2501);"
-            "UPDATE items SET version = 2 WHERE id = 2501; SELECT nextval('gate')"
+            "UPDATE items SET version = 2 WHERE id = 2501; INSERT INTO items VALUES (4000); SELECT nextval('gate')"
         )
         self.worker.start()
         self.start()
         self.assert_converges()
         self.assertEqual(sum(event["op"] == "r" and event["after"]["id"] <= 1000 for event in self.events()), 1000)
+        # A row that is inserted during the interruption has a create event, and then a read event.
+        self.wait(lambda: [e["op"] for e in self.events() if (e["after"] or {}).get("id") == 4000] == ["c", "r"], "row")
         self.assert_versions_never_decrease()
 
     def test_incremental_snapshot_completes_during_streaming_despite_a_restart(self):

@@ -16,6 +16,7 @@ final class PostgresSourceTask: SourceTask {
     private static let batchBytesMax = 1 << 20
     /// The time between checks of the publication, in units of `status.update.interval.ms`. The default is a minute.
     private static let idleIntervalsPerCheck = 6
+    private static let serverProbeInterval = Duration.seconds(1)
 
     private let settings: PostgresSettings
     private let context: any SourceTaskContext
@@ -31,9 +32,10 @@ final class PostgresSourceTask: SourceTask {
     /// The position in the latest offset that `poll` has returned, and the time of that call.
     private var reported: (position: CapturePosition?, time: Duration) = (nil, .zero)
     /// The position in the latest offset that the worker has stored.
-    private var stored: LSN?
+    private var stored: (lsn: LSN?, generation: Int64)
+    private var nextServerProbe = Duration.zero
     private var nextHeartbeat = Duration.zero
-    private var nextPublicationCheck = Duration.zero
+    private var nextCheck = Duration.zero
     private var consecutiveFailures = 0
 
     init(_ settings: PostgresSettings, context: any SourceTaskContext) throws(ConnectError) {
@@ -42,14 +44,14 @@ final class PostgresSourceTask: SourceTask {
         writer = EventWriter(settings)
         warnings = TaskWarnings(context)
         if !settings.warnings.isEmpty {
-            warnings.set("settingsIgnored", settings.warnings.joined(separator: " "))
+            warnings.set("settingsIgnored", settings.warnings.map(\.message).joined(separator: " "))
         }
         batchSize = settings[Keys.batchSize]
         idleInterval = settings[Keys.idleInterval]
         heartbeatInterval = settings[Keys.heartbeatInterval]
         let offset = try context.offset(for: writer.partition)
         position = try offset.map(CapturePosition.init) ?? CapturePosition()
-        stored = position.commit
+        stored = (position.commit, position.generation)
         let isUnfinished = position.snapshots.contains { $0.kind == .initial }
         switch settings[Keys.snapshotMode] {
         case .noData, .never: position.snapshots.removeAll { $0.kind == .initial }
@@ -85,7 +87,7 @@ final class PostgresSourceTask: SourceTask {
         let session = try session ?? connect()
         try session.stream?.keepAlive()
         try sendHeartbeatIfDue(session)
-        try checkPublicationIfDue(session)
+        try checkCompletenessIfDue(session)
         let deadline = context.uptime + Self.pollTimeout
         var (bytes, lingers, wait) = (0, 0, Duration.zero)
         while writer.records.count < batchSize, bytes < Self.batchBytesMax {
@@ -104,6 +106,8 @@ final class PostgresSourceTask: SourceTask {
             }
         }
         session.recordProgress(in: &position)
+        try confirmStoredPosition()
+        if session.isServerWaiting, !advancesSlot { try probeServer() }
     }
 
     private func connect() throws -> CaptureSession {
@@ -112,17 +116,19 @@ final class PostgresSourceTask: SourceTask {
             position: &position)
         context.log.info("captureStarted", ["lsn": position.commit ?? .zero])
         self.session = session
-        try confirmStoredPosition()
+        nextCheck = session.stream == nil ? .zero : context.uptime + checkInterval
         return session
     }
 
-    /// Checks the publication periodically, because the stream does not report created, renamed or dropped tables.
-    private func checkPublicationIfDue(_ session: CaptureSession) throws {
-        guard context.uptime >= nextPublicationCheck else { return }
-        try PublicationCheck(settings: settings, catalog: session.catalog, warnings: warnings)
-            .updateWarnings()
-        nextPublicationCheck =
-            context.uptime + max(idleInterval * Self.idleIntervalsPerCheck, .seconds(1))
+    private var checkInterval: Duration {
+        max(idleInterval * Self.idleIntervalsPerCheck, .seconds(1))
+    }
+
+    /// Checks the catalog periodically, because the stream does not report DDL.
+    private func checkCompletenessIfDue(_ session: CaptureSession) throws {
+        guard context.uptime >= nextCheck else { return }
+        try session.checkCompletenessUnlessLocked(position: &position)
+        nextCheck = context.uptime + checkInterval
     }
 
     private func sendHeartbeatIfDue(_ session: CaptureSession) throws {
@@ -140,6 +146,7 @@ final class PostgresSourceTask: SourceTask {
         session?.isServerWaiting = false
         let isDue =
             isUrgent || position.snapshots != reported.position?.snapshots
+            || position.tables != reported.position?.tables
             || context.uptime - reported.time >= idleInterval
         guard !writer.records.isEmpty || (isDue && position != reported.position) else { return [] }
         if isUrgent || reported.position == nil { context.requestCommit() }
@@ -154,20 +161,38 @@ final class PostgresSourceTask: SourceTask {
     }
 
     func keepAlive() throws(ConnectError) {
-        try sendStatusUpdate { try session?.stream?.keepAlive() }
+        try sendStatusUpdate {
+            try session?.stream?.keepAlive()
+            try probeServer()
+        }
+    }
+
+    /// Throws if the server is shutting down, so that the task closes its replication connection.
+    ///
+    /// A fast shutdown ends ordinary connections at once, but waits until each replication client has confirmed all
+    /// WAL or has disconnected. A task that is paused, or that never advances its slot, cannot confirm the WAL.
+    private func probeServer() throws {
+        guard context.uptime >= nextServerProbe else { return }
+        try session?.catalog.connection.executeScript("SELECT")
+        nextServerProbe = context.uptime + Self.serverProbeInterval
     }
 
     func commit(_ offsets: [SourcePartition: SourceOffset]) throws(ConnectError) {
-        stored = LSN(offsets[writer.partition]?["lsn_commit"]) ?? stored
+        guard let offset = offsets[writer.partition] else { return }
+        stored = (LSN(offset["lsn_commit"]), offset[CapturePosition.generationKey]?.integer ?? 0)
         try sendStatusUpdate(confirmStoredPosition)
     }
 
+    private var advancesSlot: Bool {
+        settings[Keys.flushMode] != .manual && settings[Keys.flushesLSN]
+    }
+
     private func confirmStoredPosition() throws {
-        // After the server was restored from a backup, the stored offset may be ahead of the current position.
-        guard let stored, stored <= position.commit ?? .zero, settings[Keys.flushMode] != .manual,
-            settings[Keys.flushesLSN]
+        // An offset of an earlier generation belongs to another WAL history, and may be ahead of the position.
+        guard advancesSlot, let lsn = stored.lsn, stored.generation == position.generation,
+            session?.isReplaying == false
         else { return }
-        try session?.stream?.confirm(stored)
+        try session?.stream?.confirm(lsn)
     }
 
     /// Sends a status update. After a connection failure, the next poll reconnects and resends the update.

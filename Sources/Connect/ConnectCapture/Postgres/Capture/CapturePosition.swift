@@ -29,14 +29,30 @@ struct CapturePosition: Equatable {
     var snapshots: [SnapshotRequest] = []
     /// False if Debezium stored the offset. Debezium may advance the slot beyond its stored offset.
     var ownsSlotPosition = true
+    /// The cluster and the timeline to which the LSNs belong, or nil if Debezium or a user wrote the offset.
+    var wal: WALIdentity?
+    /// The number of times that the position has moved back. The LSNs of different generations are not comparable.
+    var generation: Int64 = 0
+    /// The last transaction that the server has sent, or nil if the offset does not record it.
+    var lastTransaction: LastTransaction?
+    /// The publication and the options with which the server has sent `lastTransaction`.
+    var streamOptions = ""
+    /// The WAL position of the latest snapshot that has returned rows.
+    var snapshotLSN = LSN.zero
+    var tables = TableLedger()
 
+    static let generationKey = "lsn_generation"
     private static let countKey = "lsn_events"
     private static let snapshotsKey = "snapshot_requests"
+    private static let tablesKey = "captured_tables"
 
     init() {}
 
     init(_ offset: SourceOffset) throws(ConnectError) {
-        let keys = ["lsn", "lsn_proc", "lsn_commit", "txId", Self.countKey]
+        let keys = [
+            "lsn", "lsn_proc", "lsn_commit", "txId", Self.countKey, "timeline_id", "lsn_snapshot",
+            Self.generationKey,
+        ]
         if let key = keys.first(where: {
             offset[$0].map { !$0.isNull && ($0.integer ?? -1) < 0 } == true
         }) {
@@ -61,6 +77,7 @@ struct CapturePosition: Equatable {
         commit =
             LSN(offset["lsn_commit"])
             ?? LSN(offset["lsn"]).map { partial != nil || isSnapshot ? .zero : $0 }
+        try readHistory(from: offset)
         if let text = offset[Self.snapshotsKey]?.string {
             snapshots = try Self.parseSnapshotList(text).map(SnapshotRequest.init(stored:))
         } else if isSnapshot, offset["snapshot"] != .string("BLOCKING"),
@@ -76,6 +93,48 @@ struct CapturePosition: Equatable {
         }
     }
 
+    /// An LSN that is beyond every change for which the task may have returned an event.
+    var endOfEvents: LSN {
+        guard let last = lastTransaction else {
+            return max(
+                commit ?? .zero, partial.map { LSN($0.lsn.rawValue + 1) } ?? .zero, snapshotLSN)
+        }
+        return max(last.time == nil ? last.lsn : LSN(last.lsn.rawValue &+ 1), snapshotLSN)
+    }
+
+    /// Reads the members that show whether the server's history has changed. Debezium ignores these members.
+    private mutating func readHistory(from offset: SourceOffset) throws(ConnectError) {
+        if let systemID = offset["system_id"]?.string, let timeline = offset["timeline_id"]?.integer
+        {
+            wal = WALIdentity(systemID: systemID, timeline: UInt32(clamping: timeline))
+        }
+        generation = min(offset[Self.generationKey]?.integer ?? 0, 1 << 62)
+        snapshotLSN = LSN(offset["lsn_snapshot"]) ?? .zero
+        // The member repeats `lsn_commit`, so that it does not apply to a position that a user has moved.
+        let fields = (offset["last_transaction"]?.string ?? "").split(
+            separator: " ", maxSplits: 3
+        ).map(String.init)
+        if fields.count == 4, LSN(text: fields[0]) == commit, let lsn = LSN(text: fields[1]) {
+            lastTransaction = LastTransaction(lsn: lsn, time: Int64(fields[2]))
+            streamOptions = fields[3]
+        }
+        if let text = offset[Self.tablesKey]?.string {
+            tables = TableLedger(stored: try Self.json(text, of: Self.tablesKey))
+        }
+    }
+
+    private func writeHistory(to offset: inout SourceOffset) {
+        offset["system_id"] = wal.map { .string($0.systemID) }
+        offset["timeline_id"] = wal.map { .int64(Int64($0.timeline)) }
+        if generation > 0 { offset[Self.generationKey] = .int64(generation) }
+        if snapshotLSN > .zero { offset["lsn_snapshot"] = snapshotLSN.value }
+        if let commit, let last = lastTransaction {
+            let time = last.time.map(String.init) ?? "-"
+            offset["last_transaction"] = .string("\(commit) \(last.lsn) \(time) \(streamOptions)")
+        }
+        offset[Self.tablesKey] = tables.stored.map(Value.string)
+    }
+
     var offset: SourceOffset {
         var offset: SourceOffset = [
             Self.countKey: .int64(partial?.count ?? 0), "ts_usec": .int64(time),
@@ -88,6 +147,7 @@ struct CapturePosition: Equatable {
             offset["messageType"] = .string(partial?.messageType ?? "COMMIT")
             offset["txId"] = partial.map { .int64(Int64($0.transactionID)) }
         }
+        writeHistory(to: &offset)
         guard !snapshots.isEmpty else { return offset }
         offset[Self.snapshotsKey] = .string(JSONValue.array(snapshots.map(\.stored)).text())
         if snapshots.contains(where: { $0.kind == .initial }) {
@@ -100,8 +160,12 @@ struct CapturePosition: Equatable {
     }
 
     private static func parseSnapshotList(_ text: String) throws(ConnectError) -> [JSONValue] {
-        do { return try JSONValue(parsing: text).array ?? [] } catch {
-            throw invalidOffsetError("its list of snapshots is \(error)")
+        try json(text, of: "list of snapshots").array ?? []
+    }
+
+    private static func json(_ text: String, of member: String) throws(ConnectError) -> JSONValue {
+        do { return try JSONValue(parsing: text) } catch {
+            throw invalidOffsetError("its \(member) is \(error)")
         }
     }
 

@@ -19,7 +19,7 @@ final class CaptureSession {
     private static let recentTransactionsMax = 8_192
     private static let snapshotRetryDelay = Duration.milliseconds(100)
     /// The SQLSTATE with which pgoutput reports a missing publication.
-    private static let undefinedObjectState = "42704"
+    static let undefinedObjectState = "42704"
 
     let catalog: PostgresCatalog
     /// The replication stream, or nil with `snapshot.mode=initial_only`.
@@ -35,6 +35,12 @@ final class CaptureSession {
     private let decoder: ChangeDecoder
     private var message: [UInt8] = []
     private var recentTransactions: [UInt32] = []
+    /// The check of the WAL before the offset, while the stream has not reached the offset.
+    private var replay: ReplayCheck?
+    /// True if the server was a standby at the last check. Only a standby changes its timeline during a connection.
+    private var isStandby = false
+    /// The tables and partitions of which the current snapshot reads all rows.
+    private var repairedTables: [String] = []
 
     private var snapshotCatalog: PostgresCatalog?
     private var snapshotTables: (request: SnapshotRequest, tables: [PostgresCatalog.Table])?
@@ -55,30 +61,68 @@ final class CaptureSession {
         decoder = ChangeDecoder(
             writer: writer, warnings: warnings,
             previousCommit: position.commit == .zero ? nil : position.commit,
-            reselector: ColumnReselector(catalog.connection, context: context)
+            reselector: ColumnReselector(catalog, context: context)
         ) { try catalog.capturedTable($0, definition: catalog.definition(ofTable: $0.id)) }
         guard settings[PostgresKeys.snapshotMode] != .initialOnly else { return }
 
-        let setup = ReplicationSetup(settings: settings, catalog: catalog, warnings: warnings)
+        let setup = ReplicationSetup(catalog: catalog)
         try setup.checkSlotIsUsable()
         let replication = try setup.connectForReplication(cancellation: cancellation)
         try setup.preparePublication(
             isResuming: position.commit != nil && position.snapshots.first?.kind != .initial)
-        let exported = try setup.prepareSlot(on: replication, position: &position)
-        let start = position.commit ?? .zero
-        if let exported, let request = position.snapshots.first {
-            try beginSnapshot(request, exported: (exported, start))
+        isStandby = try catalog.isStandby()
+        let start = try setup.prepareSlot(on: replication, position: &position)
+        let commit = position.commit ?? .zero
+        replay = start.replay
+        try checkCompleteness(position: &position)
+        if let name = start.exportedSnapshot, !position.snapshots.isEmpty {
+            try beginSnapshot(position: &position, exported: (name, commit))
         }
-        stream = try setup.startStream(on: replication, from: start)
+        stream = try setup.startStream(on: replication, from: replay?.start ?? commit)
         recentTransactions = position.partial.map { [$0.transactionID] } ?? []
+    }
+
+    /// True until the session has verified the WAL before the offset. The slot must not advance during that time.
+    var isReplaying: Bool { replay != nil }
+
+    /// Checks everything that can make the stream incomplete without an error, and updates the task's warnings.
+    func checkCompleteness(position: inout CapturePosition) throws {
+        let coverage = try PublicationCoverage(catalog)
+        try PublicationCheck(catalog: catalog, coverage: coverage).run()
+        guard settings[PostgresKeys.snapshotMode] != .initialOnly else { return }
+        try TableCheck(catalog: catalog, coverage: coverage).run(
+            ledger: &position.tables, truncated: decoder.truncatedTables)
+        decoder.truncatedTables = []
+        let setup = ReplicationSetup(catalog: catalog)
+        try setup.checkActiveSlot()
+        guard isStandby, stream != nil else { return }
+        // The stream continues across the standby's change of timeline, so the position is valid on the new timeline.
+        isStandby = try catalog.isStandby()
+        let current = try ServerHistory(on: setup.connectForReplication(cancellation: cancellation))
+        if current.identity.systemID == position.wal?.systemID { position.wal = current.identity }
+    }
+
+    /// Runs `checkCompleteness`, but gives up if a table stays locked. From PostgreSQL 16 on, the list of published
+    /// tables waits for exclusive locks, and the stream must not wait for another table's DDL.
+    func checkCompletenessUnlessLocked(position: inout CapturePosition) throws {
+        try catalog.connection.executeScript("SET lock_timeout = '1s'")
+        do {
+            try checkCompleteness(position: &position)
+        } catch let error as SQLError where error.sqlState == TableCheck.lockNotAvailableState {
+            context.log.info("completenessCheckPostponed", ["error": error])
+        }
+        try catalog.connection.executeScript("RESET lock_timeout")
     }
 
     /// Processes one snapshot row or one replication message, and waits at most `limit` for the server.
     func step(position: inout CapturePosition, waiting limit: Duration) throws -> Step {
-        if reader == nil, !decoder.isInTransaction, let request = position.snapshots.first,
-            !request.isPaused, context.uptime >= nextSnapshotAttempt
+        if replay != nil, let stream {
+            return try replayStep(stream, position: &position, waiting: limit)
+        }
+        if reader == nil, !decoder.isInTransaction, position.snapshots.first?.isPaused == false,
+            context.uptime >= nextSnapshotAttempt
         {
-            do { try beginSnapshot(request, exported: nil) } catch {
+            do { try beginSnapshot(position: &position, exported: nil) } catch {
                 try dropSnapshot(after: error, position: &position)
             }
         }
@@ -99,23 +143,67 @@ final class CaptureSession {
             if !decoder.isInTransaction { position.commit = max(position.commit ?? .zero, sent) }
             if requestsReply { isServerWaiting = true }
         case .data(let lsn):
-            var fields = PgOutputReader(message, from: PostgresReplicationStream.payloadStart)
-            if let id = try decoder.decode(&fields, at: lsn, position: &position) {
-                recordStreamedTransaction(id)
-            }
-            // A signal has changed the snapshot request, so the open snapshot transaction is obsolete.
-            if let reader, reader.request != position.snapshots.first { try abandonSnapshot() }
+            try decodeMessage(at: lsn, position: &position)
         }
         return .handled(bytes: message.count)
+    }
+
+    private func decodeMessage(at lsn: LSN, position: inout CapturePosition) throws {
+        var fields = PgOutputReader(message, from: PostgresReplicationStream.payloadStart)
+        if let id = try decoder.decode(&fields, at: lsn, position: &position) {
+            recordStreamedTransaction(id)
+        }
+        // A signal has changed the snapshot request, so the open snapshot transaction is obsolete.
+        if let reader, reader.request != position.snapshots.first { try abandonSnapshot() }
+    }
+
+    /// Processes one message from before the offset. Such a message produces no event.
+    private func replayStep(
+        _ stream: PostgresReplicationStream, position: inout CapturePosition,
+        waiting limit: Duration
+    ) throws -> Step {
+        var verdict: ReplayCheck.Verdict?
+        switch try read(stream, waiting: limit) {
+        case nil: return .idle
+        case .keepAlive(let sent, _):
+            verdict = replay?.serverReached(sent)
+            // The server sends no further keep-alive message for a position that it has already reported.
+            if verdict == .passed { position.commit = max(position.commit ?? .zero, sent) }
+        case .data(let lsn):
+            var fields = PgOutputReader(message, from: PostgresReplicationStream.payloadStart)
+            switch try fields.byte() {
+            case "B":
+                verdict = replay?.transactionBegan(
+                    try LastTransaction(lsn: fields.lsn(), time: fields.timestamp()))
+                if verdict == .passed { try decodeMessage(at: lsn, position: &position) }
+            case "M" where lsn > position.commit ?? .zero:
+                // A message beyond the offset is outside a transaction, and its LSN is the end of its WAL record.
+                verdict = replay?.serverReached(lsn)
+                if verdict == .passed { try decodeMessage(at: lsn, position: &position) }
+            // The server describes each table only once, so the decoder needs the description for later changes.
+            case "R": try decodeMessage(at: lsn, position: &position)
+            default: break
+            }
+        }
+        if verdict == .passed { replay = nil }
+        guard verdict == .failed else { return .handled(bytes: message.count) }
+        let cause =
+            "The server's WAL before the offset \(position.commit ?? .zero) differs from the WAL that the "
+            + "connector has read, as after a restore from a disk snapshot"
+        try ReplicationSetup(catalog: catalog).handleGap(cause, &position)
+        throw ConnectError(.retriable, "\(cause). The connector starts again.")
     }
 
     /// Copies the progress of the running snapshot into `position`, and shows it in the task's status.
     func recordProgress(in position: inout CapturePosition) {
         guard let reader, isSnapshotDue else { return }
+        position.snapshotLSN = reader.watermark
         guard let progress = reader.progress else {
             context.log.info("snapshotCompleted", ["kind": reader.request.kind.rawValue])
             context.reportProgress(nil)
             context.requestCommit()
+            position.tables.completeRepair(of: repairedTables)
+            TableCheck.report(position.tables, to: warnings)
             position.snapshots.removeFirst()
             (self.reader, snapshotTables) = (nil, nil)
             if position.snapshots.isEmpty { snapshotCatalog = nil }
@@ -190,15 +278,17 @@ final class CaptureSession {
         try abandonSnapshot()
     }
 
-    private func beginSnapshot(_ request: SnapshotRequest, exported: (name: String, lsn: LSN)?)
+    private func beginSnapshot(position: inout CapturePosition, exported: (name: String, lsn: LSN)?)
         throws
     {
+        let request = position.snapshots[0]
         let connection =
             try snapshotCatalog
             ?? PostgresCatalog(settings, warnings: warnings, cancellation: cancellation)
         snapshotCatalog = connection
         let reader = try SnapshotReader(
-            request, tables: snapshotTables(of: request), exported: exported, catalog: connection,
+            request, tables: snapshotTables(of: request, position: &position), exported: exported,
+            catalog: connection,
             writer: writer)
         // The snapshot's rows must not be older than a change event that the task has already written.
         guard recentTransactions.allSatisfy(reader.visibility.contains) else {
@@ -222,7 +312,9 @@ final class CaptureSession {
     }
 
     /// Returns the tables that a snapshot reads. The chunks of an incremental snapshot share the list.
-    private func snapshotTables(of request: SnapshotRequest) throws -> [PostgresCatalog.Table] {
+    private func snapshotTables(of request: SnapshotRequest, position: inout CapturePosition) throws
+        -> [PostgresCatalog.Table]
+    {
         if let (cached, tables) = snapshotTables, cached.signal == request.signal,
             cached.stopped == request.stopped
         {
@@ -240,7 +332,8 @@ final class CaptureSession {
         // A partition keeps its own name if the publication does not contain its root.
         let published =
             usesRoots ? try catalog.publishedTables(settings[PostgresKeys.publication]) : []
-        let tables = try catalog.tables().filter {
+        let all = try catalog.tables()
+        let tables = try all.filter {
             try !(usesRoots ? $0.isPartition && !published.contains($0.name) : $0.isPartitioned)
                 && settings.captures($0.name) && filter.accepts($0.name.description)
         }
@@ -248,6 +341,15 @@ final class CaptureSession {
             "snapshotStarted",
             ["kind": request.kind.rawValue, "tables": tables.count, "rowsDone": request.rows])
         snapshotTables = (request, tables)
+        let unfiltered = Set(
+            try tables.filter { try request.filter(for: $0.name) == nil }.map(\.id))
+        repairedTables = all.filter { unfiltered.contains($0.id) || unfiltered.contains($0.rootID) }
+            .map(\.name.description)
+        if request.cursor == nil, stream != nil {
+            // The check comes first, so that the snapshot also repairs the gaps that are not yet in the ledger.
+            try checkCompleteness(position: &position)
+            position.tables.beginRepair(of: repairedTables)
+        }
         return tables
     }
 }

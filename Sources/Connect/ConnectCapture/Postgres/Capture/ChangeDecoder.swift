@@ -1,6 +1,7 @@
 internal import ConnectAPI
 internal import ConnectDatabase
 internal import SQLClient
+internal import TextFormats
 
 /// A decoder that converts the pgoutput messages of one replication connection into change events. The decoder
 /// advances the task's position, and skips the changes that the task has already returned.
@@ -29,6 +30,9 @@ final class ChangeDecoder {
     private let skipped: Set<EventWriter.Operation>
     private let skipsUnchanged: Bool
     private let describesTransactions: Bool
+
+    /// The OIDs of the tables that the stream has truncated. The owner removes the entries that it has processed.
+    var truncatedTables: Set<UInt32> = []
 
     private var tables: [UInt32: KnownTable] = [:]
     private var transaction: OpenTransaction?
@@ -85,8 +89,9 @@ final class ChangeDecoder {
     private func decodeBegin(
         _ message: inout PgOutputReader, at lsn: LSN, position: inout CapturePosition
     ) throws -> UInt32 {
-        _ = try message.readLSN()
+        let commitLSN = try message.readLSN()
         let (time, id) = (try message.readTimestamp(), try message.readUInt32())
+        position.lastTransaction = LastTransaction(lsn: commitLSN, time: time)
         transaction = OpenTransaction(
             id: id,
             source: EventSource(
@@ -128,6 +133,7 @@ final class ChangeDecoder {
                 source: EventSource(time: writer.now &* 1_000, lsn: lsn, previousCommit: lsn))
             previousCommit = lsn
             position.commit = lsn
+            position.lastTransaction = LastTransaction(lsn: lsn)
             return
         }
         var place = CapturePosition.Partial(
@@ -262,6 +268,7 @@ final class ChangeDecoder {
 
     private func writeTruncateEvent(_ table: CapturedTable) {
         writeChangeEvent(.truncate, to: table, rows: (nil, nil))
+        truncatedTables.insert(table.relation.id)
         guard settings.config.properties[PostgresKeys.skippedOperations.name] == nil else { return }
         warnings.set(
             "truncateSkipped", about: table.name.description,
@@ -316,6 +323,14 @@ final class ChangeDecoder {
                 throw InvalidValue("The signal table must have the columns id, type and data.")
             }
             try position.snapshots.apply(signal: texts[1], data: texts[2], settings: settings)
+            if texts[1] == "execute-snapshot",
+                position.snapshots.last?.signal["surrogate-key"] != nil
+            {
+                warnings.set(
+                    "surrogateKeyIgnored",
+                    "The surrogate-key of the signal \(texts[0].prefix(100)) is ignored. "
+                        + "A snapshot reads a table without a unique key in a single chunk.")
+            }
             warnings.log.info(
                 "signalReceived", ["id": texts[0], "type": texts[1], "data": texts[2]])
         } catch {

@@ -17,13 +17,15 @@ final class ColumnReselector {
     private static let visibilityTimeout = Duration.seconds(5)
     private static let visibilityInterval = Duration.milliseconds(10)
 
-    private let connection: PostgresConnection
+    private let catalog: PostgresCatalog
     private let context: any TaskContext
     /// The result of the last visibility check, which avoids another wait for each row of the same transaction.
     private var checked: (transactionID: UInt32, isVisible: Bool)?
 
-    init(_ connection: PostgresConnection, context: any TaskContext) {
-        self.connection = connection
+    private var connection: PostgresConnection { catalog.connection }
+
+    init(_ catalog: PostgresCatalog, context: any TaskContext) {
+        self.catalog = catalog
         self.context = context
     }
 
@@ -51,7 +53,9 @@ final class ColumnReselector {
         }
         query.append(sql: " LIMIT 2")
         do {
-            let rows = try connection.rows(query, count: columns.count)
+            let rows = try catalog.inTransaction {
+                try connection.rows(query, count: columns.count)
+            }
             guard rows.count < 2 else { return .unavailable("The row's key is no longer unique.") }
             return rows.first.map(Outcome.values) ?? .rowDeleted
         } catch let error as SQLError where [.statement, .data, .permission].contains(error.kind) {

@@ -16,17 +16,19 @@ final class PostgresCatalog {
         var estimatedRows: Int64
         /// The OID of the root of the table's partition tree, or the table's own OID if the table is not a partition.
         var rootID: UInt32
+        /// The `relfilenode` of the table, which identifies its data file.
+        var fileID: UInt32
     }
 
     /// The first OID that does not belong to a built-in object.
     private static let firstUserID: UInt32 = 16_384
     private static let typeDepthMax = 32
     /// The SQLSTATEs of a missing table and of a missing column.
-    private static let undefinedObjectStates: [String?] = ["42P01", "42703"]
+    static let undefinedObjectStates: [String?] = ["42P01", "42703"]
 
     let connection: PostgresConnection
-    private let settings: PostgresSettings
-    private let warnings: TaskWarnings
+    let settings: PostgresSettings
+    let warnings: TaskWarnings
     private let mapper: TypeMapper
     private var builtInTypes: [UInt32: PostgresType] = [:]
 
@@ -35,12 +37,31 @@ final class PostgresCatalog {
         self.settings = settings
         self.warnings = warnings
         connection = try PostgresConnection(settings.address, cancellation: cancellation)
-        // Timeouts would abort a long snapshot. With row_security off, a query fails instead of omitting rows.
-        try connection.executeScript(
-            "SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0; SET row_security = off; "
-                + settings[PostgresKeys.initialStatements])
+        // The user's statements run first, so that they cannot change the formats that the decoders expect.
+        try connection.executeScript(settings[PostgresKeys.initialStatements])
+        try connection.executeScript(connection.captureSettings(isLocal: false))
         let scale = try connection.row("SELECT scale(0::money::numeric)", count: 1)[0].integer ?? 2
         mapper = TypeMapper(settings, moneyScale: Int32(min(max(scale, 0), 18)))
+    }
+
+    /// Runs `body` in a read-only transaction that has the connector's session settings.
+    func inTransaction<Result>(_ body: () throws -> Result) throws -> Result {
+        try connection.executeScript(
+            "BEGIN READ ONLY; " + connection.captureSettings(isLocal: true))
+        do {
+            let result = try body()
+            try connection.executeScript("COMMIT")
+            return result
+        } catch let error as SQLError
+            where ![.connection, .timedOut, .cancelled].contains(error.kind)
+        {
+            try connection.executeScript("ROLLBACK")
+            throw error
+        }
+    }
+
+    func isStandby() throws -> Bool {
+        try connection.row("SELECT pg_is_in_recovery()", count: 1)[0].isTrue
     }
 
     /// Returns all user tables in the order of their names.
@@ -49,18 +70,18 @@ final class PostgresCatalog {
             SELECT c.oid, n.nspname, c.relname, c.relkind = 'p', c.relispartition, c.relpersistence = 'u',
                 c.relreplident = 'f' OR EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND
                     CASE c.relreplident WHEN 'd' THEN i.indisprimary ELSE i.indisreplident END),
-                greatest(c.reltuples, 0)::bigint, coalesce(pg_partition_root(c.oid)::oid, c.oid)
+                greatest(c.reltuples, 0)::bigint, coalesce(pg_partition_root(c.oid)::oid, c.oid), c.relfilenode
             FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
             WHERE c.relkind IN ('r', 'p') AND c.relpersistence <> 't'
                 AND n.nspname NOT IN ('pg_catalog', 'information_schema')
             """
-        return try connection.rows(query, count: 9).map { row in
+        return try connection.rows(query, count: 10).map { row in
             Table(
                 id: row[0].objectID,
                 name: TableName(schema: row[1].text ?? "", table: row[2].text ?? ""),
                 isPartitioned: row[3].isTrue, isPartition: row[4].isTrue, isUnlogged: row[5].isTrue,
                 hasReplicaIdentity: row[6].isTrue, estimatedRows: min(row[7].integer ?? 0, 1 << 40),
-                rootID: row[8].objectID)
+                rootID: row[8].objectID, fileID: row[9].objectID)
         }.sorted { $0.name < $1.name }
     }
 
@@ -181,6 +202,27 @@ final class PostgresCatalog {
 }
 
 extension PostgresConnection {
+    /// Returns the statements that override the defaults of the server, the database and the role.
+    ///
+    /// - Parameter isLocal: true for the current transaction only. A connection pooler may run each transaction in
+    ///   another session, so every transaction that reads rows repeats the settings.
+    func captureSettings(isLocal: Bool) -> String {
+        // Timeouts would abort a long snapshot or close an idle connection.
+        var settings = [
+            "statement_timeout = 0", "idle_in_transaction_session_timeout = 0",
+            "quote_all_identifiers = off",
+            "default_transaction_isolation = 'read committed'", "client_encoding = 'UTF8'",
+            "TimeZone = 'UTC'",
+            "DateStyle = 'ISO, MDY'", "IntervalStyle = 'postgres'", "bytea_output = 'hex'",
+            "extra_float_digits = 3", "standard_conforming_strings = on", "lc_monetary = DEFAULT",
+        ]
+        if serverVersion >= 140_000 { settings.append("idle_session_timeout = 0") }
+        if serverVersion >= 170_000 { settings.append("transaction_timeout = 0") }
+        // With row_security off, a query fails instead of omitting rows.
+        if isLocal { settings.append("row_security = off") }
+        return settings.map { "SET \(isLocal ? "LOCAL " : "")\($0)" }.joined(separator: "; ")
+    }
+
     /// Runs a query, and checks that its rows have `count` columns.
     func rows(_ query: SQLStatement, count: Int) throws -> [[SQLValue]] {
         let rows = try rows(query)

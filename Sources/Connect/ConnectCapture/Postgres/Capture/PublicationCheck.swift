@@ -2,55 +2,87 @@ internal import ConnectAPI
 internal import ConnectDatabase
 internal import SQLClient
 
-/// A check that the publication contains every table that the connector's filters select. PostgreSQL reports no error
-/// for an unpublished table, and silently omits its changes from the replication stream.
+/// The relation between the database's tables, the connector's filters and the publication at one time.
+struct PublicationCoverage {
+    let tables: [PostgresCatalog.Table]
+    /// The tables that the filters select.
+    let captured: [PostgresCatalog.Table]
+    /// The names under which the publication reports changes.
+    let published: Set<TableName>
+    /// The OIDs of the captured partitioned tables whose changes have the table's own name.
+    private let streamedRoots: Set<UInt32>
+
+    init(_ catalog: PostgresCatalog) throws {
+        // A table that is created between the two queries must not appear to be unpublished.
+        tables = try catalog.tables()
+        let published = try catalog.publishedTables(catalog.settings[PostgresKeys.publication])
+        self.published = published
+        captured = try tables.filter { try catalog.settings.captures($0.name) }
+        streamedRoots = Set(
+            captured.filter { $0.isPartitioned && published.contains($0.name) }.map(\.rootID))
+    }
+
+    /// True if any captured table is published as the root of its partitions.
+    var usesRoots: Bool { !streamedRoots.isEmpty }
+
+    /// The tables and partitions that store the captured rows.
+    var capturedLeaves: [PostgresCatalog.Table] {
+        let ids = Set(captured.map(\.id))
+        return tables.filter {
+            !$0.isPartitioned && (ids.contains($0.id) || streamedRoots.contains($0.rootID))
+        }
+    }
+
+    /// Returns true if the stream has the changes of a table, either under the table's name or under its root's name.
+    func isStreamed(_ table: PostgresCatalog.Table) -> Bool {
+        !table.isUnlogged
+            && (published.contains(table.name) || streamedRoots.contains(table.rootID))
+    }
+
+    /// The captured tables that the publication lacks. A partitioned table may be published as its partitions.
+    var unpublished: [PostgresCatalog.Table] {
+        let viaPartitions = Set(captured.filter { $0.isPartition && isStreamed($0) }.map(\.rootID))
+        return captured.filter {
+            !$0.isUnlogged && !isStreamed($0)
+                && !($0.isPartitioned && viaPartitions.contains($0.rootID))
+        }
+    }
+}
+
+/// A check that the publication delivers every change that the connector's filters select. PostgreSQL reports no error
+/// for an unpublished table, operation, row or column, and silently omits it from the replication stream.
 struct PublicationCheck {
     private static let namesMax = 10
 
-    let settings: PostgresSettings
     let catalog: PostgresCatalog
-    let warnings: TaskWarnings
+    let coverage: PublicationCoverage
+
+    private var settings: PostgresSettings { catalog.settings }
+    private var publication: String { settings[PostgresKeys.publication] }
 
     /// Compares the filters with the catalog, and updates the warnings in the task's status.
     func updateWarnings() throws {
-        let tables = try catalog.tables()
-        let captured = try tables.filter { try settings.captures($0.name) }
-        let unmatched = try settings[PostgresKeys.tablesIncluded].texts(
-            matchingNoneOf: captured.map(\.name.description))
-        if captured.isEmpty {
-            warnings.set(
-                "noTableCaptured",
-                "No table of the database \(settings[PostgresKeys.database]) matches the filters, so the connector "
-                    + "captures nothing. Check schema.include.list and table.include.list, whose patterns must "
-                    + "match schema.table.")
-        } else {
-            setWarning("noTableCaptured", names: unmatched) {
-                "These patterns of table.include.list match no captured table: \($0). A pattern must match "
-                    + "schema.table. Check whether the table has been renamed or dropped."
-            }
-        }
+        try checkFilters()
         guard settings[PostgresKeys.snapshotMode] != .initialOnly else { return }
-        let publication = settings[PostgresKeys.publication]
-        let published = try catalog.publishedTables(publication)
-        setWarning(
-            "tablesNotPublished", names: Self.tableNames(of: captured, missingFrom: published)
-        ) {
+        setWarning("tablesNotPublished", names: coverage.unpublished.map(\.name.description)) {
             "The changes of these tables are not captured, because the publication \(publication) lacks them: "
                 + "\($0). Add the tables with ALTER PUBLICATION, and request a snapshot of the tables. "
                 + "For a partitioned table, "
                 + "include its partitions in the filters, or set publish_via_partition_root on the publication."
         }
-        let query: SQLStatement =
-            "SELECT 1 FROM pg_publication WHERE pubname = \(publication) AND (pubupdate OR pubdelete)"
-        let needsIdentity = try !catalog.connection.rows(query, count: 1).isEmpty
-        let keyless = tables.filter {
-            needsIdentity && !$0.hasReplicaIdentity && !$0.isPartitioned
-                && published.contains($0.name)
+        let unlogged = coverage.capturedLeaves.filter(\.isUnlogged).map(\.name.description)
+        setWarning("tablesNotLogged", names: try unlogged + foreignPartitions()) {
+            "The changes of these tables are not captured, because unlogged and foreign tables write no WAL: \($0). "
+                + "Run ALTER TABLE with SET LOGGED and request a snapshot, or exclude the tables."
         }
-        setWarning("publishedTableHasNoReplicaIdentity", names: keyless.map(\.name.description)) {
-            "PostgreSQL rejects UPDATE and DELETE statements for these tables, because they are published and "
-                + "have no replica identity: \($0). Add a primary key, or set REPLICA IDENTITY FULL."
+        let signals = settings.signalTable
+        let hasSignals =
+            signals.isEmpty || coverage.published.contains { $0.description == signals }        setWarning("signalTableNotPublished", names: hasSignals ? [] : [signals]) {
+            "The connector receives no signals, because the publication \(publication) lacks the table \($0). "
+                + "Create the table and add it to the publication, or correct signal.data.collection."
         }
+        try checkOperations()
+        try checkRowsAndColumns()
     }
 
     /// Joins names for a user-facing message. The result includes at most `namesMax` names.
@@ -59,20 +91,100 @@ struct PublicationCheck {
             + (names.count > namesMax ? " and \(names.count - namesMax) more" : "")
     }
 
-    private func setWarning(_ event: String, names: [String], text: (_ list: String) -> String) {
-        warnings.set(event, names.isEmpty ? nil : text(Self.abbreviatedList(names)))
+    private func checkFilters() throws {
+        guard !coverage.captured.isEmpty else {
+            return catalog.warnings.set(
+                "noTableCaptured",
+                "No table of the database \(settings[PostgresKeys.database]) matches the filters, so the connector "
+                    + "captures nothing. Check schema.include.list and table.include.list, whose patterns must "
+                    + "match schema.table.")
+        }
+        let unmatched = try settings[PostgresKeys.tablesIncluded].texts(
+            matchingNoneOf: coverage.captured.map(\.name.description))
+        setWarning("noTableCaptured", names: unmatched) {
+            "These patterns of table.include.list match no captured table: \($0). A pattern must match "
+                + "schema.table. Check whether the table has been renamed or dropped."
+        }
     }
 
-    /// Returns the unpublished tables. A partitioned table may be published either as its root or as its partitions.
-    private static func tableNames(
-        of captured: [PostgresCatalog.Table], missingFrom published: Set<TableName>
-    ) -> [String] {
-        let streamed = captured.filter { published.contains($0.name) }
-        let viaRoot = Set(streamed.filter(\.isPartitioned).map(\.rootID))
-        let viaPartitions = Set(streamed.filter(\.isPartition).map(\.rootID))
-        return captured.filter {
-            !published.contains($0.name) && !($0.isPartition && viaRoot.contains($0.rootID))
-                && !($0.isPartitioned && viaPartitions.contains($0.rootID))
-        }.map(\.name.description)
+    private func checkOperations() throws {
+        let query: SQLStatement = """
+            SELECT pubinsert, pubupdate, pubdelete, pubtruncate, to_jsonb(p) ->> 'pubviaroot' = 'true'
+            FROM pg_publication p WHERE pubname = \(publication)
+            """
+        // A missing publication already has the warning tablesNotPublished.
+        guard let flags = try catalog.connection.rows(query, count: 5).first?.map(\.isTrue) else {
+            return
+        }
+        let operations = [("c", "insert"), ("u", "update"), ("d", "delete"), ("t", "truncate")]
+        let missing = zip(operations, flags).filter { operation, isPublished in
+            !isPublished && !settings[PostgresKeys.skippedOperations].contains(operation.0)
+        }
+        setWarning("operationsNotPublished", names: missing.map(\.0.1)) {
+            "These operations are not captured, because the publication \(publication) omits them: \($0). Change "
+                + "its option publish with ALTER PUBLICATION, or add the operations to skipped.operations."
+        }
+        let ignoresRootSetting = settings[PostgresKeys.publishesViaRoot] && !flags[4]
+        setWarning("publicationOptionDiffers", names: ignoresRootSetting ? [publication] : []) {
+            "The setting publish.via.partition.root is ignored, because the publication \($0) already exists. Set "
+                + "its option publish_via_partition_root with ALTER PUBLICATION, or remove the setting."
+        }
+        let keyless = coverage.tables.filter {
+            (flags[1] || flags[2]) && !$0.hasReplicaIdentity && !$0.isPartitioned
+                && coverage.isStreamed($0)
+        }
+        setWarning("publishedTableHasNoReplicaIdentity", names: keyless.map(\.name.description)) {
+            "PostgreSQL rejects UPDATE and DELETE statements for these tables, because they are published and "
+                + "have no replica identity: \($0). Add a primary key, or set REPLICA IDENTITY FULL."
+        }
+    }
+
+    /// Checks for the row filters and column lists of PostgreSQL 15, and for generated columns.
+    private func checkRowsAndColumns() throws {
+        let query: SQLStatement = """
+            SELECT schemaname, tablename, details ->> 'rowfilter' IS NOT NULL, attname
+            FROM (SELECT *, to_jsonb(t) AS details FROM pg_publication_tables t WHERE pubname = \(publication)) t
+            JOIN pg_namespace n ON nspname = schemaname
+            JOIN pg_class c ON relnamespace = n.oid AND relname = tablename
+            LEFT JOIN pg_attribute ON attrelid = c.oid AND attnum > 0 AND NOT attisdropped
+                AND (attgenerated <> '' OR NOT jsonb_exists(details -> 'attnames', attname))
+            ORDER BY 1, 2, attnum
+            """
+        let captured = Set(coverage.captured.map(\.name))
+        var (filtered, omitted) = ([String](), [String]())
+        for row in try catalog.connection.rows(query, count: 4) {
+            let table = TableName(schema: row[0].text ?? "", table: row[1].text ?? "")
+            guard captured.contains(table) else { continue }
+            if row[2].isTrue, filtered.last != table.description {
+                filtered.append(table.description)
+            }
+            if let column = row[3].text, try settings.columns.accepts("\(table).\(column)") {
+                omitted.append("\(table).\(column)")
+            }
+        }
+        setWarning("rowsNotPublished", names: filtered) {
+            "Some changes of these tables are not captured, because the publication \(publication) has a row filter "
+                + "for them: \($0). Snapshots read all rows. To capture all changes, remove the WHERE clause."
+        }
+        setWarning("columnsNotPublished", names: omitted) {
+            "Change events lack these columns, because they are generated or are not in a column list of the "
+                + "publication \(publication): \($0). Publish the columns, or add them to column.exclude.list."
+        }
+    }
+
+    /// Returns the foreign tables that are partitions of a captured table.
+    private func foreignPartitions() throws -> [String] {
+        let query: SQLStatement = """
+            SELECT pg_partition_root(c.oid)::oid, nspname || '.' || relname
+            FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+            WHERE relkind = 'f' AND relispartition ORDER BY 2
+            """
+        let captured = Set(coverage.captured.map(\.id))
+        return try catalog.connection.rows(query, count: 2)
+            .filter { captured.contains($0[0].objectID) }.compactMap { $0[1].text }
+    }
+
+    private func setWarning(_ event: String, names: [String], text: (_ list: String) -> String) {
+        catalog.warnings.set(event, names.isEmpty ? nil : text(Self.abbreviatedList(names)))
     }
 }

@@ -6,36 +6,26 @@ internal import SQLClient
 struct ReplicationSetup {
     private typealias Keys = PostgresKeys
 
-    let settings: PostgresSettings
     let catalog: PostgresCatalog
-    let warnings: TaskWarnings
 
+    private var settings: PostgresSettings { catalog.settings }
+    private var warnings: TaskWarnings { catalog.warnings }
     private var slot: String { settings[Keys.slot] }
-    private var log: PluginLog { warnings.log }
 
     /// Throws if the slot exists and this task cannot use it. Call this method before changing the publication,
     /// because the publication may belong to another connector that is using the slot.
     func checkSlotIsUsable() throws {
-        let query: SQLStatement = """
-            SELECT plugin, database = current_database(), active_pid FROM pg_replication_slots WHERE slot_name = \(slot)
-            """
-        guard let row = try catalog.connection.rows(query, count: 3).first else { return }
-        guard row[1].isTrue else {
-            throw ConnectError(
-                .fatal, "The replication slot \(slot) belongs to another database or to a standby.",
-                remedy: "Set slot.name to a name that no other slot of the server has.")
-        }
-        guard row[0].text == "pgoutput" else {
+        guard let state = try ReplicationSlot(slot, catalog: catalog) else { return }
+        try state.checkBelongsToDatabase()
+        guard state.plugin == "pgoutput" else {
             throw ConnectError(
                 .fatal,
-                "The replication slot \(slot) uses the plug-in \(row[0].text ?? ""), but only pgoutput is supported.",
+                "The replication slot \(slot) uses the plug-in \(state.plugin), but only pgoutput is supported.",
                 remedy:
-                    "To keep the slot's position, create the publication, wait until Debezium has committed a later "
-                    + "change, and stop Debezium. "
-                    + "Then run SELECT pg_copy_logical_replication_slot('\(slot)', 'NEW', false, 'pgoutput'), "
-                    + "set slot.name=NEW, and drop the old slot.")
+                    "To convert the slot and keep its position, run martlet connect convert-slot with the "
+                    + "connector's configuration file. Then restart the task.")
         }
-        guard let process = row[2].text else { return }
+        guard let process = state.activeProcess else { return }
         throw ConnectError(
             .retriable, "The replication slot \(slot) is in use by the server process \(process).",
             remedy:
@@ -43,9 +33,31 @@ struct ReplicationSetup {
         )
     }
 
+    /// Checks the slot while the task is streaming from it, and updates the warnings about the slot.
+    func checkActiveSlot() throws {
+        guard let state = try ReplicationSlot(slot, catalog: catalog), !state.isLost else {
+            throw ConnectError(.retriable, "The replication slot \(slot) is no longer available.")
+        }
+        let risk =
+            "The replication slot \(slot) lags by more than max_slot_wal_keep_size, so the next checkpoint may "
+            + "remove changes that the connector has not captured. Increase that limit on the server."
+        warnings.set("slotAtRisk", state.isAtRisk ? risk : nil)
+        let ignored =
+            "The setting slot.failover is ignored, because it needs PostgreSQL 17. A failover loses the slot."
+        warnings.set(
+            "failoverSlotUnsupported",
+            settings[Keys.isFailoverSlot] && state.isFailover == nil ? ignored : nil)
+    }
+
     func connectForReplication(cancellation: SQLCancellation) throws -> PostgresConnection {
         try settings.address.explainingPermissionErrors {
-            try PostgresConnection(settings.replicationAddress, cancellation: cancellation)
+            let connection = try PostgresConnection(
+                settings.replicationAddress, cancellation: cancellation)
+            // The task sends a status update every second or two, which a short server default would not allow.
+            try connection.executeScript(
+                connection.captureSettings(isLocal: false) + "; SET wal_sender_timeout = '60s'"
+            )
+            return connection
         } remedy: {
             "Run ALTER ROLE \($0) REPLICATION, or on Amazon RDS, GRANT rds_replication TO \($0)."
         }
@@ -107,6 +119,32 @@ struct ReplicationSetup {
                 "\(needs) Alternatively, set publication.autocreate.mode=disabled and have an administrator "
                 + "run \(statement)."
         }
+    }
+
+    /// Throws if the publication does not exist yet, and creating it would make PostgreSQL reject the UPDATE and DELETE
+    /// statements of a table.
+    func checkPublicationKeepsTablesWritable() throws {
+        let (name, mode) = (settings[Keys.publication], settings[Keys.publicationMode])
+        let query: SQLStatement = "SELECT 1 FROM pg_publication WHERE pubname = \(name)"
+        guard mode == .allTables || mode == .filtered,
+            try catalog.connection.rows(query, count: 1).isEmpty
+        else { return }
+        let keyless = try catalog.tables().filter { table in
+            guard !table.hasReplicaIdentity, !table.isPartitioned, !table.isUnlogged else {
+                return false
+            }
+            guard try settings.captures(table.name) else { return mode == .allTables }
+            return try !settings.replicaIdentities.contains {
+                try $0.tables.matches(table.name.description)
+            }
+        }
+        guard !keyless.isEmpty else { return }
+        throw ConnectError(
+            .failed,
+            "With the publication \(name), PostgreSQL would reject UPDATE and DELETE statements for these tables, "
+                + "because they have no replica identity: \(PublicationCheck.list(keyless.map(\.name.description))).",
+            remedy: "Add primary keys, set REPLICA IDENTITY FULL, or exclude the tables and set "
+                + "publication.autocreate.mode=filtered.")
     }
 
     /// Runs DDL that only the owner of the objects may run.
@@ -174,65 +212,107 @@ struct ReplicationSetup {
             alternative: "remove replica.identity.autoset.values")
     }
 
-    /// Checks `position` against the replication slot, and creates the slot if it does not exist.
+    /// The point at which a new replication stream starts.
+    struct StreamStart {
+        /// The name of the snapshot that a new slot exports. It is valid until the connection is used again.
+        var exportedSnapshot: String?
+        /// The check of the WAL before the offset, if the stream starts before the offset.
+        var replay: ReplayCheck?
+    }
+
+    /// Checks `position` against the server's history and the replication slot, and creates the slot if it does not
+    /// exist.
     ///
-    /// - Returns: the name of the snapshot that a new slot exports. The snapshot is valid until `replication` is used
-    ///   again.
     /// - Throws: a fatal error if changes after `position` are no longer available.
     func prepareSlot(on replication: PostgresConnection, position: inout CapturePosition) throws
-        -> String?
+        -> StreamStart
     {
-        let query: SQLStatement = """
-            SELECT confirmed_flush_lsn, to_jsonb(s) ->> 'wal_status' = 'lost'
-            FROM pg_replication_slots s WHERE slot_name = \(slot)
-            """
-        guard let row = try catalog.connection.rows(query, count: 2).first else {
-            if position.commit != nil {
-                try handleLostChanges("The replication slot \(slot) does not exist", &position)
-            }
-            return try createSlot(on: replication, position: &position)
-        }
-        if row[1].isTrue {
-            try handleLostChanges(
-                "The server has removed the WAL of the replication slot \(slot)", &position)
-            try catalog.connection.execute("SELECT pg_drop_replication_slot(\(slot))")
-            return try createSlot(on: replication, position: &position)
-        }
-        guard let confirmed = row[0].lsn else {
+        let history = try ServerHistory(on: replication)
+        let state = try ReplicationSlot(slot, catalog: catalog)
+        if state?.isLost == false, state?.confirmed == nil {
             throw ConnectError(
                 .retriable, "Another connection is still creating the replication slot \(slot).")
         }
-        if let commit = position.commit {
-            try checkStoredOffset(commit, withSlot: confirmed, &position)
+        // `trust_slot` is for a slot that pg_upgrade has carried over to a new cluster.
+        if position.wal?.systemID != history.identity.systemID, position.wal != nil, state != nil,
+            settings[Keys.mismatchStrategy] == .trustSlot
+        {
+            warnings.set(
+                "systemChanged",
+                "The server's system identifier has changed. The connector continues at the slot's position, "
+                    + "because offset.mismatch.strategy is trust_slot. It cannot check whether changes are missing."
+            )
+            (position.commit, position.partial, position.lastTransaction) = (.zero, nil, nil)
+            (position.wal, position.snapshotLSN, position.tables) = (nil, .zero, TableLedger())
+            position.generation += 1
         }
-        position.commit = max(position.commit ?? .zero, confirmed)
-        position.ownsSlotPosition = true
+        if let cause = try history.adopt(&position) ?? gap(between: position, and: state) {
+            try handleLostChanges(cause, &position)
+            position.wal = history.identity
+        }
+        guard let state, !state.isLost, let confirmed = state.confirmed else {
+            if state != nil {
+                try catalog.connection.execute("SELECT pg_drop_replication_slot(\(slot))")
+            }
+            return StreamStart(
+                exportedSnapshot: try createSlot(on: replication, position: &position))
+        }
+        if settings[Keys.isFailoverSlot], state.isFailover == false {
+            try replication.executeScript("ALTER_REPLICATION_SLOT \"\(slot)\" (FAILOVER true)")
+        }
+        let commit = max(position.commit ?? .zero, confirmed)
+        // With another publication or other options, the server may send other transactions for the same WAL.
+        let known = position.streamOptions == streamOptions ? position.lastTransaction : nil
+        let last = known ?? LastTransaction(lsn: commit)
+        (position.commit, position.ownsSlotPosition) = (commit, true)
+        (position.lastTransaction, position.streamOptions) = (last, streamOptions)
+        return StreamStart(replay: ReplayCheck(offset: commit, last: last, confirmed: confirmed))
+    }
+
+    private var streamOptions: String {
+        "\(settings[Keys.publication]);\(settings[Keys.streamParameters])"
+    }
+
+    /// Returns the reason why the slot lacks changes after `position`, or nil if it has all of them.
+    private func gap(between position: CapturePosition, and state: ReplicationSlot?) throws
+        -> String?
+    {
+        if let state, state.isLost {
+            return state.invalidationReason == nil || state.invalidationReason == "wal_removed"
+                ? "The server has removed the WAL of the replication slot \(slot)"
+                : "The server has invalidated the replication slot \(slot) (\(state.invalidationReason ?? ""))"
+        }
+        guard let commit = position.commit else { return nil }
+        guard let confirmed = state?.confirmed else {
+            return "The replication slot \(slot) does not exist"
+        }
+        let walEnd = try catalog.walPosition()
+        if max(commit, position.endOfEvents) > walEnd {
+            guard try !catalog.isStandby() else {
+                throw ConnectError(
+                    .retriable,
+                    "The standby has replayed the WAL only up to \(walEnd), and the offset is \(commit).",
+                    remedy: "Check the standby's replication if this error persists.")
+            }
+            return
+                "The offset \(commit) is beyond the server's WAL, as after a restore from a backup"
+        }
+        guard commit != .zero, confirmed > commit else { return nil }
+        let cause = "The replication slot \(slot) is at \(confirmed), ahead of the offset \(commit)"
+        let strategy = settings[Keys.mismatchStrategy]
+        if strategy == .trustOffset || (strategy == nil && position.ownsSlotPosition) {
+            return cause
+        }
+        warnings.set(
+            "slotAheadOfOffset",
+            "\(cause), and the connector continues there. Debezium may advance an idle slot. "
+                + "If anything else has advanced or recreated the slot, the tables need a snapshot."
+        )
         return nil
     }
 
-    private func checkStoredOffset(
-        _ commit: LSN, withSlot confirmed: LSN, _ position: inout CapturePosition
-    )
-        throws
-    {
-        if try commit > catalog.walPosition() {
-            try handleLostChanges(
-                "The offset \(commit) is beyond the server's WAL, as after a restore from a backup",
-                &position)
-        } else if commit != .zero, confirmed > commit {
-            let strategy = settings[Keys.mismatchStrategy]
-            if strategy == .trustOffset || (strategy == nil && position.ownsSlotPosition) {
-                try handleLostChanges(
-                    "The replication slot \(slot) is at \(confirmed), ahead of the offset \(commit)",
-                    &position)
-            } else {
-                log.warn("slotAheadOfOffset", ["slot": confirmed, "offset": commit])
-            }
-        }
-    }
-
     /// Handles lost changes: resets `position` if the settings allow capture to start again, and otherwise throws.
-    private func handleLostChanges(_ cause: String, _ position: inout CapturePosition) throws {
+    func handleLostChanges(_ cause: String, _ position: inout CapturePosition) throws {
         let mode = settings[Keys.snapshotMode]
         let takesSnapshot = mode == .whenNeeded || mode == .always || position.commit == nil
         guard takesSnapshot || settings[Keys.dropsSlot] else {
@@ -247,7 +327,9 @@ struct ReplicationSetup {
             "\(cause), so the connector has started again. Its topics lack the missed changes, and a "
                 + "snapshot has no events for deleted rows. Check the consumers that keep a copy of the tables."
         )
+        let generation = position.generation
         position = CapturePosition()
+        position.generation = generation + 1
         if takesSnapshot, mode != .noData, mode != .never {
             position.snapshots = [SnapshotRequest(.initial)]
         }
@@ -263,8 +345,11 @@ struct ReplicationSetup {
         guard let row = try replication.nextRow(), row.count >= 3, let start = row[1].lsn else {
             throw PostgresConnection.unexpectedResult
         }
-        log.info("replicationSlotCreated", ["slot": slot, "lsn": start])
+        warnings.log.info("replicationSlotCreated", ["slot": slot, "lsn": start])
         position.commit = start
+        (position.lastTransaction, position.streamOptions) = (
+            LastTransaction(lsn: start), streamOptions
+        )
         return row[2].text
     }
 

@@ -80,6 +80,7 @@ final class SnapshotReader {
             exported.map { "; SET TRANSACTION SNAPSHOT \(SQLProduct.postgres.literal($0.name))" }
             ?? ""
         try connection.executeScript("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY" + adoption)
+        try connection.executeScript(connection.captureSettings(isLocal: true))
         visibility = try connection.currentVisibility()
         watermark = try exported?.lsn ?? catalog.walPosition()
         source = EventSource(

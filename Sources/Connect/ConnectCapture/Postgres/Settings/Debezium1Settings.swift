@@ -7,7 +7,7 @@ internal import ConnectAPI
 enum Debezium1Settings {
     private typealias Keys = PostgresKeys
 
-    private static let serverName = "database.server.name"
+    static let serverName = "database.server.name"
     private static let truncates = "truncate.handling.mode"
     private static let sanitizes = "sanitize.field.names"
     private static let renamed = [
@@ -47,13 +47,16 @@ enum Debezium1Settings {
     }
 
     /// Returns a warning for each setting of Debezium 1.x that has no effect in a later configuration.
-    static func warnings(for properties: [String: String]) -> [String] {
+    static func warnings(for properties: [String: String]) -> [ConfigProblem] {
         guard properties[Keys.topicPrefix.name] != nil else { return [] }
         let successors = renamed.merging([
             truncates: Keys.skippedOperations.name, sanitizes: Keys.fieldNames.name,
         ]) { first, _ in first }
         return successors.sorted(by: <).filter {
             properties[$0.key] != nil && properties[$0.value] == nil
-        }.map { "The setting \($0) is ignored, as in Debezium 2.0 and later. Use \($1)." }
+        }.map {
+            ConfigProblem(
+                $0, "The setting \($0) is ignored, as in Debezium 2.0 and later. Use \($1).")
+        }
     }
 }

@@ -54,8 +54,9 @@ enum PostgresKeys {
     static let plugin = ConfigKey.string(
         "plugin.name", default: "pgoutput", "The logical decoding plug-in."
     )
-    .require("Only pgoutput is supported. docs/connectors/postgres.md shows how to convert a slot.")
-    { $0.lowercased() == "pgoutput" }
+    .require("Only pgoutput is supported. Convert the slot with martlet connect convert-slot.") {
+        $0.lowercased() == "pgoutput"
+    }
     static let slot = ConfigKey.string("slot.name", default: "debezium", "The replication slot.")
         .require("The value must have 1 to 63 lowercase letters, digits and underscores.") { name in
             (1...63).contains(name.count)
@@ -66,7 +67,7 @@ enum PostgresKeys {
         "Whether to drop the slot when the task stops, which loses changes.")
     static let isFailoverSlot = ConfigKey.boolean(
         "slot.failover", default: false,
-        "Whether standbys synchronize a new slot. It needs PostgreSQL 17.")
+        "Whether standbys synchronize the slot. It needs PostgreSQL 17.")
     static let streamParameters = ConfigKey.string(
         "slot.stream.params", default: "",
         "Further options of pgoutput, such as origin=none, separated by semicolons.")

@@ -1,0 +1,52 @@
+internal import SQLClient
+
+/// The last transaction that the server has sent before an offset.
+struct LastTransaction: Equatable {
+    /// The LSN of the transaction's commit record. The server has sent no transaction with a later commit record.
+    var lsn: LSN
+    /// The commit time in microseconds since 1970, or nil if the transaction is unknown and `lsn` is only a bound.
+    var time: Int64?
+}
+
+/// A check that the WAL between the slot and the offset is the same WAL that the task has read (decision 0185).
+///
+/// A restored disk snapshot keeps its timeline and its slots, and writes new transactions at LSNs that the offset has
+/// already passed. The stream therefore starts before the offset. The server must send the last transaction again, and
+/// must send no other transaction before the offset.
+struct ReplayCheck {
+    enum Verdict {
+        /// The stream has not reached the offset. The task has already processed the current transaction, if any.
+        case replaying
+        case passed
+        /// The server's WAL differs from the WAL that the task has read.
+        case failed
+    }
+
+    /// The LSN at which the stream must start.
+    let start: LSN
+    private let offset: LSN
+    /// The transaction that the server has yet to send again.
+    private var expected: LastTransaction?
+
+    /// Returns nil if the slot has confirmed everything that the task has read, so that there is nothing to compare.
+    init?(offset: LSN, last: LastTransaction, confirmed: LSN) {
+        self.offset = offset
+        start = max(confirmed, min(last.lsn, offset))
+        expected = last.time != nil && last.lsn >= confirmed ? last : nil
+        guard start < offset || expected != nil else { return nil }
+    }
+
+    mutating func transactionBegan(_ transaction: LastTransaction) -> Verdict {
+        guard let expected = expected.take() else {
+            return transaction.lsn >= offset ? .passed : .failed
+        }
+        guard transaction == expected else { return .failed }
+        return transaction.lsn >= offset ? .passed : .replaying
+    }
+
+    /// Handles a keep-alive message, which states that the server has sent all transactions before `sent`.
+    func serverReached(_ sent: LSN) -> Verdict {
+        if let expected { return sent > expected.lsn ? .failed : .replaying }
+        return sent >= offset ? .passed : .replaying
+    }
+}

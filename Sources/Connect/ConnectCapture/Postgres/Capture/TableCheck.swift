@@ -1,0 +1,149 @@
+internal import ConnectDatabase
+internal import SQLClient
+
+/// A check for DDL that has added, changed or removed rows of captured tables without any change event. It compares
+/// the catalog with the task's `TableLedger`, and reports the differences as warnings.
+struct TableCheck {
+    static let lockNotAvailableState = "55P03"
+
+    let catalog: PostgresCatalog
+    let coverage: PublicationCoverage
+
+    private var publication: String { catalog.settings[PostgresKeys.publication] }
+
+    /// Updates the ledger and the warnings.
+    ///
+    /// - Parameter truncated: the OIDs of the tables for which the stream has had a TRUNCATE since the last check.
+    func run(ledger: inout TableLedger, truncated: Set<UInt32>) throws {
+        let memberships = try memberships()
+        var (states, tables) = ([String: TableLedger.State](), [String: PostgresCatalog.Table]())
+        for table in coverage.capturedLeaves {
+            let membership = coverage.isStreamed(table) ? memberships[table.id] ?? "" : ""
+            states[table.name.description] = .init(
+                id: table.id, file: table.fileID, membership: membership)
+            tables[table.name.description] = table
+            if truncated.contains(table.id) || truncated.contains(table.rootID) {
+                ledger.truncated(tableID: table.id, newFile: table.fileID)
+            }
+        }
+        let newestID = coverage.tables.map(\.id).max() ?? 0
+        let removed = try ledger.update(to: states, newestID: newestID) { probe, name in
+            try tables[name].flatMap { try evaluate(probe, about: $0) }
+        }
+        // A table that still exists may have left the ledger because the user has changed the filters.
+        let excluded = coverage.tables.filter { !coverage.usesRoots || $0.isPartition }
+        let lost = Set(removed).subtracting(excluded.map(\.name.description)).sorted()
+        if !lost.isEmpty {
+            catalog.warnings.set(
+                "tablesRemoved",
+                "These tables or partitions have been dropped, renamed, detached or excluded, and their rows have "
+                    + "no delete events: \(PublicationCheck.list(lost)). Check the consumers that keep a copy of them."
+            )
+        }
+        Self.report(ledger, to: catalog.warnings)
+    }
+
+    /// Shows a warning for each kind of gap in the ledger, and removes the warnings of repaired gaps.
+    static func report(_ ledger: TableLedger, to warnings: TaskWarnings) {
+        for gap in TableLedger.Gap.allCases {
+            let names = ledger.names(with: gap)
+            let (event, cause) =
+                switch gap {
+                case .earlierRows:
+                    (
+                        "tablesHadRows",
+                        "they had rows before they were published, attached or renamed"
+                    )
+                case .republished:
+                    (
+                        "tablesRepublished",
+                        "their publication was altered or did not always contain them"
+                    )
+                case .replaced: ("tablesReplaced", "other tables have replaced them")
+                case .rewritten:
+                    (
+                        "tablesRewritten",
+                        "ALTER TABLE has rewritten them or made them unlogged for a time"
+                    )
+                }
+            let text =
+                "Events may be missing for these tables, because \(cause): \(PublicationCheck.list(names)). Request "
+                + "a snapshot of them through signal.data.collection. A snapshot has no events for deleted rows."
+            warnings.set(event, names.isEmpty ? nil : text)
+        }
+    }
+
+    /// Returns for each table a hash of the catalog rows that publish the table or an ancestor. PostgreSQL gives such a
+    /// row a new `xmin` whenever the row changes, even if a later statement restores the previous contents.
+    private func memberships() throws -> [UInt32: String] {
+        let schemaRows =
+            catalog.connection.serverVersion < 150_000
+            ? "''"
+            : """
+            (SELECT string_agg(n.xmin::text, ',' ORDER BY n.oid) FROM pg_publication_namespace n
+                WHERE pnpubid = p.oid AND pnnspid IN (SELECT relnamespace FROM pg_class WHERE oid = ANY (lineage)))
+            """
+        let query: SQLStatement = """
+            SELECT c.oid, left(encode(sha256(concat_ws('/', p.xmin, \(sql: schemaRows),
+                (SELECT string_agg(r.xmin::text, ',' ORDER BY r.oid) FROM pg_publication_rel r
+                    WHERE prpubid = p.oid AND prrelid = ANY (lineage)),
+                (SELECT string_agg(i.xmin::text, ',' ORDER BY inhrelid) FROM pg_inherits i
+                    WHERE c.relispartition AND inhrelid = ANY (lineage)))::bytea), 'hex'), 8)
+            FROM pg_publication p, pg_class c,
+                LATERAL (SELECT ARRAY(SELECT relid::oid FROM pg_partition_ancestors(c.oid)) || c.oid) l(lineage)
+            WHERE pubname = \(publication) AND c.relkind = 'r'
+            """
+        let rows = try catalog.connection.rows(query, count: 2)
+        return Dictionary(rows.map { ($0[0].objectID, $0[1].text ?? "") }) { first, _ in first }
+    }
+
+    /// Evaluates a probe on the table's first rows. Returns nil if the table is locked.
+    private func evaluate(_ probe: TableLedger.Probe, about table: PostgresCatalog.Table) throws
+        -> Bool?
+    {
+        let id = "\(table.id)::oid"
+        let schemaAges =
+            catalog.connection.serverVersion < 150_000
+            ? ""
+            : """
+            UNION ALL SELECT age(n.xmin) FROM pg_publication_namespace n JOIN pg_publication p ON p.oid = pnpubid
+                WHERE pubname = name AND pnnspid IN (SELECT relnamespace FROM pg_class WHERE oid = \(id))
+            """
+        let condition =
+            switch probe {
+            case .hasRows: "true"
+            case .hasRowsFromBeforeCapture:
+                // A rename updates the table's row type, whereas GRANT and CREATE INDEX do not.
+                """
+                age(writer) > ANY (SELECT age(xmin) FROM pg_type WHERE typrelid = \(id)
+                    UNION ALL SELECT age(xmin) FROM pg_inherits WHERE inhrelid = \(id)
+                    UNION ALL SELECT age(r.xmin) FROM pg_publication_rel r JOIN pg_publication p ON p.oid = prpubid
+                        WHERE pubname = name AND prrelid IN (\(id), \(table.rootID)::oid)
+                    UNION ALL SELECT age(xmin) FROM pg_publication WHERE pubname = name \(schemaAges))
+                """
+            case .wasRewrittenByAlterTable:
+                """
+                writer = ANY (SELECT xmin FROM pg_class
+                    WHERE oid = \(id) OR oid IN (SELECT indexrelid FROM pg_index WHERE indrelid = \(id)))
+                """
+            }
+        let query: SQLStatement = """
+            SELECT 1 FROM (SELECT xmin, \(publication)::name FROM \(sql: table.relationSQL) LIMIT 1000)
+                sample(writer, name) WHERE \(sql: condition) LIMIT 1
+            """
+        do {
+            return try catalog.inTransaction {
+                try catalog.connection.executeScript("SET LOCAL lock_timeout = 100")
+                return try !catalog.connection.rows(query, count: 1).isEmpty
+            }
+        } catch let error as SQLError where error.kind == .permission {
+            // Without access to the rows, the task cannot rule out the gap.
+            return true
+        } catch let error as SQLError
+            where error.sqlState == Self.lockNotAvailableState
+            || PostgresCatalog.undefinedObjectStates.contains(error.sqlState)
+        {
+            return nil
+        }
+    }
+}

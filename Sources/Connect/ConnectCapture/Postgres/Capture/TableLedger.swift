@@ -1,0 +1,152 @@
+internal import TextFormats
+
+/// A record of how each captured table was published at the last check, and of the tables that lack events
+/// (decision 0186).
+///
+/// Some DDL adds, changes or hides rows without any message in the replication stream. The task detects such DDL by
+/// comparing the catalog with this record. The offset stores the record, so the comparison also covers the time during
+/// which the task was not running.
+struct TableLedger: Equatable {
+    /// The reason why a table's topic may lack events.
+    enum Gap: String, CaseIterable {
+        /// The table had rows when capture of the table began.
+        case earlierRows = "earlier_rows"
+        /// The table has left the publication, or its publication has been altered.
+        case republished
+        /// The name now belongs to another table.
+        case replaced
+        /// ALTER TABLE has written all rows again.
+        case rewritten
+    }
+
+    /// The state of a table or a partition in the catalog.
+    struct State: Equatable {
+        var id: UInt32
+        /// The table's `relfilenode`, which changes with every rewrite.
+        var file: UInt32
+        /// A hash of the catalog rows through which the table is published, or an empty string if it is unpublished.
+        var membership: String
+    }
+
+    /// A condition that the task tests on the rows of a table.
+    enum Probe {
+        case hasRows
+        /// Whether a row is older than the table's name, its attachment as a partition or its publication.
+        case hasRowsFromBeforeCapture
+        /// Whether ALTER TABLE has written the rows. VACUUM FULL and CLUSTER keep the rows' transaction IDs.
+        case wasRewrittenByAlterTable
+    }
+
+    struct Entry: Equatable {
+        var state: State
+        var gap: Gap?
+        /// True if a snapshot of the table has begun since the gap occurred. The offset does not store this flag.
+        var isBeingRepaired = false
+    }
+
+    /// The maximum size of the ledger in an offset. The offset omits a larger ledger.
+    static let storedBytesMax = 16_384
+
+    private(set) var entries: [String: Entry] = [:]
+    /// The highest OID of any table at the last check, or nil before the first check.
+    private var newestID: UInt32?
+    /// The JSON text for the offset. It is cached because every poll returns an offset.
+    private(set) var stored: String?
+
+    init() {}
+
+    init(stored json: JSONValue) {
+        newestID = json["newest"]?.string.flatMap { UInt32($0) }
+        for member in json["tables"]?.members ?? [] {
+            let parts = (member.value.string ?? "").split(
+                separator: ":", omittingEmptySubsequences: false)
+            guard parts.count == 4, let id = UInt32(parts[0]), let file = UInt32(parts[1]) else {
+                continue
+            }
+            entries[member.name] = Entry(
+                state: State(id: id, file: file, membership: String(parts[2])),
+                gap: Gap(rawValue: String(parts[3])))
+        }
+        encode()
+    }
+
+    /// Records the current state of the captured tables, and the gaps that the differences imply.
+    ///
+    /// - Parameter probe: tests a condition on the named table, or returns nil if the table is locked. The next
+    ///   update repeats the comparison for a locked table.
+    /// - Returns: the names of the tables that are no longer captured.
+    mutating func update(
+        to states: [String: State], newestID: UInt32, probe: (Probe, String) throws -> Bool?
+    ) rethrows -> [String] {
+        var updated: [String: Entry] = [:]
+        var isComplete = true
+        for (name, state) in states.sorted(by: { $0.key < $1.key }) {
+            var entry = entries[name] ?? Entry(state: state)
+            if let (gap, condition) = suspicion(from: entries[name]?.state, to: state) {
+                guard let isConfirmed = try condition.map({ try probe($0, name) }) ?? true else {
+                    updated[name] = entries[name]
+                    isComplete = isComplete && entries[name] != nil
+                    continue
+                }
+                if isConfirmed { (entry.gap, entry.isBeingRepaired) = (gap, false) }
+            }
+            entry.state = state
+            updated[name] = entry
+        }
+        let removed = entries.keys.filter { states[$0] == nil }.sorted()
+        entries = updated
+        if isComplete { self.newestID = newestID }
+        encode()
+        return removed
+    }
+
+    /// Returns the gap that a table may have, and the probe that must confirm the gap unless the gap is certain.
+    private func suspicion(from old: State?, to new: State) -> (Gap, Probe?)? {
+        guard let newestID else { return nil }
+        guard let old else {
+            guard !new.membership.isEmpty else { return nil }
+            return (.earlierRows, new.id <= newestID ? .hasRows : .hasRowsFromBeforeCapture)
+        }
+        if old.id != new.id { return (.replaced, nil) }
+        if old.membership != new.membership {
+            guard old.membership.isEmpty else { return (.republished, nil) }
+            // SET LOGGED rewrites the table, so the age of the rows no longer shows when they were inserted.
+            return (.earlierRows, old.file == new.file ? .hasRowsFromBeforeCapture : .hasRows)
+        }
+        return old.file == new.file ? nil : (.rewritten, .wasRewrittenByAlterTable)
+    }
+
+    /// Returns the sorted names of the tables that have the given gap.
+    func names(with gap: Gap) -> [String] { entries.filter { $0.value.gap == gap }.keys.sorted() }
+
+    /// Notes that a snapshot has begun that reads all rows of the named tables.
+    mutating func beginRepair(of names: [String]) {
+        for name in names { entries[name]?.isBeingRepaired = true }
+    }
+
+    /// Removes the gaps that occurred before the snapshot of the named tables began.
+    mutating func completeRepair(of names: [String]) {
+        for name in names where entries[name]?.isBeingRepaired == true { entries[name]?.gap = nil }
+        encode()
+    }
+
+    /// Forgets a table's file after a TRUNCATE, so that a load in the same transaction does not look like a rewrite.
+    mutating func truncated(tableID: UInt32, newFile: UInt32) {
+        for (name, entry) in entries where entry.state.id == tableID {
+            entries[name]?.state.file = newFile
+            if entry.gap == .rewritten { entries[name]?.gap = nil }
+        }
+    }
+
+    private mutating func encode() {
+        guard let newestID else { return }
+        let tables = entries.sorted { $0.key < $1.key }.map { name, entry in
+            let (state, gap) = (entry.state, entry.gap?.rawValue ?? "")
+            return JSONValue.Member(
+                name: name, value: .string("\(state.id):\(state.file):\(state.membership):\(gap)"))
+        }
+        let text = JSONValue(fields: ["newest": .string("\(newestID)"), "tables": .object(tables)])
+            .text()
+        stored = text.utf8.count <= Self.storedBytesMax ? text : nil
+    }
+}

@@ -1,0 +1,140 @@
+import ConnectAPI
+import SQLClient
+import Testing
+
+@testable import ConnectCapture
+
+@Suite struct ServerHistoryTests {
+    private let history = ServerHistory(
+        WALIdentity(systemID: "9", timeline: 4),
+        historyFile: "1\t0/10\tno recovery target specified\n\n# A comment\n3\t0/64\tbefore 2020\n")
+
+    private func position(system: String = "9", timeline: UInt32, commit: UInt64, last: UInt64)
+        -> CapturePosition
+    {
+        var position = CapturePosition()
+        position.wal = WALIdentity(systemID: system, timeline: timeline)
+        (position.commit, position.lastTransaction) = (LSN(commit), .init(lsn: LSN(last), time: 1))
+        return position
+    }
+
+    @Test func `an offset is accepted only if the server's history contains all of its events`() {
+        var afterSnapshot = position(timeline: 3, commit: 150, last: 50)
+        afterSnapshot.snapshotLSN = LSN(120)
+        // Timeline 3 ends at 100. An expected LSN of nil means that the offset is rejected.
+        let cases: [(CapturePosition, expected: UInt64?)] = [
+            (position(timeline: 4, commit: 150, last: 140), 150),
+            (position(timeline: 3, commit: 90, last: 80), 90),
+            (position(timeline: 3, commit: 150, last: 99), 100),
+            (position(timeline: 3, commit: 150, last: 100), nil),
+            (position(timeline: 3, commit: 90, last: 120), nil),
+            (position(timeline: 1, commit: 90, last: 80), nil),
+            (position(timeline: 2, commit: 9, last: 8), nil),
+            (position(timeline: 5, commit: 9, last: 8), nil),
+            (position(system: "8", timeline: 4, commit: 9, last: 8), nil), (afterSnapshot, nil),
+        ]
+        for (stored, expected) in cases {
+            var adopted = stored
+            let resumed = history.adopt(&adopted) == nil ? adopted.commit?.rawValue : nil
+            #expect(resumed == expected, "\(stored.offset)")
+            #expect((adopted.generation > 0) == (adopted.commit != stored.commit))
+        }
+    }
+
+    @Test func `an offset keeps its history unless a user moves its commit LSN`() throws {
+        var stored = position(timeline: 3, commit: 150, last: 99)
+        (stored.generation, stored.snapshotLSN, stored.streamOptions) = (2, LSN(7), "a b;c=d")
+        _ = stored.tables.update(to: ["a.b": .init(id: 1, file: 2, membership: "m")], newestID: 1) {
+            _, _ in false
+        }
+        var offset = stored.offset
+        #expect(try CapturePosition(offset) == stored)
+        offset["lsn_commit"] = .int64(160)
+        #expect(try CapturePosition(offset).lastTransaction == nil)
+    }
+
+    @Test func `a replay passes only if the server repeats exactly the last transaction`() throws {
+        // An event with a time is a BEGIN message, and an event without a time is a keep-alive message.
+        let cases:
+            [(confirmed: UInt64, last: UInt64, events: [(UInt64, Int64?)], ReplayCheck.Verdict)] = [
+                (10, 50, [(50, nil), (50, 1), (100, nil)], .passed),
+                (10, 50, [(50, 1), (100, 2)], .passed),
+                (10, 50, [(50, 2)], .failed), (10, 50, [(51, nil)], .failed),
+                (10, 50, [(50, 1), (99, 2)], .failed), (60, 50, [(70, 2)], .failed),
+                (60, 50, [(99, nil), (100, nil)], .passed),
+                (100, 120, [(110, nil), (120, 1)], .passed),
+                (100, 120, [(110, 1)], .failed),
+            ]
+        for (confirmed, last, events, expected) in cases {
+            var check = try #require(
+                ReplayCheck(
+                    offset: LSN(100), last: .init(lsn: LSN(last), time: 1),
+                    confirmed: LSN(confirmed)))
+            let verdicts = events.map { lsn, time in
+                time == nil
+                    ? check.serverReached(LSN(lsn))
+                    : check.transactionBegan(.init(lsn: LSN(lsn), time: time))
+            }
+            #expect(
+                verdicts == Array(repeating: .replaying, count: events.count - 1) + [expected],
+                "\(events)")
+        }
+    }
+}
+
+@Suite struct TableLedgerTests {
+    private typealias State = TableLedger.State
+
+    private let original = State(id: 5, file: 5, membership: "m")
+
+    private func ledger(_ state: State?) -> TableLedger {
+        var ledger = TableLedger()
+        _ = ledger.update(to: state.map { ["t": $0] } ?? [:], newestID: 9) { _, _ in true }
+        return ledger
+    }
+
+    @Test func `a catalog change is a gap if it is certain or if the table's rows confirm it`() {
+        let unpublished = State(id: 5, file: 5, membership: "")
+        let cases: [(State?, State, confirmedBy: TableLedger.Probe?, TableLedger.Gap?)] = [
+            (original, original, .hasRows, nil), (original, unpublished, nil, .republished),
+            (original, State(id: 5, file: 5, membership: "n"), nil, .republished),
+            (original, State(id: 10, file: 10, membership: "m"), nil, .replaced),
+            (original, State(id: 5, file: 6, membership: "m"), .hasRows, nil),
+            (
+                original, State(id: 5, file: 6, membership: "m"), .wasRewrittenByAlterTable,
+                .rewritten
+            ),
+            (unpublished, original, .hasRows, nil),
+            (unpublished, State(id: 5, file: 6, membership: "m"), .hasRows, .earlierRows),
+            (unpublished, original, .hasRowsFromBeforeCapture, .earlierRows),
+            (nil, original, .hasRows, .earlierRows), (nil, original, nil, nil),
+            (nil, State(id: 10, file: 10, membership: "m"), .hasRows, nil),
+        ]
+        for (old, new, confirming, expected) in cases {
+            var ledger = ledger(old)
+            _ = ledger.update(to: ["t": new], newestID: 10) { probe, _ in probe == confirming }
+            #expect(ledger.entries["t"]?.gap == expected, "\(String(describing: old)) to \(new)")
+        }
+    }
+
+    @Test func `a locked table is compared again at the next check`() {
+        var ledger = ledger(original)
+        let rewritten = ["t": State(id: 5, file: 6, membership: "m")]
+        _ = ledger.update(to: rewritten, newestID: 9) { _, _ in nil }
+        _ = ledger.update(to: rewritten, newestID: 9) { _, _ in true }
+        #expect(ledger.names(with: .rewritten) == ["t"])
+    }
+
+    @Test func `a snapshot repairs only the gaps that occurred before it began`() {
+        var ledger = ledger(original)
+        ledger.beginRepair(of: ["t"])
+        _ = ledger.update(to: ["t": State(id: 6, file: 6, membership: "m")], newestID: 9) { _, _ in
+            true
+        }
+        ledger.completeRepair(of: ["t"])
+        #expect(ledger.names(with: .replaced) == ["t"])
+        ledger.beginRepair(of: ["t"])
+        ledger.completeRepair(of: ["t"])
+        #expect(ledger.names(with: .replaced).isEmpty)
+    }
+}

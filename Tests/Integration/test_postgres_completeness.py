@@ -1,0 +1,244 @@
+"""Tests that change data capture fails or warns whenever PostgreSQL no longer delivers every change."""
+
+import json
+import os
+import shutil
+import signal
+import subprocess
+
+from databases import eventually
+from test_postgres_capture import ITEMS, SIGNALS, CaptureTestCase
+
+SNAPSHOT = """INSERT INTO signals (type, data) VALUES ('execute-snapshot', '{"data-collections": ["public.%s"]}')"""
+
+
+class History(CaptureTestCase):
+    """A copy of the stopped server's directory serves as a lagging standby with a slot, or as a disk snapshot."""
+
+    def start_and_copy_server(self, name):
+        self.prepare(name, rows=2)
+        self.start_streaming()
+        self.postgres.halt(signal.SIGINT)
+        self.copy = f"{self.postgres.data}.{name}"
+        subprocess.run(["cp", "-a", self.postgres.data, self.copy], check=True)
+        self.postgres.start()
+
+    def switch_to_copy(self, promotes):
+        """Replaces the server with the copy, which then writes far beyond the connector's offset."""
+        ((end,),) = self.sql("SELECT pg_current_wal_lsn() - '0/0'")
+        self.wait(lambda: self.worker.offset(self.name)["lsn_commit"] >= int(end), "the offset")
+        self.stop_connector()
+        self.postgres.kill()
+        shutil.rmtree(self.postgres.data)
+        os.rename(self.copy, self.postgres.data)
+        if promotes:
+            marker = os.path.join(self.postgres.data, "standby.signal")
+            open(marker, "w").close()
+            self.postgres.give(marker)
+        self.postgres.start()
+        if promotes:
+            self.sql("SELECT pg_promote()")
+        self.sql("".join(f"INSERT INTO items SELECT generate_series({n}, {n + 99});" for n in range(1000, 3000, 100)))
+        self.resume_connector()
+
+    def assert_fails_until_a_snapshot_is_allowed(self, cause):
+        self.wait_for_status("FAILED", cause, "snapshot.mode=when_needed")
+        self.worker.create(self.name, {**self.config, "snapshot.mode": "when_needed"})
+        expected = {int(key) for (key,) in self.sql("SELECT id FROM items")}
+        eventually(lambda: self.replayed().keys() >= expected, "all rows")
+        self.wait_for_status("RUNNING", cause)
+
+    def test_failover_that_loses_a_captured_transaction_fails_the_task(self):
+        self.start_and_copy_server("diverged")
+        self.sql("INSERT INTO items SELECT generate_series(100, 400)")
+        self.switch_to_copy(promotes=True)
+        self.assert_fails_until_a_snapshot_is_allowed("which the server has lost")
+
+    def test_failover_that_loses_no_captured_transaction_resumes_at_the_switch_point(self):
+        self.start_and_copy_server("rewound")
+        self.postgres.sql("CREATE TABLE rewound AS SELECT generate_series(1, 300)")
+        self.switch_to_copy(promotes=True)
+        self.assert_converges()
+        self.stop_connector()
+        self.sql("INSERT INTO items VALUES (3)")
+        self.resume_connector()
+        self.assert_converges()
+        self.assert_no_duplicates()
+        self.assertNotIn("warnings", self.status())
+
+    def test_restored_disk_snapshot_that_has_passed_the_offset_fails_the_task(self):
+        self.start_and_copy_server("restored")
+        self.sql("INSERT INTO items SELECT generate_series(100, 400)")
+        self.switch_to_copy(promotes=False)
+        self.assert_fails_until_a_snapshot_is_allowed("differs from the WAL that the connector has read")
+
+    def test_offset_of_another_database_system_fails_the_task_unless_the_slot_is_trusted(self):
+        self.prepare("foreign_system", rows=1)
+        self.start_streaming()
+        self.stop_connector()
+        offset = {**self.worker.offset(self.name), "system_id": "7"}
+        body = {"offsets": [{"partition": {"server": self.name}, "offset": offset}]}
+        eventually(
+            lambda: self.worker.request("PATCH", f"/connectors/{self.name}/offsets", body)[0] == 200, "the patch"
+        )
+        self.sql("INSERT INTO items VALUES (2)")
+        self.resume_connector()
+        self.wait_for_status("FAILED", "belongs to the database system 7")
+        self.worker.create(self.name, {**self.config, "offset.mismatch.strategy": "trust_slot"})
+        self.assert_converges()
+
+    def test_replay_from_a_lagging_slot_repeats_no_event(self):
+        self.prepare("lagging", rows=1, lsn_flush_mode="manual")
+        self.start_streaming()
+        for key in (2, 3, 4):
+            self.sql(f"INSERT INTO items VALUES ({key})")
+            self.assert_converges()
+            self.stop_connector()
+            self.resume_connector()
+        self.assert_no_duplicates()
+
+
+class Publications(CaptureTestCase):
+    def prepare_publication(self, name, publication, setup=""):
+        statement = f"CREATE PUBLICATION dbz_publication {publication};"
+        self.prepare(name, rows=3, setup=ITEMS + SIGNALS + setup + statement, signal_data_collection="public.signals")
+
+    def while_stopped(self, statements):
+        self.stop_connector()
+        self.sql(statements)
+        self.resume_connector()
+
+    def wait_for_check_of(self, table):
+        self.wait(lambda: f'"public.{table}"' in self.worker.offset(self.name)["captured_tables"], "the check")
+
+    def test_everything_that_a_publication_omits_is_a_warning(self):
+        self.prepare_publication(
+            "omitting",
+            "FOR TABLE items (id) WHERE (id > 1) WITH (publish = 'insert')",
+            setup="CREATE UNLOGGED TABLE scratch (id int);",
+        )
+        self.start_streaming()
+        self.wait_for_status(
+            "omits them: update, delete.",
+            "has a row filter for them: public.items.",
+            "dbz_publication: public.items.version.",
+            "write no WAL: public.scratch.",
+            "receives no signals",
+        )
+
+    def test_table_that_has_left_the_publication_for_a_time_is_a_warning_until_its_snapshot(self):
+        self.prepare_publication("readded", "FOR TABLE items, signals")
+        self.start_streaming()
+        self.while_stopped("""ALTER PUBLICATION dbz_publication DROP TABLE items; INSERT INTO items VALUES (4);
+            ALTER PUBLICATION dbz_publication ADD TABLE items""")
+        self.wait(lambda: "republished" in self.worker.offset(self.name)["captured_tables"], "the stored gap")
+        self.while_stopped("SELECT")
+        self.wait_for_status("did not always contain them: public.items.")
+        self.sql(SNAPSHOT % "items")
+        self.assert_converges()
+        eventually(lambda: "warnings" not in self.status(), self.status)
+
+    def test_foreign_partition_and_generated_column_are_warnings(self):
+        self.prepare_publication(
+            "remote",
+            "FOR ALL TABLES",
+            setup="""CREATE FOREIGN DATA WRAPPER nothing; CREATE SERVER nowhere FOREIGN DATA WRAPPER nothing;
+            CREATE TABLE parts (id int) PARTITION BY RANGE (id);
+            CREATE FOREIGN TABLE far PARTITION OF parts DEFAULT SERVER nowhere;
+            ALTER TABLE items ADD twice int GENERATED ALWAYS AS (id * 2) STORED;""",
+        )
+        self.start_streaming()
+        self.wait_for_status("write no WAL: public.far.", "dbz_publication: public.items.twice.")
+
+    def test_operation_that_was_unpublished_for_a_time_is_a_warning(self):
+        self.prepare_publication("toggled", "FOR ALL TABLES")
+        self.start_streaming()
+        self.sql("""BEGIN; ALTER PUBLICATION dbz_publication SET (publish = 'insert'); DELETE FROM items;
+            ALTER PUBLICATION dbz_publication SET (publish = 'insert, update, delete, truncate'); COMMIT""")
+        self.wait_for_status("their publication was altered")
+
+    def test_ddl_that_changes_rows_without_events_is_a_warning(self):
+        tables = "".join(
+            f"CREATE TABLE {name} (id int PRIMARY KEY); INSERT INTO {name} VALUES (1);"
+            for name in ("unlogged", "swapped", "dropped", "hidden")
+        )
+        self.prepare_publication(
+            "silent",
+            "FOR ALL TABLES WITH (publish_via_partition_root = true)",
+            setup=tables
+            + """CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY RANGE (id);
+            CREATE TABLE old_part PARTITION OF parts FOR VALUES FROM (10) TO (20);""",
+        )
+        self.config["table.exclude.list"] = "public.hidden,public.old_part"
+        self.start_streaming()
+        self.while_stopped("""ALTER TABLE items ALTER version TYPE int USING version + 1;
+            ALTER TABLE unlogged SET UNLOGGED; INSERT INTO unlogged VALUES (2); ALTER TABLE unlogged SET LOGGED;
+            DROP TABLE swapped, dropped; CREATE TABLE swapped (id int PRIMARY KEY);
+            ALTER TABLE parts ATTACH PARTITION hidden FOR VALUES FROM (0) TO (10);
+            ALTER TABLE parts DETACH PARTITION old_part""")
+        self.wait_for_status(
+            "unlogged for a time: public.items, public.unlogged.",
+            "have replaced them: public.swapped.",
+            "attached or renamed: public.hidden.",
+            "no delete events: public.dropped, public.old_part.",
+        )
+
+    def test_maintenance_and_new_tables_cause_no_warning(self):
+        self.prepare_publication("routine", "FOR TABLE items, signals")
+        self.config["skipped.operations"] = "none"
+        self.start_streaming()
+        self.sql("""VACUUM FULL items; CREATE INDEX ON items (version); ALTER TABLE items ADD note text;
+            GRANT SELECT ON items TO PUBLIC; VACUUM FULL pg_publication, pg_publication_rel;
+            BEGIN; CREATE TABLE fresh (id int PRIMARY KEY); ALTER PUBLICATION dbz_publication ADD TABLE fresh; COMMIT;
+            INSERT INTO fresh VALUES (1)""")
+        self.wait_for_check_of("fresh")
+        self.assertNotIn("warnings", self.status())
+
+
+class Sessions(CaptureTestCase):
+    def test_paused_connector_does_not_block_a_fast_shutdown(self):
+        self.prepare("paused", rows=1)
+        self.start_streaming()
+        self.worker.request("PUT", f"/connectors/{self.name}/pause")
+        eventually(lambda: json.loads(self.status())["tasks"][0]["state"] == "PAUSED", "the pause")
+        self.sql("INSERT INTO items VALUES (2)")
+        self.postgres.halt(signal.SIGINT)
+        self.postgres.start()
+        self.resume_connector()
+        self.assert_converges()
+        self.assert_no_duplicates()
+
+    def test_slot_failover_is_applied_or_reported_as_ignored(self):
+        self.prepare("standbys", slot_failover="true")
+        self.start_streaming()
+        if int(self.sql("SHOW server_version_num")[0][0]) >= 170_000:
+            self.assertEqual(self.slot("failover"), "t")
+        else:
+            self.wait_for_status("slot.failover is ignored")
+
+    def test_connector_that_never_advances_its_slot_does_not_block_a_fast_shutdown(self):
+        self.prepare("manual", lsn_flush_mode="manual", status_update_interval_ms=600_000)
+        self.start_streaming()
+        self.postgres.halt(signal.SIGINT)
+        self.postgres.start()
+
+    def test_values_do_not_depend_on_session_defaults_or_initial_statements(self):
+        formats = ("DateStyle = 'SQL, DMY'", "bytea_output = 'escape'", "extra_float_digits = -10")
+        timeouts = ("wal_sender_timeout = 100", "idle_session_timeout = 300", "quote_all_identifiers = on")
+        self.prepare(
+            "defaults",
+            rows=1,
+            setup=ITEMS
+            + """ALTER TABLE items ADD day date DEFAULT '2020-03-04', ADD data bytea DEFAULT 'ab',
+            ADD ratio float8 DEFAULT 0.123456789012345;""",
+            database_initial_statements=";".join(f"SET {setting}" for setting in formats),
+        )
+        self.sql("".join(f"ALTER DATABASE defaults SET {setting};" for setting in formats + timeouts))
+        self.start_streaming()
+        process = self.slot("active_pid")
+        # The offset shows the new table after a periodic check, by which time the timeouts would have expired.
+        self.sql("INSERT INTO items VALUES (2); CREATE TABLE later (id int PRIMARY KEY)")
+        self.wait(lambda: "later" in self.worker.offset(self.name)["captured_tables"], "the check")
+        row = {"version": 0, "day": 18325, "data": "YWI=", "ratio": 0.123456789012345}
+        self.assertEqual([event["after"] for event in self.events()], [{"id": 1, **row}, {"id": 2, **row}])
+        self.assertEqual(self.slot("active_pid"), process)
