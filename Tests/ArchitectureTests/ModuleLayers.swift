@@ -138,7 +138,7 @@ enum ModuleLayers {
         "ConnectFiles": ModuleSet(modules: ["MartletConnect"]),
         "ConnectHTTP": ModuleSet(modules: ["MartletConnect"]),
         "ConnectDatabase": ModuleSet(modules: ["MartletConnect", "ConnectCapture"]),
-        "ConnectCapture": ModuleSet(modules: ["MartletConnect"]),
+        "ConnectCapture": ModuleSet(modules: ["MartletConnect", "Tools"]),
         "ConnectMirror": ModuleSet(modules: ["MartletConnect", "Tools"]),
 
         "CCRC": ModuleSet(modules: ["Bytes"]),

@@ -1,5 +1,9 @@
 """Tests change data capture with operator mistakes, schema changes and the settings of Debezium 1.x."""
 
+import json
+import os
+
+from cluster import run
 from databases import eventually
 from test_postgres_capture import ITEMS, CaptureTestCase
 
@@ -37,6 +41,16 @@ class Settings(CaptureTestCase):
         self.wait_for_status(
             "table.whitelist is ignored", "signal.enabled.channels is ignored", "version is not masked"
         )
+
+    def test_validation_reports_each_setting_without_effect(self):
+        self.prepare("tuned", max_queue_size=1, snapshot_delay_ms=5, driver_socketTimeout=1)
+        path = os.path.join(self.directory, "tuned.json")
+        with open(path, "w") as file:
+            json.dump({"name": "tuned", "config": self.config}, file)
+        report = run("connect", "dry-run", path, "--url", self.worker.url).stdout
+        for name in ("max.queue.size", "snapshot.delay.ms", "driver.socketTimeout"):
+            self.assertIn(f"Warning: The setting {name} is ignored", report)
+        self.assertNotIn("database.", report)
 
     def test_filters_that_match_nothing_are_a_warning_until_a_table_matches(self):
         self.prepare("unmatched", table_include_list="items,public.later")
@@ -144,23 +158,50 @@ class Slots(CaptureTestCase):
         self.sql("INSERT INTO items VALUES (1)")
         self.assert_converges()
 
-    def test_the_remedy_in_the_task_status_converts_a_slot_of_another_decoding_plug_in_to_pgoutput(self):
-        self.prepare(
-            "convert",
-            snapshot_mode="no_data",
-            setup=ITEMS
-            + """
-            CREATE PUBLICATION dbz_publication FOR ALL TABLES;
-            SELECT pg_create_logical_replication_slot('convert', 'test_decoding');""",
-            rows=2,
+    def prepare_conversion(self, name, setup):
+        """Creates a slot of another plug-in, and returns the arguments that convert it."""
+        slot = f"SELECT pg_create_logical_replication_slot('{name}', 'test_decoding');"
+        self.prepare(name, snapshot_mode="no_data", setup=setup + slot, rows=2)
+        del self.config["plugin.name"]
+        path = os.path.join(self.directory, f"{name}.json")
+        with open(path, "w") as file:
+            json.dump({"name": name, "config": self.config}, file)
+        return "connect", "convert-slot", path, "--timeout-ms", "1"
+
+    def test_convert_slot_keeps_the_name_and_the_position_of_a_slot_of_another_plug_in(self):
+        command = self.prepare_conversion("convert", ITEMS + "CREATE PUBLICATION dbz_publication FOR ALL TABLES;")
+        self.start()
+        self.wait_for_status("uses test_decoding", "martlet connect convert-slot")
+        for _ in range(2):
+            self.assertIn("uses pgoutput", run(*command).stdout)
+        self.worker.request("POST", f"/connectors/{self.name}/restart?includeTasks=true")
+        self.assert_converges()
+
+    def test_convert_slot_waits_for_the_changes_that_are_older_than_the_publication(self):
+        command = self.prepare_conversion("pending", ITEMS)
+        refused = run(*command, check=False)
+        self.assertIn("changes from before the publication", refused.stdout)
+        self.assertEqual((refused.returncode, self.slot("plugin")), (1, "test_decoding"))
+        self.sql("SELECT pg_logical_slot_get_changes('pending', NULL, NULL); INSERT INTO items VALUES (3)")
+        run(*command)
+        self.start()
+        self.wait(lambda: self.replayed() == {3: 0}, "the change after the slot's position")
+
+    def test_convert_slot_completes_a_conversion_that_was_interrupted_after_it_dropped_the_slot(self):
+        command = self.prepare_conversion("halfway", ITEMS + "CREATE PUBLICATION dbz_publication FOR ALL TABLES;")
+        self.sql("""SELECT pg_copy_logical_replication_slot('halfway', 'halfway_converting', false, 'pgoutput');
+            SELECT pg_drop_replication_slot('halfway')""")
+        run(*command)
+        self.assertEqual(
+            self.sql("SELECT slot_name FROM pg_replication_slots WHERE database = 'halfway'"), [["halfway"]]
         )
         self.start()
-        self.wait_for_status(
-            "uses test_decoding", "pg_copy_logical_replication_slot('convert', 'NEW', false, 'pgoutput')"
-        )
-        self.sql("SELECT pg_copy_logical_replication_slot('convert', 'copy', false, 'pgoutput')")
-        self.worker.create(self.name, {**self.config, "slot.name": "copy"})
         self.assert_converges()
+
+    def test_convert_slot_creates_no_publication_that_would_block_updates_of_a_table(self):
+        command = self.prepare_conversion("blocking", ITEMS + "CREATE TABLE bare (n int);")
+        self.assertIn("no replica identity: public.bare", run(*command, check=False).stderr)
+        self.sql("UPDATE bare SET n = 1")
 
     def test_a_change_made_while_the_publication_did_not_exist_fails_the_task_with_a_remedy(self):
         self.prepare("unpublished")

@@ -9,7 +9,7 @@ internal import ToolKit
 
 /// The subcommands that read connector files. They accept the same files as `connect-standalone`.
 extension ConnectCommand {
-    private struct ConnectorFile {
+    struct ConnectorFile {
         let name: String
         /// The settings, including the name.
         let settings: JobSettings

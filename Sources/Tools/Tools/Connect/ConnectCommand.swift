@@ -10,7 +10,8 @@ package struct ConnectCommand: Tool {
         "List, apply, pause and inspect connectors, and replay dead letters."
     package static let synopsis =
         "(list | status NAME | apply FILE... | dry-run FILE | pause NAME | resume NAME | stop NAME | restart NAME | "
-        + "delete NAME | offsets get/alter/reset NAME [FILE] | plugins [CLASS] | replay NAME)"
+        + "delete NAME | offsets get/alter/reset NAME [FILE] | plugins [CLASS] | replay NAME | "
+        + "convert-slot FILE)"
     package static let scripts: [String] = []
     package static let maxPositionals = Int.max
     package static let helpExitCode = ExitCode.success
@@ -96,6 +97,7 @@ package struct ConnectCommand: Tool {
             try await offsets(operands[0], of: operands[1], file: operands.dropFirst(2).first)
         case ("plugins", 0): try await listPlugins()
         case ("plugins", 1): try await describePlugin(operands[0])
+        case ("convert-slot", 1): try await convertSlot(file: operands[0])
         case ("replay", 1): return try await replay(operands[0])
         default:
             let form = Self.synopsis.dropFirst().dropLast().split(separator: " | ").first {

@@ -1,0 +1,139 @@
+internal import ConnectAPI
+internal import ConnectDatabase
+internal import SQLClient
+
+/// The conversion of a replication slot from another plug-in, such as Debezium's default `decoderbufs`, to `pgoutput`.
+/// The slot keeps its name and its position (decision 0187). All methods block.
+package final class SlotConversion {
+    package enum Progress: Equatable {
+        /// The slot still has changes from before the publication existed, which pgoutput cannot decode.
+        case waitingForEarlierChanges
+        /// The slot can be converted as soon as its connector has stopped.
+        case waitingForConnectorToStop
+        case converted
+    }
+
+    /// From this version on, pgoutput skips a change that is older than the publication instead of failing.
+    private static let skipsEarlierChangesVersion = 180_000
+
+    private let settings: PostgresSettings
+    private let catalog: PostgresCatalog
+    /// An LSN after which every transaction has begun with the publication in place.
+    private var barrier: LSN?
+
+    package var slot: String { settings[PostgresKeys.slot] }
+    /// The name of the copy that preserves the position while the slot is replaced.
+    private var backup: String {
+        // A slot's name has at most 63 characters. The hash keeps the backups of two long names apart.
+        let hash = slot.utf8.reduce(UInt32(0)) { $0 &* 31 &+ UInt32($1) }
+        return (slot.count <= 52 ? slot : "\(slot.prefix(40))_\(hash)") + "_converting"
+    }
+    private var connection: PostgresConnection { catalog.connection }
+
+    /// Connects to the database of a connector's configuration.
+    package init(properties: [String: String]) throws {
+        var properties = properties
+        properties[PostgresKeys.plugin.name] = nil
+        settings = PostgresSettings(try PostgresKeys.definition.parse(properties))
+        guard settings.problems.isEmpty else { throw ConnectError(settings.problems) }
+        let warnings = TaskWarnings(log: PluginLog { _, _, _ in }, report: { _ in })
+        catalog = try PostgresCatalog(settings, warnings: warnings, cancellation: SQLCancellation())
+    }
+
+    /// Performs the steps that are possible now. Call this method until it returns `converted`. A new instance
+    /// continues an interrupted conversion.
+    package func advance() throws -> Progress {
+        guard let original = try ReplicationSlot(slot, catalog: catalog) else {
+            guard try ReplicationSlot(backup, catalog: catalog) != nil else {
+                throw ConnectError(
+                    .failed, "The replication slot \(slot) does not exist.",
+                    remedy:
+                        "Check slot.name and the database's address. A new connector needs no conversion."
+                )
+            }
+            return try restoreFromBackup()
+        }
+        try original.checkBelongsToDatabase()
+        if let leftover = try ReplicationSlot(backup, catalog: catalog) {
+            guard leftover.confirmed == original.confirmed else {
+                throw ConnectError(
+                    .failed,
+                    "An interrupted conversion has left the slot \(backup) at another position than \(slot).",
+                    remedy:
+                        "If \(slot) has been created again since then, drop \(slot). Otherwise, drop \(backup). "
+                        + "Then run the command again.")
+            }
+            try drop(backup)
+        }
+        guard original.plugin != "pgoutput" else { return .converted }
+        let barrier = try barrier ?? preparePublication()
+        self.barrier = barrier
+        guard try canDecode(original, upTo: barrier) else { return .waitingForEarlierChanges }
+        guard original.activeProcess == nil else { return .waitingForConnectorToStop }
+        try copy(slot, to: backup)
+        do {
+            try drop(slot)
+        } catch let error as SQLError where error.kind == .transient {
+            // The connector has started again since the check.
+            try drop(backup)
+            return .waitingForConnectorToStop
+        }
+        return try restoreFromBackup()
+    }
+
+    /// Creates the publication as the connector would, and returns the barrier.
+    private func preparePublication() throws -> LSN {
+        let setup = ReplicationSetup(catalog: catalog)
+        try setup.checkPublicationKeepsTablesWritable()
+        try setup.preparePublication(isResuming: false)
+        // Creating a slot waits for all running transactions, whose changes may be older than the publication.
+        let query: SQLStatement =
+            "SELECT lsn FROM pg_create_logical_replication_slot(\(backup), 'pgoutput', true)"
+        let lsn = try connection.row(query, count: 1)[0].lsn
+        try drop(backup)
+        guard let lsn else { throw PostgresConnection.unexpectedResult }
+        return lsn
+    }
+
+    /// Returns true if pgoutput can decode all changes that the slot has not confirmed.
+    private func canDecode(_ original: ReplicationSlot, upTo barrier: LSN) throws -> Bool {
+        if original.confirmed ?? .zero >= barrier { return true }
+        guard connection.serverVersion < Self.skipsEarlierChangesVersion else { return false }
+        try copy(slot, to: backup, isTemporary: true)
+        let publication = SQLProduct.postgres.quoted(settings[PostgresKeys.publication])
+        do {
+            try connection.execute(
+                """
+                SELECT count(*) FROM pg_logical_slot_peek_binary_changes(\(backup), \(barrier.description)::pg_lsn,
+                    NULL, 'proto_version', '1', 'publication_names', \(publication))
+                """)
+        } catch {
+            // A `where` clause on this typed error crashes the Swift 6.3 compiler.
+            guard error.sqlState == CaptureSession.undefinedObjectState else { throw error }
+            // The server drops a temporary slot after an error.
+            return false
+        }
+        try drop(backup)
+        return true
+    }
+
+    private func restoreFromBackup() throws -> Progress {
+        try copy(backup, to: slot)
+        try drop(backup)
+        return .converted
+    }
+
+    private func copy(_ source: String, to target: String, isTemporary: Bool = false) throws {
+        try connection.execute(
+            "SELECT pg_copy_logical_replication_slot(\(source), \(target), \(sql: "\(isTemporary)"), 'pgoutput')"
+        )
+    }
+
+    private func drop(_ name: String) throws {
+        try connection.execute(
+            """
+            SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots
+            WHERE slot_name = \(name) AND database = current_database()
+            """)
+    }
+}
