@@ -123,6 +123,28 @@ class ChangeEvents(SinkTestCase):
         self.assert_target("SELECT id FROM items ORDER BY id", [["1"], ["2"], ["3"]])
         self.wait_for_status("delete.enabled=true", "truncate.enabled=true", name="ignoring-sink")
 
+    def test_each_plug_in_that_replaces_null_with_a_default_warns_until_its_setting_is_set(self):
+        setup = "CREATE TABLE items (id int PRIMARY KEY, rank int DEFAULT 7);"
+        self.prepare_pipeline(
+            "nulls",
+            setup,
+            transforms="flat,rename",
+            transforms_flat_type="io.debezium.transforms.ExtractNewRecordState",
+            transforms_rename_type="ReplaceField$Value",
+        )
+        self.start_streaming()
+        settings = ["transforms.rename.replace.null.with.default", "value.converter.replace.null.with.default"]
+        for key, setting in enumerate(settings):
+            self.sql(f"INSERT INTO items VALUES ({key}, NULL)")
+            self.wait_for_status("replaced NULL in the field 'rank'", f"set {setting}=false")
+            self.config[setting] = "false"
+            self.start()
+            self.wait(lambda: "warnings" not in self.status() and self.slot("active") == "t", "the restart")
+        self.sql("INSERT INTO items VALUES (2, NULL)")
+        self.start_sink()
+        self.wait_for_status("The worker's value converter has replaced NULL", name="nulls-sink")
+        self.assertNotIn("warnings", self.status())
+
     def test_sink_warns_that_it_cannot_apply_a_tombstone_if_the_key_comes_from_the_value(self):
         self.prepare_pipeline("flattened", rows=2, transforms="t", transforms_t_type="ExtractNewRecordState")
         self.start_streaming()

@@ -39,7 +39,7 @@ class Settings(CaptureTestCase):
         self.start_streaming()
         self.assert_converges()
         self.wait_for_status(
-            "table.whitelist is ignored", "signal.enabled.channels is ignored", "version is not masked"
+            "table.whitelist has no effect", "signal.enabled.channels has no effect", "version is not masked"
         )
 
     def test_validation_reports_each_setting_without_effect(self):
@@ -49,7 +49,7 @@ class Settings(CaptureTestCase):
             json.dump({"name": "tuned", "config": self.config}, file)
         report = run("connect", "dry-run", path, "--url", self.worker.url).stdout
         for name in ("max.queue.size", "snapshot.delay.ms", "driver.socketTimeout"):
-            self.assertIn(f"Warning: The setting {name} is ignored", report)
+            self.assertIn(f"Warning: The setting {name} has no effect", report)
         self.assertNotIn("database.", report)
 
     def test_filters_that_match_nothing_are_a_warning_until_a_table_matches(self):

@@ -83,6 +83,13 @@ class SQLConnectorFixture:
 class Scenarios(SQLConnectorFixture):
     """The tests that every database must pass. A subclass sets `database` and the names of some types."""
 
+    def test_sql_sink_warns_when_it_writes_the_default_of_a_field_instead_of_null(self):
+        self.produce("defaults", (None, struct([*KEY, field("rank", "int32", default=7)], 1, None)))
+        converter = {"value.converter": "JsonConverter", "value.converter.replace.null.with.default": "false"}
+        self.sink("defaults", auto_create="true", **converter)
+        self.assert_rows("SELECT * FROM defaults", [[1, 7]])
+        self.wait_for_status("defaults", "The sink has replaced NULL", "set replace.null.with.default=false")
+
     def test_sql_sink_applies_mixed_changes_to_a_table_in_record_order(self):
         wider = [*ROW, field("rank", "int64", False, default=7)]
         key = [struct(KEY, n) for n in range(5)]

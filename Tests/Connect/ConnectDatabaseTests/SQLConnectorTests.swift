@@ -200,20 +200,25 @@ private func sinkSettings(_ properties: [String: String]) throws -> SinkSettings
         #expect(context.warnings.isEmpty)
     }
 
-    @Test func `the sink names each setting that replaces NULL without having been chosen`() throws
-    {
-        let (sink, converter) = (
-            "replace.null.with.default", "value.converter.replace.null.with.default"
-        )
-        let worker = ["value.converter": "JsonConverter", converter: "false"]
-        let cases: [(properties: [String: String], expected: [String])] = [
-            ([:], [sink]), ([sink: "true"], []),
-            (["value.converter": "JsonConverter"], [converter, sink]),
-            (["value.converter": "AvroConverter", sink: "false"], []),
+    @Test func `the SQL connectors warn of exactly the settings that have no effect`() {
+        let cases: [(descriptor: PluginDescriptor, effective: [String: String], ignored: [String: String])] = [
+            (
+                SQLSourceConnector.descriptor,
+                ["mode": "incrementing", "incrementing.column.name": "id", "connection.sslmode": "require"],
+                ["timestamp.column.name": "at", "catalog.pattern": "a", "poll.linger.ms": "1", "reporter.x": "a"]
+            ),
+            (SQLSinkConnector.descriptor, ["date.timezone": "UTC"], ["pk.fields": "id", "pk.mod": "kafka"]),
+            (
+                DebeziumSinkConnector.descriptor,
+                ["hibernate.connection.sslmode": "require", "table.name.format": "t", "column.naming.strategy": ""],
+                ["hibernate.show_sql": "true", "connection.pool.max_size": "2", "use.reduction.buffer": "true"]
+            ),
         ]
-        for (properties, expected) in cases {
-            #expect(
-                try sinkSettings(properties).implicitNullReplacements(worker: worker) == expected)
+        for (descriptor, effective, ignored) in cases {
+            var properties = effective.merging(ignored) { first, _ in first }
+            properties["connection.url"] = "jdbc:postgresql://host/shop"
+            let warnings = descriptor.warnings(about: properties, prefix: "", others: [])
+            #expect(warnings.map(\.name) == ignored.keys.sorted())
         }
     }
 

@@ -5,6 +5,10 @@ public struct SettingUsage: Sendable {
     public struct Rule: Sendable {
         let names: [String]
         let reason: String
+        /// True if the plug-in lacks the settings. A prefix in such a rule omits the settings that the plug-in reads.
+        var isUnsupported = false
+        /// The value that requests the behaviour that the plug-in has anyway.
+        var harmlessValue: String?
         let applies: @Sendable (Config) -> Bool
 
         /// Returns a rule for settings that have no effect unless `isMet` returns true.
@@ -17,14 +21,18 @@ public struct SettingUsage: Sendable {
         }
 
         /// Returns a rule for settings of the Java plug-in that are not implemented. `reason` is a complete sentence.
-        public static func unsupported(_ names: String..., reason: String) -> Rule {
-            Rule(names: names, reason: reason) { _ in true }
+        ///
+        /// - Parameter value: A value that causes no warning, because the plug-in always behaves accordingly.
+        public static func unsupported(_ names: String..., unless value: String? = nil, reason: String) -> Rule {
+            Rule(names: names, reason: reason, isUnsupported: true, harmlessValue: value) { _ in true }
         }
     }
 
     /// The settings that the plug-in reads although its `ConfigDefinition` does not list them.
     public var unlisted: [String]
     public var rules: [Rule]
+    /// Returns further settings that the plug-in reads, and whose names depend on the values of other settings.
+    public var derivedNames: @Sendable ([String: String]) -> [String] = { _ in [] }
 
     public init(unlisted: [String] = [], rules: [Rule] = []) {
         (self.unlisted, self.rules) = (unlisted, rules)
@@ -66,18 +74,22 @@ extension PluginDescriptor {
     {
         guard let usage else { return [] }
         let entries = config.entries
-        let known = entries.map(\.name) + usage.unlisted + others
+        let known = entries.map(\.name) + usage.unlisted + usage.derivedNames(properties) + others
         // Validation reports invalid settings as errors, and the rules need parsed settings.
         let rules =
             config.validate(properties).isEmpty
             ? usage.rules.filter { $0.applies(Config(validated: properties, by: config)) } : []
         return properties.sorted(by: <).compactMap { name, value in
-            if let rule = rules.first(where: { SettingUsage.matches(name, $0.names) }) {
-                let defaultText = entries.first { $0.name == name }?.defaultText
+            let isKnown = SettingUsage.matches(name, known)
+            let rule = rules.first {
+                $0.isUnsupported && isKnown ? $0.names.contains(name) : SettingUsage.matches(name, $0.names)
+            }
+            if let rule {
+                let defaultText = rule.harmlessValue ?? entries.first { $0.name == name }?.defaultText
                 return value.trimmedAsInJava.lowercased() == defaultText?.lowercased()
                     ? nil : SettingWarning(prefix + name, reason: rule.reason)
             }
-            guard !SettingUsage.matches(name, known) else { return nil }
+            guard !isKnown else { return nil }
             return SettingWarning(
                 unknown: name, among: known.filter { !$0.hasSuffix(".") }, prefix: prefix)
         }

@@ -136,7 +136,9 @@ public struct Struct: Hashable, Sendable {
 
     /// Returns the value of one of the schema's fields, or the field's default if the value is null.
     public func valueOrDefault(_ field: Field) -> Value {
-        values[field.index].isNull ? field.schema.defaultValue : values[field.index]
+        guard values[field.index].isNull else { return values[field.index] }
+        NullReplacementRecorder.recordReplacement(in: field, of: schema)
+        return field.schema.defaultValue
     }
 
     /// Sets a field. Throws if the schema has no such field or the value is invalid for the field.

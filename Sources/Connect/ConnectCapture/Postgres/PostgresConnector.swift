@@ -13,7 +13,7 @@ final class PostgresConnector: SourceConnector {
     static let descriptor = PluginDescriptor(
         className: "io.debezium.connector.postgresql.PostgresConnector",
         summary: "Captures the rows and changes of a PostgreSQL database.",
-        config: PostgresKeys.definition)
+        config: PostgresKeys.definition, usage: PostgresKeys.usage)
     static let taskClassName = "io.debezium.connector.postgresql.PostgresConnectorTask"
 
     private let config: Config

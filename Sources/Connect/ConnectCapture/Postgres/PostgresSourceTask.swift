@@ -43,9 +43,6 @@ final class PostgresSourceTask: SourceTask {
         self.context = context
         writer = EventWriter(settings)
         warnings = TaskWarnings(context)
-        if !settings.warnings.isEmpty {
-            warnings.set("settingsIgnored", settings.warnings.map(\.message).joined(separator: " "))
-        }
         batchSize = settings[Keys.batchSize]
         idleInterval = settings[Keys.idleInterval]
         heartbeatInterval = settings[Keys.heartbeatInterval]

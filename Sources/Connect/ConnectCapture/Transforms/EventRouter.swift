@@ -88,7 +88,10 @@ final class EventRouter: Transformation {
                 Keys.missing, Keys.failsOnMissing, Keys.updates,
                 Keys.expandsJSON, Keys.nulls, Keys.route, Keys.pattern, Keys.replacement,
                 Keys.writesTombstones,
-            ]),
+            ],
+            usage: SettingUsage(rules: [
+                .requires(Keys.nulls.name, if: "table.expand.json.payload is true") { $0[Keys.expandsJSON] }
+            ])),
         .transformation { EventRouter($0) })
 
     private let columns:

@@ -103,7 +103,12 @@ final class ExtractNewRecordState: Transformation {
                 deleteMode, legacyDeleteMode, dropsTombstones, routingField, addedFields,
                 fieldPrefix, addedHeaders,
                 headerPrefix, usesDefaults, dropHeader,
-            ]),
+            ],
+            usage: SettingUsage(rules: [
+                .requires(legacyDeleteMode.name, dropsTombstones.name, if: "delete.tombstone.handling.mode is not set") {
+                    $0.properties[deleteMode.name] == nil
+                }
+            ])),
         .transformation { ExtractNewRecordState($0) })
 
     private let mode: DeleteMode

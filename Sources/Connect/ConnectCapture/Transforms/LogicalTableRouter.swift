@@ -170,7 +170,7 @@ final class LogicalTableRouter: Transformation {
                     topicPattern, topicReplacement, extendsKeys, fieldName, originPattern,
                     originReplacement,
                     schemaNames,
-                ]),
+                ], usage: SettingUsage()),
             .transformation { config throws(ConnectError) in
                 try LogicalTableRouter(config, field: config[fieldName])
             })

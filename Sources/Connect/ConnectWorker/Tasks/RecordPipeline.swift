@@ -34,6 +34,7 @@ final class RecordPipeline {
         let transformation: any Transformation
         let predicate: (any RecordPredicate)?
         let isNegated: Bool
+        let nullSource: NullReplacementWarnings.Source
 
         func applies(to record: ConnectRecord) throws(ConnectError) -> Bool {
             try predicate?.test(record) != isNegated
@@ -55,8 +56,29 @@ final class RecordPipeline {
     /// The limit on the encoded header values of a record. A transform can copy one large field into many headers.
     private static let headerBytesMax = 128 << 20
 
-    private let key: (name: String, converter: any Converter)
-    private let value: (name: String, converter: any Converter)
+    /// The converter of keys or of values.
+    private struct ConverterStep {
+        let name: String
+        let converter: any Converter
+        let nullSource: NullReplacementWarnings.Source
+
+        init(isKey: Bool, _ all: JobSettings, worker: Config, plugins: PluginRegistry) throws(ConnectError) {
+            let setting = isKey ? WorkerSetting.keyConverter : WorkerSetting.valueConverter
+            let (name, settings) = RecordPipeline.converter(setting, all, worker: worker)
+            self.name = name
+            converter = try plugins.makeConverter(name, properties: settings, isKey: isKey)
+            let owner = all[setting.name] == nil ? "The worker's" : "The connector's"
+            nullSource = NullReplacementWarnings.Source(
+                "\(owner) \(isKey ? "key" : "value") converter",
+                try plugins.plugin(named: name, kinds: [.converter]), prefix: setting.name + ".",
+                settings: settings)
+        }
+    }
+
+    /// The receiver of the NULL replacements of each plug-in, or nil if the owner does not report replacements.
+    var nullWarnings: NullReplacementWarnings?
+    private let key: ConverterStep
+    private let value: ConverterStep
     private let header: (name: String, converter: any HeaderConverter)
     private(set) var steps: [Step] = []
 
@@ -73,11 +95,9 @@ final class RecordPipeline {
 
     init(_ config: Config, worker: Config, plugins: PluginRegistry) throws(ConnectError) {
         let all = config.properties
-        var (name, settings) = Self.converter(WorkerSetting.keyConverter, all, worker: worker)
-        key = (name, try plugins.makeConverter(name, properties: settings, isKey: true))
-        (name, settings) = Self.converter(WorkerSetting.valueConverter, all, worker: worker)
-        value = (name, try plugins.makeConverter(name, properties: settings, isKey: false))
-        (name, settings) = Self.converter(WorkerSetting.headerConverter, all, worker: worker)
+        key = try ConverterStep(isKey: true, all, worker: worker, plugins: plugins)
+        value = try ConverterStep(isKey: false, all, worker: worker, plugins: plugins)
+        let (name, settings) = Self.converter(WorkerSetting.headerConverter, all, worker: worker)
         header = (name, try plugins.makeHeaderConverter(name, properties: settings))
         for alias in config[ConnectorSetting.transforms] {
             let own = all.withPrefix("transforms.\(alias).")
@@ -91,7 +111,10 @@ final class RecordPipeline {
                 alias: alias, className: type,
                 transformation: try plugins.makeTransformation(type, properties: own),
                 predicate: predicate,
-                isNegated: own["negate"]?.trimmedAsInJava.lowercased() == "true")
+                isNegated: own["negate"]?.trimmedAsInJava.lowercased() == "true",
+                nullSource: NullReplacementWarnings.Source(
+                    "The transform \(alias)", try plugins.plugin(named: type, kinds: [.transformation]),
+                    prefix: "transforms.\(alias).", settings: own))
             steps.append(step)
         }
     }
@@ -100,6 +123,7 @@ final class RecordPipeline {
     func transform(_ record: consuming ConnectRecord) throws(RecordFailure) -> ConnectRecord? {
         var record = consume record
         for step in steps {
+            defer { nullWarnings?.check(after: step.nullSource) }
             do {
                 guard try step.applies(to: record) else { continue }
                 guard let next = try step.apply(to: record) else { return nil }
@@ -134,7 +158,9 @@ final class RecordPipeline {
             ).map {
                 SharedBytes($0)
             }
+            nullWarnings?.check(after: key.nullSource)
             stage = .valueConverter
+            defer { nullWarnings?.check(after: value.nullSource) }
             encoded.value = try value.converter.encode(
                 record.value, topic: record.topic, headers: record.headers
             ).map {
@@ -173,7 +199,9 @@ final class RecordPipeline {
         }
         do {
             record.key = try key.converter.decode(consumed.key?.array, topic: topic, header: lookUp)
+            nullWarnings?.check(after: key.nullSource)
             stage = .valueConverter
+            defer { nullWarnings?.check(after: value.nullSource) }
             record.value = try value.converter.decode(
                 consumed.value?.array, topic: topic, header: lookUp)
             stage = .headerConverter

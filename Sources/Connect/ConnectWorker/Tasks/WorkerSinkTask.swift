@@ -15,6 +15,7 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
     private let pipeline: RecordPipeline
     private let errors: RecordErrorHandler
     private let commitTimeout: Duration
+    private let nullSource: NullReplacementWarnings.Source
     private var stateMachine: SinkTaskStateMachine
     /// The subscription of `topics.regex`, or nil if the setting `topics` names the topics.
     private var pattern: PatternSubscription?
@@ -26,6 +27,8 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
         let (worker, setup) = (services.worker, services.setup)
         pipeline = try RecordPipeline(setup.config, worker: worker.config, plugins: worker.plugins)
         errors = try RecordErrorHandler(services)
+        nullSource = NullReplacementWarnings.Source(
+            "The sink", setup.plugin, prefix: "", settings: setup.settings.values)
         commitTimeout = worker.config[WorkerSetting.flushTimeout]
         var (settings, batchSize) = try setup.clients.consumer()
         stateMachine = SinkTaskStateMachine(
@@ -43,6 +46,12 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
 
     /// Runs the task until it fails or is interrupted.
     func run(_ type: any SinkConnector.Type, _ config: Config) throws(ConnectError) {
+        let nullWarnings = NullReplacementWarnings(services)
+        pipeline.nullWarnings = nullWarnings
+        try nullWarnings.recorder.record { () throws(ConnectError) in try performSteps(type, config) }
+    }
+
+    private func performSteps(_ type: any SinkConnector.Type, _ config: Config) throws(ConnectError) {
         defer { consumer.close(within: .seconds(1)) }
         let task = try type.makeTask(config: config, context: self)
         defer { task.stop() }
@@ -236,6 +245,7 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
 
     private func putRecords(_ records: [SinkRecord], _ task: any SinkTask) throws(ConnectError) {
         let start = services.uptime
+        defer { pipeline.nullWarnings?.check(after: nullSource) }
         do { try task.put(records) } catch {
             if error.isRetriable { services.countRetry(after: error) }
             throw error

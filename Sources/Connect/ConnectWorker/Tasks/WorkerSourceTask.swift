@@ -60,6 +60,12 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
 
     /// Runs the task until it fails or is interrupted.
     func run(_ type: any SourceConnector.Type, _ config: Config) throws(ConnectError) {
+        let nullWarnings = NullReplacementWarnings(services)
+        pipeline.nullWarnings = nullWarnings
+        try nullWarnings.recorder.record { () throws(ConnectError) in try performSteps(type, config) }
+    }
+
+    private func performSteps(_ type: any SourceConnector.Type, _ config: Config) throws(ConnectError) {
         defer {
             task.take()?.stop()
             producer.close()

@@ -7,7 +7,7 @@ internal import ConnectAPI
 enum Debezium1Settings {
     private typealias Keys = PostgresKeys
 
-    static let serverName = "database.server.name"
+    private static let serverName = "database.server.name"
     private static let truncates = "truncate.handling.mode"
     private static let sanitizes = "sanitize.field.names"
     private static let renamed = [
@@ -46,17 +46,18 @@ enum Debezium1Settings {
         return result
     }
 
-    /// Returns a warning for each setting of Debezium 1.x that has no effect in a later configuration.
-    static func warnings(for properties: [String: String]) -> [ConfigProblem] {
-        guard properties[Keys.topicPrefix.name] != nil else { return [] }
-        let successors = renamed.merging([
-            truncates: Keys.skippedOperations.name, sanitizes: Keys.fieldNames.name,
-        ]) { first, _ in first }
-        return successors.sorted(by: <).filter {
-            properties[$0.key] != nil && properties[$0.value] == nil
-        }.map {
-            ConfigProblem(
-                $0, "The setting \($0) is ignored, as in Debezium 2.0 and later. Use \($1).")
+    /// The current name of each setting of Debezium 1.x.
+    private static let successors = renamed.merging([
+        truncates: Keys.skippedOperations.name, sanitizes: Keys.fieldNames.name,
+        serverName: Keys.topicPrefix.name,
+    ]) { first, _ in first }
+
+    static let names = successors.keys.sorted()
+
+    /// The rules that report the settings of Debezium 1.x in a configuration for a later version.
+    static let rules: [SettingUsage.Rule] = successors.sorted(by: <).map { earlier, current in
+        .requires(earlier, if: "topic.prefix is not set, because Debezium 2.0 has replaced it with \(current)") {
+            $0.properties[Keys.topicPrefix.name] == nil
         }
     }
 }

@@ -25,73 +25,6 @@ final class PostgresSettings {
         case truncate(length: Int)
     }
 
-    /// The settings of Debezium that change events or protect data, and that this connector cannot honour.
-    private static let unsupported: KeyValuePairs<String, [String]> = [
-        "converters": [], "driver.ssl*": [],
-        "database.sslfactory": ["org.postgresql.ssl.NonValidatingFactory"],
-        "snapshot.query.mode": ["select_all"], "source.struct.version": ["v2"],
-        "transaction.topic": ["${database.server.name}.transaction"],
-        "sourceinfo.struct.maker": [
-            "io.debezium.connector.postgresql.PostgresSourceInfoStructMaker"
-        ],
-        "topic.naming.strategy": ["io.debezium.schema.SchemaTopicNamingStrategy"],
-        "transaction.metadata.factory": [
-            "io.debezium.pipeline.txmetadata.DefaultTransactionMetadataFactory"
-        ],
-    ]
-    /// Debezium's settings for unimplemented features that do not affect rows. A value other than `off` is a warning.
-    private static let ignored: KeyValuePairs<String, (off: String, effect: String)> = [
-        "signal.enabled.channels": (
-            "source", "The connector reads signals only from signal.data.collection."
-        ),
-        "notification.enabled.channels": (
-            "", "The task's status shows the progress of snapshots instead."
-        ),
-        "event.processing.failure.handling.mode": ("fail", "The connector never skips an event."),
-        "include.schema.comments": ("false", "Schemas have no column comments."),
-        "xmin.fetch.interval.ms": ("0", "The field source.xmin is always null."),
-        "openlineage.integration.enabled": ("false", "The connector emits no OpenLineage events."),
-        "guardrail.collections.max": ("0", "The connector does not limit the number of tables."),
-        "snapshot.delay.ms": ("0", "A snapshot starts immediately."),
-        "streaming.delay.ms": ("0", "Streaming starts immediately after a snapshot."),
-        "table.ignore.builtin": ("true", "The connector never captures system tables."),
-    ]
-    /// Debezium's settings that do not affect events, grouped by the reason why this connector ignores them.
-    /// Only validation reports these settings. A name that ends with a dot is a prefix.
-    private static let tuning: KeyValuePairs<String, [String]> = [
-        "The connector has no queue, and max.batch.size limits its memory.": [
-            "max.queue.size", "max.queue.size.in.bytes", "poll.interval.ms", "query.fetch.size",
-            "snapshot.fetch.size", "topic.cache.size", "memory.management.",
-            "signal.poll.interval.ms",
-        ],
-        "A snapshot reads the tables in name order, in one repeatable-read transaction with shared locks.":
-            [
-                "snapshot.max.threads", "snapshot.max.threads.multiplier",
-                "legacy.snapshot.max.threads",
-                "snapshot.isolation.mode", "snapshot.locking.mode", "snapshot.lock.timeout.ms",
-                "snapshot.tables.order.by.row.count", "snapshot.mode.", "snapshot.locking.mode.",
-                "snapshot.query.mode.",
-            ],
-        "The connector never writes to the signal table.": [
-            "incremental.snapshot.watermarking.strategy", "read.only",
-        ],
-        "The connector retries with the worker's backoff, up to errors.max.retries times.": [
-            "slot.max.retries", "slot.retry.delay.ms", "retriable.restart.connector.wait.ms",
-            "lsn.flush.timeout.", "connection.validation.timeout.ms",
-            "executor.shutdown.timeout.ms",
-        ],
-        "The connector has no JMX metrics.": ["custom.metric.tags", "statistics.metrics.enabled"],
-        "The connector reads a table's schema whenever the server reports a change of the table.": [
-            "schema.refresh.mode", "schema.history.", "include.schema.changes",
-        ],
-        "The connector does not use the JDBC driver.": ["driver.", "database."],
-        "The connector lacks this feature of Debezium.": [
-            "internal.", "signal.kafka.", "signal.consumer.", "notification.sink.",
-            "openlineage.integration.",
-            "guardrail.", "custom.sanitize.pattern",
-        ],
-    ]
-
     let config: Config
     let columns: NameFilter
     let messagePrefixes: NameFilter
@@ -102,8 +35,6 @@ final class PostgresSettings {
     private(set) var redactions: [(columns: NamePatterns, redaction: Redaction)] = []
     private(set) var replicaIdentities: [(tables: NamePatterns, identity: String)] = []
     private(set) var reselection: ReselectSettings?
-    /// A warning for each setting that requests a feature that the connector lacks.
-    let warnings: [ConfigProblem]
     /// The invalid settings. A task starts only if this list is empty.
     private(set) var problems: [ConfigProblem] = []
 
@@ -114,13 +45,6 @@ final class PostgresSettings {
             problems = Keys.definition.validate(translated)
         }
         self.config = config
-        warnings =
-            Debezium1Settings.warnings(for: original.properties)
-            + Self.ignored.compactMap { name, rule in
-                let value = original.properties[name]?.trimmedAsInJava.lowercased() ?? rule.off
-                return value == rule.off
-                    ? nil : ConfigProblem(name, "The setting \(name) is ignored. \(rule.effect)")
-            }
         schemas = NameFilter(
             include: config[Keys.schemasIncluded], exclude: config[Keys.schemasExcluded])
         tables = NameFilter(
@@ -130,7 +54,7 @@ final class PostgresSettings {
         messagePrefixes = NameFilter(
             include: config[Keys.prefixesIncluded], exclude: config[Keys.prefixesExcluded])
         signalTable = config[Keys.signalTable]
-        problems += config.problems(unsupported: Self.unsupported)
+        problems += config.problems(unsupported: Keys.rejected)
         if problems.isEmpty, config[Keys.topicPrefix].isEmpty {
             problems.append(
                 ConfigProblem(Keys.topicPrefix.name, "The setting topic.prefix is required."))
@@ -143,20 +67,6 @@ final class PostgresSettings {
                     ConfigProblem(name, "The setting \(name) is invalid. \(error.reason)"))
             }
         }
-    }
-
-    /// A warning for each setting that has no effect, including the settings that only tune Debezium.
-    var ignoredSettings: [ConfigProblem] {
-        let handled =
-            Keys.definition.entries.map(\.name) + Self.ignored.map(\.key)
-            + Self.unsupported.map(\.key) + [Debezium1Settings.serverName]
-        return warnings
-            + Set(config.properties.keys).subtracting(handled).sorted().compactMap { name in
-                let rule = Self.tuning.first { _, names in
-                    names.contains { $0.hasSuffix(".") ? name.hasPrefix($0) : name == $0 }
-                }
-                return rule.map { ConfigProblem(name, "The setting \(name) is ignored. \($0.key)") }
-            }
     }
 
     subscript<Parsed>(key: ConfigKey<Parsed>) -> Parsed { config[key] }

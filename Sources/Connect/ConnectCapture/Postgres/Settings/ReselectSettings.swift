@@ -11,6 +11,15 @@ struct ReselectSettings {
     /// Whether the task fails if the values cannot be read.
     let isRequired: Bool
 
+    /// Returns the names of the processor's settings that the connector reads. These names contain the alias.
+    static func processorSettingNames(in properties: [String: String]) -> [String] {
+        guard let alias = properties[name]?.trimmedAsInJava else { return [] }
+        return [
+            "type", "reselect.unavailable.values", "reselect.columns.include.list",
+            "reselect.columns.exclude.list", "reselect.error.handling.mode",
+        ].flatMap { ["\(name).\(alias).\($0)", "\(alias).\($0)"] }
+    }
+
     /// Reads the settings of the processor `alias`. Returns nil if `reselect.unavailable.values` is false.
     init?(alias: String, properties: [String: String]) throws(InvalidValue) {
         // The prefix `post.processors.` is optional, because Debezium added it only in version 3.2.

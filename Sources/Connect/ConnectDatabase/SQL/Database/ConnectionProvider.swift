@@ -36,17 +36,12 @@ final class ConnectionProvider {
 }
 
 extension TaskWarnings {
-    /// Reports the settings and URL parameters that are accepted for compatibility but have no effect.
-    func reportIgnored(settings names: [String], address: SQLAddress) {
-        let lists = [
-            ("settingsIgnored", "settings", names),
-            ("urlParametersIgnored", "parameters of connection.url", address.ignoredParameters),
-        ]
-        for (event, noun, names) in lists where !names.isEmpty {
-            set(
-                event,
-                "These \(noun) have no effect and can be removed: \(names.joined(separator: ", "))."
-            )
-        }
+    /// Reports the parameters of the JDBC URL that are accepted for compatibility but have no effect.
+    func reportIgnoredParameters(of address: SQLAddress) {
+        guard !address.ignoredParameters.isEmpty else { return }
+        set(
+            "urlParametersIgnored",
+            "These parameters of connection.url have no effect and can be removed: "
+                + "\(address.ignoredParameters.joined(separator: ", ")).")
     }
 }

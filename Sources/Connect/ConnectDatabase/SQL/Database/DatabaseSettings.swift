@@ -66,6 +66,9 @@ struct DatabaseSettings {
         "timestamp.fields.list": [], "sql.complex.types.enable": ["false"], "query.masked": [],
     ]
 
+    /// The settings that the connectors read although `definition` does not list them.
+    static let unlistedNames = ["connection."] + unsupported.map(\.key)
+
     private(set) var address: SQLAddress
     let calendar: DatabaseCalendar
     let connectionAttempts: Int?

@@ -5,7 +5,7 @@ final class DebeziumSinkConnector: SinkConnector {
     static let descriptor = PluginDescriptor(
         className: "io.debezium.connector.jdbc.JdbcSinkConnector", aliases: ["DebeziumJdbcSink"],
         summary: "Applies change events to a PostgreSQL, MariaDB or SQLite database.",
-        config: DebeziumSinkSettings.definition)
+        config: DebeziumSinkSettings.definition, usage: DebeziumSinkSettings.usage)
     static let taskClassName = "io.debezium.connector.jdbc.JdbcSinkConnectorTask"
 
     private let config: Config

@@ -77,11 +77,28 @@ struct DebeziumSinkSettings {
         "connection.provider": ["org.hibernate.c3p0.internal.C3P0ConnectionProvider"],
         "hibernate.default_schema": [], "hibernate.default_catalog": [],
     ]
-    /// The prefixes of the settings that tune Hibernate or apply to other databases and to unsupported types.
-    private static let ignoredPrefixes = [
-        "connection.pool.", "connection.restart.on.errors", "use.reduction.buffer", "hibernate.",
-        "dialect.", "cloud.events.", "column.naming.", "collection.naming.", "openlineage.",
-    ]
+
+    static let usage = SettingUsage(
+        unlisted: ["hibernate.connection.", "table.name.format", "database.time_zone"] + unsupported.map(\.key),
+        rules: [
+            .unsupported(
+                "connection.pool.", "connection.restart.on.errors",
+                reason: "Each task has one connection, which the task reopens after an error."),
+            .unsupported("hibernate.", reason: "The sink does not use Hibernate."),
+            .unsupported("use.reduction.buffer", reason: "The sink applies all records in their order."),
+            .unsupported(
+                "dialect.", "cloud.events.", "column.naming.", "collection.naming.", "openlineage.",
+                reason: "The sink lacks this feature of Debezium."),
+            .requires(keyFields.name, if: "primary.key.mode is record_key or record_value") {
+                [.recordKey, .recordValue].contains($0[keyMode])
+            },
+            .requires("table.name.format", if: "collection.name.format is not set") {
+                $0.properties[tableFormat.name] == nil
+            },
+            .requires("database.time_zone", if: "use.time.zone is not set") {
+                $0.properties[timeZone.name] == nil
+            },
+        ])
 
     let config: Config
     /// True if the sink replaces the dots of a topic name with underscores when it expands `${topic}`.
@@ -96,15 +113,6 @@ struct DebeziumSinkSettings {
             config.properties["collection.naming.strategy"]?.trimmedAsInJava != Self.passthrough
         tableFormat = config.value(Self.tableFormat, deprecatedName: "table.name.format")
         usesSource = tableFormat.contains("${source.")
-    }
-
-    /// The configured settings that have no effect.
-    var ignoredSettings: [String] {
-        config.properties.keys.sorted().filter { name in
-            Self.ignoredPrefixes.contains(where: name.hasPrefix)
-                && !name.hasPrefix("hibernate.connection.")
-                && !name.hasSuffix(".strategy")
-        }
     }
 
     /// These settings, translated to the names and values of `SinkSettings`.

@@ -8,7 +8,7 @@ final class SQLSinkConnector: SinkConnector {
         className: "io.confluent.connect.jdbc.JdbcSinkConnector",
         aliases: ["JdbcSink", "JdbcSinkConnector"],
         summary: "Writes records to a PostgreSQL, MariaDB or SQLite database.",
-        config: SinkSettings.definition)
+        config: SinkSettings.definition, usage: SinkSettings.usage)
     static let taskClassName = "io.confluent.connect.jdbc.sink.JdbcSinkTask"
 
     private let settings: SinkSettings
@@ -47,8 +47,7 @@ final class SQLSinkTask: SinkTask {
         self.context = context
         warnings = TaskWarnings(context)
         connections = ConnectionProvider(settings.database, context: context)
-        warnings.reportIgnored(
-            settings: settings.ignoredSettings, address: settings.database.address)
+        warnings.reportIgnoredParameters(of: settings.database.address)
     }
 
     func put(_ records: [SinkRecord]) throws(ConnectError) {
@@ -63,8 +62,7 @@ final class SQLSinkTask: SinkTask {
                     writer = nil
                 }
                 let writer = TableWriter(
-                    try connections.connect(), settings: settings, warnings: warnings,
-                    workerProperties: context.workerProperties)
+                    try connections.connect(), settings: settings, warnings: warnings)
                 self.writer = writer
                 try write(records, with: writer)
             }

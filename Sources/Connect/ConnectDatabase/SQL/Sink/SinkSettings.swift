@@ -78,6 +78,17 @@ struct SinkSettings {
             stringColumn, hidesDatabaseMessages,
         ]
 
+    static let usage = SettingUsage(
+        unlisted: DatabaseSettings.unlistedNames,
+        rules: [
+            .unsupported("mssql.use.merge.holdlock", reason: "It applies only to SQL Server."),
+            .unsupported(
+                "timestamp.precision.mode",
+                reason: "It applies only to timestamp.fields.list, which the sink does not support."),
+            .requires(keyFields.name, if: "pk.mode is not none") { $0[keyMode] != .noKey },
+            .requires(placeholder.name, if: "insert.mode is upsert or update") { $0[insertMode] != .insert },
+        ])
+
     let config: Config
     let database: DatabaseSettings
     /// The original settings, if the connector is configured as Debezium's sink.
@@ -97,25 +108,6 @@ struct SinkSettings {
         ValueEncoder(
             calendar: database.calendar, isDebeziumSink: debezium != nil,
             shiftsDates: self[Self.dateTimeZone] == .database)
-    }
-
-    /// The configured settings that have no effect. They apply to SQL Server, or to a setting that is rejected.
-    var ignoredSettings: [String] {
-        debezium?.ignoredSettings
-            ?? ["mssql.use.merge.holdlock", "timestamp.precision.mode"].filter {
-                config.properties[$0] != nil
-            }
-    }
-
-    /// Returns the settings that replace NULL with a field's default although the user has not chosen their values.
-    func implicitNullReplacements(worker: [String: String]) -> [String] {
-        let own = (debezium?.config ?? config).properties
-        // A connector that names its own converter does not inherit the worker's converter settings.
-        let converter = own["value.converter"] == nil ? worker : own
-        let converterSetting = "value.converter." + Self.usesDefaults.name
-        let usesJSON = converter["value.converter"]?.lowercased().contains("json") == true
-        return (usesJSON && converter[converterSetting] == nil ? [converterSetting] : [])
-            + (config.properties[Self.usesDefaults.name] == nil ? [Self.usesDefaults.name] : [])
     }
 
     /// Returns the name under which the user configures a setting, for use in error messages.

@@ -14,15 +14,9 @@ final class TableWriter {
     private let encoder: ValueEncoder
     private let warnings: TaskWarnings
     private let reader: RowChangeReader
-    /// The settings that replace NULL with a field's default although the user has not chosen their values.
-    private let implicitNullReplacements: [String]
     private var plans: [RecordShape: WritePlan] = [:]
 
-    init(
-        _ connection: any SQLConnection, settings: SinkSettings, warnings: TaskWarnings,
-        workerProperties: [String: String]
-    ) {
-        implicitNullReplacements = settings.implicitNullReplacements(worker: workerProperties)
+    init(_ connection: any SQLConnection, settings: SinkSettings, warnings: TaskWarnings) {
         self.connection = connection
         self.settings = settings
         self.warnings = warnings
@@ -41,21 +35,11 @@ final class TableWriter {
             var rest = rows[...]
             while !rest.isEmpty { rest = rest.dropFirst(try writeNextStatement(of: rest)) }
         }
-        for (plan, row) in rows { warnOfChangedValues(in: row, of: plan) }
+        for (plan, row) in rows { warnOfShiftedDate(in: row, of: plan) }
     }
 
-    /// Warns once for each plan if the default of a setting has changed a value, as it does in Confluent's sink.
-    private func warnOfChangedValues(in row: WritePlan.Row, of plan: WritePlan) {
-        if let index = row.defaultedIndex, !implicitNullReplacements.isEmpty,
-            plan.reportedWarnings.insert("nullReplaced").inserted
-        {
-            warnings.set(
-                "nullReplaced", about: plan.table.description,
-                "The sink wrote the default of \(plan.names(at: [index])) to \(plan.table), although the source may "
-                    + "have NULL. To keep NULL, set \(implicitNullReplacements.joined(separator: " and ")) to false, "
-                    + "and do the same for the source's converter. The value true hides this warning."
-            )
-        }
+    /// Warns once for each plan if the default of `date.timezone` has changed a date, as it does in Confluent's sink.
+    private func warnOfShiftedDate(in row: WritePlan.Row, of plan: WritePlan) {
         if row.hasShiftedDate, settings.config.properties[Keys.dateTimeZone.name] == nil,
             plan.reportedWarnings.insert("dateShifted").inserted
         {

@@ -10,8 +10,6 @@ final class WritePlan {
         var values: [SQLValue] = []
         /// The positions of the parameters that are placeholders for unchanged values.
         var unchanged: [Int] = []
-        /// The position of an optional field whose value is its default, and so may originally have been NULL.
-        var defaultedIndex: Int?
         /// True if `date.timezone` has moved a date to the previous day.
         var hasShiftedDate = false
         let record: SinkRecord
@@ -102,12 +100,12 @@ final class WritePlan {
             var value = field.value(in: record)
             if value.isNull, usesDefaults || !field.schema.isOptional {
                 value = field.schema.defaultValue
+                if field.schema.isOptional, !value.isNull {
+                    NullReplacementRecorder.recordReplacement(inFieldNamed: field.name)
+                }
             }
             guard !field.isKey || !value.isNull else {
                 throw ConnectError(.data, "The field '\(field.name)' of the primary key is null.")
-            }
-            if field.schema.isOptional, !value.isNull, value == field.schema.defaultValue {
-                row.defaultedIndex = row.values.count
             }
             if case .date(let days) = value, target.kind == .date, encoder.movesToPreviousDay(days)
             {

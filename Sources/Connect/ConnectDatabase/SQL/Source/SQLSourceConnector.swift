@@ -7,7 +7,7 @@ final class SQLSourceConnector: SourceConnector {
     static let descriptor = PluginDescriptor(
         className: "io.confluent.connect.jdbc.JdbcSourceConnector",
         summary: "Polls the tables of a PostgreSQL, MariaDB or SQLite database.",
-        config: SourceSettings.definition)
+        config: SourceSettings.definition, usage: SourceSettings.usage)
     static let taskClassName = "io.confluent.connect.jdbc.source.JdbcSourceTask"
 
     private let settings: SourceSettings
@@ -72,8 +72,7 @@ final class SQLSourceTask: SourceTask {
         self.context = context
         warnings = TaskWarnings(context)
         connections = ConnectionProvider(settings.database, context: context)
-        warnings.reportIgnored(
-            settings: settings.ignoredSettings, address: settings.database.address)
+        warnings.reportIgnoredParameters(of: settings.database.address)
     }
 
     func poll() throws(ConnectError) -> [SourceRecord] {

@@ -137,6 +137,35 @@ struct SourceSettings {
             mapsPrecision, granularity, includesUnknownTypes,
         ]
 
+    static let usage = SettingUsage(
+        unlisted: DatabaseSettings.unlistedNames,
+        rules: [
+            .unsupported(
+                "poll.linger.ms", "table.monitoring.startup.polling.limit.ms",
+                reason: "It only tunes the threads of the Java connector."),
+            .requires(
+                namesExcluded.name, excluded.name, schemaPattern.name, catalogPattern.name,
+                tableTypes.name, discoveryInterval.name, if: "the connector reads tables instead of a query"
+            ) { $0[query].isEmpty },
+            .requires(schemaPattern.name, if: "the database is PostgreSQL") {
+                $0[DatabaseSettings.url].product == .postgres
+            },
+            .requires(catalogPattern.name, if: "the database is MariaDB or MySQL") {
+                $0[DatabaseSettings.url].product == .mariaDB
+            },
+            .requires(numericMapping.name, mapsPrecision.name, if: "the database is not MariaDB or MySQL") {
+                $0[DatabaseSettings.url].product != .mariaDB
+            },
+            .requires(
+                incrementingColumn.name, incrementingMapping.name,
+                if: "mode is incrementing or timestamp+incrementing"
+            ) { $0[mode].usesIncrementing },
+            .requires(
+                timestampColumns.name, timestampMapping.name, initialTimestamp.name, delay.name,
+                if: "mode is timestamp or timestamp+incrementing"
+            ) { $0[mode].usesTimestamp },
+        ])
+
     let config: Config
     let database: DatabaseSettings
 
@@ -146,17 +175,6 @@ struct SourceSettings {
     }
 
     subscript<Parsed>(key: ConfigKey<Parsed>) -> Parsed { config[key] }
-
-    /// The configured settings that have no effect. They either tune Java's threads or do not apply to this database.
-    var ignoredSettings: [String] {
-        var names = ["poll.linger.ms", "table.monitoring.startup.polling.limit.ms"]
-        if database.product != .postgres { names.append(Self.schemaPattern.name) }
-        if database.product != .mariaDB { names.append(Self.catalogPattern.name) }
-        if database.product == .mariaDB {
-            names += [Self.numericMapping.name, Self.mapsPrecision.name]
-        }
-        return names.filter { config.properties[$0]?.isEmpty == false }
-    }
 
     /// As in Confluent's connector, the mapping applies only to the JDBC type NUMERIC, which MariaDB never reports.
     var effectiveNumericMapping: NumericMapping {

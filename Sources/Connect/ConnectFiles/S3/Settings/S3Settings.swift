@@ -89,6 +89,9 @@ enum S3Settings {
     static let decimalFormat = ConfigKey<JSONConverter.DecimalFormat>.choice(
         "json.decimal.format", default: .base64,
         "Whether decimals in JSON are Base64 bytes or numbers.")
+    static let replacesNull = ConfigKey.boolean(
+        "replace.null.with.default", default: true,
+        "Whether objects contain the default of a field instead of NULL, as with Confluent's sink.")
     static let avroCodec = ConfigKey<AvroCodec>.choice(
         "avro.codec", default: .null, "The compression of the blocks in AvroFormat.")
     static let enhancedAvro = AvroOptions.enhancedSupport(default: true)
@@ -177,7 +180,7 @@ enum S3Settings {
         [
             bucket, region, endpoint, usesPathStyle, accessKey, secretKey, encryption, kmsKey, acl,
             partSize, bufferMax,
-            retriesMax, backoff, format, compression, compressionLevel, decimalFormat,
+            retriesMax, backoff, format, compression, compressionLevel, decimalFormat, replacesNull,
             avroCodec, enhancedAvro, AvroOptions.writesMetadata, bytesExtension, bytesSeparator,
             nullBehavior, flushSize, rotateInterval, rotateSchedule, topicsDirectory,
             directoryDelimiter, fileDelimiter,

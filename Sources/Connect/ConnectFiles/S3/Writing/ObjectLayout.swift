@@ -28,15 +28,16 @@ struct ObjectLayout {
         let plainExtension: String
         switch config[S3Settings.format] {
         case .avro:
-            let options = AvroOptions(
+            var options = AvroOptions(
                 writesMetadata: config[AvroOptions.writesMetadata],
                 isEnhanced: config[S3Settings.enhancedAvro])
+            options.keepsNull = !config[S3Settings.replacesNull]
             format = .avro(AvroRecordEncoder(options: options), config[S3Settings.avroCodec])
             (separator, plainExtension) = ([], ".avro")
         case .json:
             format = .json(
                 JSONConverter(
-                    schemasEnabled: false, decimalFormat: config[S3Settings.decimalFormat]))
+                    schemasEnabled: false, decimalFormat: config[S3Settings.decimalFormat], replacesNullWithDefault: config[S3Settings.replacesNull]))
             (separator, plainExtension) = ([UInt8(ascii: "\n")], ".json")
         case .bytes:
             format = .bytes

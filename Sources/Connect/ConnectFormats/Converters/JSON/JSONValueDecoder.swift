@@ -110,6 +110,9 @@ final class JSONValueDecoder {
             }
         }
         let values = try schema.fields.map { field throws(ConnectError) in
+            if replacesNull, case .null = ordered[field.index] {
+                NullReplacementRecorder.recordReplacement(in: field, of: schema)
+            }
             do throws(ConnectError) {
                 return try decodeValue(from: ordered[field.index], field.schema)
             } catch {

@@ -137,6 +137,10 @@ struct JSONValueEncoder {
         writer.ascii("{")
         for index in layout.fields.indices {
             writer.bytes(layout.fields[index].prefix)
+            if replacesNull, contents.values[index].isNull {
+                NullReplacementRecorder.recordReplacement(
+                    in: layout.schema.fields[index], of: layout.schema)
+            }
             do { try write(contents.values[index], layout.fields[index].layout, to: &writer) } catch
             {
                 throw error.inField(layout.schema.fields[index].name)

@@ -36,7 +36,7 @@ package struct AvroOptions: Sendable {
     let writesMetadata: Bool
     let isEnhanced: Bool
     var scrubsNames = false
-    var keepsNull = false
+    package var keepsNull = false
     var allowsOptionalMapKeys = false
 
     package init(writesMetadata: Bool, isEnhanced: Bool) {

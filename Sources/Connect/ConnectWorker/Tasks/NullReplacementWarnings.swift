@@ -1,0 +1,64 @@
+internal import ConnectAPI
+internal import ConnectCore
+
+/// The warnings about plug-ins that have replaced NULL with a field's default, although the user has not chosen this
+/// behaviour (decision 0210). Each plug-in causes at most one warning.
+final class NullReplacementWarnings {
+    /// A plug-in of a task, with the facts that a warning about the plug-in needs.
+    struct Source {
+        /// The words that name the plug-in at the start of a sentence, such as "The value converter".
+        fileprivate let subject: String
+        /// The sentences that tell the user how to keep NULL, or nil if the user has chosen the replacement.
+        fileprivate let remedy: String?
+
+        /// - Parameters:
+        ///   - prefix: The prefix of the plug-in's settings, such as `value.converter.`.
+        ///   - settings: The plug-in's settings without the prefix.
+        init(_ subject: String, _ plugin: Plugin, prefix: String, settings: JobSettings) {
+            self.subject = subject
+            let names = plugin.descriptor.config.entries.map(\.name)
+            guard let setting = Self.nullSettings.first(where: { names.contains($0.name) }) else {
+                remedy = "The plug-in has no setting that keeps NULL."
+                return
+            }
+            remedy =
+                settings[setting.name] != nil
+                ? nil
+                : "To keep NULL, set \(prefix)\(setting.name)=\(setting.keepsNull). "
+                    + "The value \(!setting.keepsNull) hides this warning."
+        }
+
+        /// The settings that control the replacement, each with the value that keeps NULL.
+        private static let nullSettings = [
+            (name: "replace.null.with.default", keepsNull: false),
+            (name: "ignore.default.for.nullables", keepsNull: true),
+        ]
+    }
+
+    let recorder = NullReplacementRecorder()
+    private let onWarning: (_ subject: String, _ warning: String) -> Void
+    private var reportedSubjects: Set<String> = []
+
+    init(onWarning: @escaping (_ subject: String, _ warning: String) -> Void) {
+        self.onWarning = onWarning
+    }
+
+    /// Creates warnings that appear in the log and in the status of a task.
+    convenience init(_ services: PluginServices) {
+        self.init { subject, warning in
+            services.log.warn("nullReplaced", ["warning": warning])
+            services.setWarnings([warning], about: subject)
+        }
+    }
+
+    /// Attributes the replacements since the previous call to `source`. Call this method after each call of a plug-in.
+    func check(after source: Source) {
+        guard let field = recorder.takeFieldName(), let remedy = source.remedy,
+            reportedSubjects.insert(source.subject).inserted
+        else { return }
+        onWarning(
+            source.subject,
+            "\(source.subject) has replaced NULL in the field '\(field.prefix(100))' with the field's default. \(remedy)"
+        )
+    }
+}
