@@ -253,7 +253,7 @@ final class CloudEventsConverter: Converter {
         if case .bytes(let payload) = attribute { return payload }
         // JSON data is parsed again, because a schemaless value has lost the digits of large numbers.
         guard registryURL != nil else {
-            return try JSONConverter.parse(bytes[...])["data"].map { Array($0.text().utf8) }
+            return try JSONConverter.parseJSON(bytes[...])["data"].map { Array($0.text().utf8) }
         }
         guard let payload = attribute.string.flatMap({ SharedBytes(base64: $0) }) else {
             throw ConnectError(

@@ -9,7 +9,7 @@ final class MirrorCheckpointConnector: SourceConnector {
     static let descriptor = PluginDescriptor(
         className: MirrorSetting.packageName + "MirrorCheckpointConnector",
         summary: "Translates the offsets of consumer groups to the mirrored topics.",
-        config: MirrorSetting.checkpoint, usage: ClusterSettings.usage)
+        config: MirrorSetting.checkpoint, usage: ClusterClientSettings.usage)
 
     /// The task setting that lists the task's groups.
     private static let groupsSetting = "task.assigned.groups"

@@ -8,7 +8,7 @@ final class MirrorHeartbeatConnector: SourceConnector {
     static let descriptor = PluginDescriptor(
         className: MirrorSetting.packageName + "MirrorHeartbeatConnector",
         summary: "Writes heartbeats, whose mirrored copies show that replication works.",
-        config: MirrorSetting.heartbeat, usage: ClusterSettings.usage)
+        config: MirrorSetting.heartbeat, usage: ClusterClientSettings.usage)
 
     private static let topic = Identifier(ReplicationPolicy.heartbeatsTopic)
 

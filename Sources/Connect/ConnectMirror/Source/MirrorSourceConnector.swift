@@ -8,7 +8,7 @@ final class MirrorSourceConnector: SourceConnector {
     static let descriptor = PluginDescriptor(
         className: MirrorSetting.packageName + "MirrorSourceConnector",
         summary: "Copies records, topic settings and ACLs from another Kafka cluster.",
-        config: MirrorSetting.source, usage: ClusterSettings.usage)
+        config: MirrorSetting.source, usage: ClusterClientSettings.usage)
 
     /// The task setting that lists the task's source partitions, such as `orders-0,orders-1`.
     static let assignmentSetting = "task.assigned.partitions"

@@ -88,7 +88,7 @@ final class CaptureSession {
     /// Checks everything that can make the stream incomplete without an error, and updates the task's warnings.
     func checkCompleteness(position: inout CapturePosition) throws {
         let coverage = try PublicationCoverage(catalog)
-        try PublicationCheck(catalog: catalog, coverage: coverage).run()
+        try PublicationCheck(catalog: catalog, coverage: coverage).updateWarnings()
         guard settings[PostgresKeys.snapshotMode] != .initialOnly else { return }
         try TableCheck(catalog: catalog, coverage: coverage).run(
             ledger: &position.tables, truncated: decoder.truncatedTables)
@@ -163,7 +163,7 @@ final class CaptureSession {
         waiting limit: Duration
     ) throws -> Step {
         var verdict: ReplayCheck.Verdict?
-        switch try read(stream, waiting: limit) {
+        switch try readReplicationMessage(stream, waiting: limit) {
         case nil: return .idle
         case .keepAlive(let sent, _):
             verdict = replay?.serverReached(sent)
@@ -171,10 +171,10 @@ final class CaptureSession {
             if verdict == .passed { position.commit = max(position.commit ?? .zero, sent) }
         case .data(let lsn):
             var fields = PgOutputReader(message, from: PostgresReplicationStream.payloadStart)
-            switch try fields.byte() {
+            switch try fields.readByte() {
             case "B":
                 verdict = replay?.transactionBegan(
-                    try LastTransaction(lsn: fields.lsn(), time: fields.timestamp()))
+                    try LastTransaction(lsn: fields.readLSN(), time: fields.readTimestamp()))
                 if verdict == .passed { try decodeMessage(at: lsn, position: &position) }
             case "M" where lsn > position.commit ?? .zero:
                 // A message beyond the offset is outside a transaction, and its LSN is the end of its WAL record.
@@ -190,7 +190,7 @@ final class CaptureSession {
         let cause =
             "The server's WAL before the offset \(position.commit ?? .zero) differs from the WAL that the "
             + "connector has read, as after a restore from a disk snapshot"
-        try ReplicationSetup(catalog: catalog).handleGap(cause, &position)
+        try ReplicationSetup(catalog: catalog).handleLostChanges(cause, &position)
         throw ConnectError(.retriable, "\(cause). The connector starts again.")
     }
 

@@ -86,7 +86,7 @@ struct ValueEncoder {
                 ($0.sql + "[]", .text)
             }
         case .map where isDebeziumSink && schema.valueSchema?.kind == .string:
-            return (pick("HSTORE", "JSON", "TEXT"), .text)
+            return (typeNameForDialect("HSTORE", "JSON", "TEXT"), .text)
         case .array, .map, .struct: return nil
         }
     }
