@@ -201,19 +201,36 @@ private func sinkSettings(_ properties: [String: String]) throws -> SinkSettings
     }
 
     @Test func `the SQL connectors warn of exactly the settings that have no effect`() {
-        let cases: [(descriptor: PluginDescriptor, effective: [String: String], ignored: [String: String])] = [
-            (
-                SQLSourceConnector.descriptor,
-                ["mode": "incrementing", "incrementing.column.name": "id", "connection.sslmode": "require"],
-                ["timestamp.column.name": "at", "catalog.pattern": "a", "poll.linger.ms": "1", "reporter.x": "a"]
-            ),
-            (SQLSinkConnector.descriptor, ["date.timezone": "UTC"], ["pk.fields": "id", "pk.mod": "kafka"]),
-            (
-                DebeziumSinkConnector.descriptor,
-                ["hibernate.connection.sslmode": "require", "table.name.format": "t", "column.naming.strategy": ""],
-                ["hibernate.show_sql": "true", "connection.pool.max_size": "2", "use.reduction.buffer": "true"]
-            ),
-        ]
+        let cases:
+            [(descriptor: PluginDescriptor, effective: [String: String], ignored: [String: String])] =
+                [
+                    (
+                        SQLSourceConnector.descriptor,
+                        [
+                            "mode": "incrementing", "incrementing.column.name": "id",
+                            "connection.sslmode": "require",
+                        ],
+                        [
+                            "timestamp.column.name": "at", "catalog.pattern": "a",
+                            "poll.linger.ms": "1", "reporter.x": "a",
+                        ]
+                    ),
+                    (
+                        SQLSinkConnector.descriptor, ["date.timezone": "UTC"],
+                        ["pk.fields": "id", "pk.mod": "kafka"]
+                    ),
+                    (
+                        DebeziumSinkConnector.descriptor,
+                        [
+                            "hibernate.connection.sslmode": "require", "table.name.format": "t",
+                            "column.naming.strategy": "",
+                        ],
+                        [
+                            "hibernate.show_sql": "true", "connection.pool.max_size": "2",
+                            "use.reduction.buffer": "true",
+                        ]
+                    ),
+                ]
         for (descriptor, effective, ignored) in cases {
             var properties = effective.merging(ignored) { first, _ in first }
             properties["connection.url"] = "jdbc:postgresql://host/shop"

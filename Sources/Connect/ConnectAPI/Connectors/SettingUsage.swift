@@ -23,8 +23,12 @@ public struct SettingUsage: Sendable {
         /// Returns a rule for settings of the Java plug-in that are not implemented. `reason` is a complete sentence.
         ///
         /// - Parameter value: A value that causes no warning, because the plug-in always behaves accordingly.
-        public static func unsupported(_ names: String..., unless value: String? = nil, reason: String) -> Rule {
-            Rule(names: names, reason: reason, isUnsupported: true, harmlessValue: value) { _ in true }
+        public static func unsupported(
+            _ names: String..., unless value: String? = nil, reason: String
+        ) -> Rule {
+            Rule(names: names, reason: reason, isUnsupported: true, harmlessValue: value) { _ in
+                true
+            }
         }
     }
 
@@ -82,10 +86,12 @@ extension PluginDescriptor {
         return properties.sorted(by: <).compactMap { name, value in
             let isKnown = SettingUsage.matches(name, known)
             let rule = rules.first {
-                $0.isUnsupported && isKnown ? $0.names.contains(name) : SettingUsage.matches(name, $0.names)
+                $0.isUnsupported && isKnown
+                    ? $0.names.contains(name) : SettingUsage.matches(name, $0.names)
             }
             if let rule {
-                let defaultText = rule.harmlessValue ?? entries.first { $0.name == name }?.defaultText
+                let defaultText =
+                    rule.harmlessValue ?? entries.first { $0.name == name }?.defaultText
                 return value.trimmedAsInJava.lowercased() == defaultText?.lowercased()
                     ? nil : SettingWarning(prefix + name, reason: rule.reason)
             }

@@ -90,7 +90,9 @@ final class EventRouter: Transformation {
                 Keys.writesTombstones,
             ],
             usage: SettingUsage(rules: [
-                .requires(Keys.nulls.name, if: "table.expand.json.payload is true") { $0[Keys.expandsJSON] }
+                .requires(Keys.nulls.name, if: "table.expand.json.payload is true") {
+                    $0[Keys.expandsJSON]
+                }
             ])),
         .transformation { EventRouter($0) })
 

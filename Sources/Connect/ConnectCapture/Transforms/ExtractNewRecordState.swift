@@ -105,7 +105,10 @@ final class ExtractNewRecordState: Transformation {
                 headerPrefix, usesDefaults, dropHeader,
             ],
             usage: SettingUsage(rules: [
-                .requires(legacyDeleteMode.name, dropsTombstones.name, if: "delete.tombstone.handling.mode is not set") {
+                .requires(
+                    legacyDeleteMode.name, dropsTombstones.name,
+                    if: "delete.tombstone.handling.mode is not set"
+                ) {
                     $0.properties[deleteMode.name] == nil
                 }
             ])),

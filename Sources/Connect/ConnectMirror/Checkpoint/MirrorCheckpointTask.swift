@@ -93,7 +93,9 @@ final class MirrorCheckpointTask: SourceTask {
     }
 
     /// Appends a record for each checkpoint that has changed. Returns a warning for each group that cannot be read.
-    private func emitCheckpoints(into records: inout [SourceRecord]) throws(ConnectError) -> [String] {
+    private func emitCheckpoints(into records: inout [SourceRecord]) throws(ConnectError)
+        -> [String]
+    {
         let results = try source.performEach("read group offsets", for: Array(checkpoints.keys)) {
             try await $0.listGroupOffsets($1)
         }

@@ -62,7 +62,9 @@ final class RecordPipeline {
         let converter: any Converter
         let nullSource: NullReplacementWarnings.Source
 
-        init(isKey: Bool, _ all: JobSettings, worker: Config, plugins: PluginRegistry) throws(ConnectError) {
+        init(isKey: Bool, _ all: JobSettings, worker: Config, plugins: PluginRegistry)
+            throws(ConnectError)
+        {
             let setting = isKey ? WorkerSetting.keyConverter : WorkerSetting.valueConverter
             let (name, settings) = RecordPipeline.converter(setting, all, worker: worker)
             self.name = name
@@ -113,7 +115,8 @@ final class RecordPipeline {
                 predicate: predicate,
                 isNegated: own["negate"]?.trimmedAsInJava.lowercased() == "true",
                 nullSource: NullReplacementWarnings.Source(
-                    "The transform \(alias)", try plugins.plugin(named: type, kinds: [.transformation]),
+                    "The transform \(alias)",
+                    try plugins.plugin(named: type, kinds: [.transformation]),
                     prefix: "transforms.\(alias).", settings: own))
             steps.append(step)
         }

@@ -48,10 +48,12 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
     func run(_ type: any SinkConnector.Type, _ config: Config) throws(ConnectError) {
         let nullWarnings = NullReplacementWarnings(services)
         pipeline.nullWarnings = nullWarnings
-        try nullWarnings.recorder.record { () throws(ConnectError) in try performSteps(type, config) }
+        try nullWarnings.recorder.record { () throws(ConnectError) in try performSteps(type, config)
+        }
     }
 
-    private func performSteps(_ type: any SinkConnector.Type, _ config: Config) throws(ConnectError) {
+    private func performSteps(_ type: any SinkConnector.Type, _ config: Config) throws(ConnectError)
+    {
         defer { consumer.close(within: .seconds(1)) }
         let task = try type.makeTask(config: config, context: self)
         defer { task.stop() }

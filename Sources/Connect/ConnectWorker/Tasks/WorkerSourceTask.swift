@@ -62,10 +62,13 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
     func run(_ type: any SourceConnector.Type, _ config: Config) throws(ConnectError) {
         let nullWarnings = NullReplacementWarnings(services)
         pipeline.nullWarnings = nullWarnings
-        try nullWarnings.recorder.record { () throws(ConnectError) in try performSteps(type, config) }
+        try nullWarnings.recorder.record { () throws(ConnectError) in try performSteps(type, config)
+        }
     }
 
-    private func performSteps(_ type: any SourceConnector.Type, _ config: Config) throws(ConnectError) {
+    private func performSteps(_ type: any SourceConnector.Type, _ config: Config)
+        throws(ConnectError)
+    {
         defer {
             task.take()?.stop()
             producer.close()

@@ -56,7 +56,10 @@ enum Debezium1Settings {
 
     /// The rules that report the settings of Debezium 1.x in a configuration for a later version.
     static let rules: [SettingUsage.Rule] = successors.sorted(by: <).map { earlier, current in
-        .requires(earlier, if: "topic.prefix is not set, because Debezium 2.0 has replaced it with \(current)") {
+        .requires(
+            earlier,
+            if: "topic.prefix is not set, because Debezium 2.0 has replaced it with \(current)"
+        ) {
             $0.properties[Keys.topicPrefix.name] == nil
         }
     }

@@ -30,44 +30,75 @@ extension PostgresKeys {
 
     /// The rules for features of Debezium that the connector lacks, and whose absence does not affect rows.
     private static let missingFeatures: [SettingUsage.Rule] = [
-        .unsupported("signal.enabled.channels", unless: "source", reason: "The connector reads signals only from signal.data.collection."),
-        .unsupported("notification.enabled.channels", unless: "", reason: "The task's status shows the progress of snapshots instead."),
-        .unsupported("event.processing.failure.handling.mode", unless: "fail", reason: "The connector never skips an event."),
-        .unsupported("include.schema.comments", unless: "false", reason: "Schemas have no column comments."),
-        .unsupported("xmin.fetch.interval.ms", unless: "0", reason: "The field source.xmin is always null."),
-        .unsupported("openlineage.integration.enabled", unless: "false", reason: "The connector emits no OpenLineage events."),
-        .unsupported("guardrail.collections.max", unless: "0", reason: "The connector does not limit the number of tables."),
-        .unsupported("snapshot.delay.ms", unless: "0", reason: "A snapshot starts immediately."),
-        .unsupported("streaming.delay.ms", unless: "0", reason: "Streaming starts immediately after a snapshot."),
-        .unsupported("table.ignore.builtin", unless: "true", reason: "The connector never captures system tables."),
         .unsupported(
-            "internal.", "signal.kafka.", "signal.consumer.", "notification.sink.", "openlineage.integration.",
-            "guardrail.", "custom.sanitize.pattern", reason: "The connector lacks this feature of Debezium."),
+            "signal.enabled.channels", unless: "source",
+            reason: "The connector reads signals only from signal.data.collection."),
+        .unsupported(
+            "notification.enabled.channels", unless: "",
+            reason: "The task's status shows the progress of snapshots instead."),
+        .unsupported(
+            "event.processing.failure.handling.mode", unless: "fail",
+            reason: "The connector never skips an event."),
+        .unsupported(
+            "include.schema.comments", unless: "false", reason: "Schemas have no column comments."),
+        .unsupported(
+            "xmin.fetch.interval.ms", unless: "0", reason: "The field source.xmin is always null."),
+        .unsupported(
+            "openlineage.integration.enabled", unless: "false",
+            reason: "The connector emits no OpenLineage events."),
+        .unsupported(
+            "guardrail.collections.max", unless: "0",
+            reason: "The connector does not limit the number of tables."),
+        .unsupported("snapshot.delay.ms", unless: "0", reason: "A snapshot starts immediately."),
+        .unsupported(
+            "streaming.delay.ms", unless: "0",
+            reason: "Streaming starts immediately after a snapshot."),
+        .unsupported(
+            "table.ignore.builtin", unless: "true",
+            reason: "The connector never captures system tables."),
+        .unsupported(
+            "internal.", "signal.kafka.", "signal.consumer.", "notification.sink.",
+            "openlineage.integration.",
+            "guardrail.", "custom.sanitize.pattern",
+            reason: "The connector lacks this feature of Debezium."),
     ]
 
     /// The rules for settings that only tune Debezium's implementation, and that do not affect events.
     private static let tuning: [SettingUsage.Rule] = [
         .unsupported(
             "max.queue.size", "max.queue.size.in.bytes", "poll.interval.ms", "query.fetch.size",
-            "snapshot.fetch.size", "topic.cache.size", "memory.management.", "signal.poll.interval.ms",
+            "snapshot.fetch.size", "topic.cache.size", "memory.management.",
+            "signal.poll.interval.ms",
             reason: "The connector has no queue, and max.batch.size limits its memory."),
         .unsupported(
-            "snapshot.max.threads", "snapshot.max.threads.multiplier", "legacy.snapshot.max.threads",
+            "snapshot.max.threads", "snapshot.max.threads.multiplier",
+            "legacy.snapshot.max.threads",
             "snapshot.isolation.mode", "snapshot.locking.mode", "snapshot.lock.timeout.ms",
-            "snapshot.tables.order.by.row.count", "snapshot.mode.", "snapshot.locking.mode.", "snapshot.query.mode.",
-            reason: "A snapshot reads the tables in name order, in one repeatable-read transaction with shared locks."),
+            "snapshot.tables.order.by.row.count", "snapshot.mode.", "snapshot.locking.mode.",
+            "snapshot.query.mode.",
+            reason:
+                "A snapshot reads the tables in name order, in one repeatable-read transaction with shared locks."
+        ),
         .unsupported(
             "incremental.snapshot.watermarking.strategy", "read.only",
             reason: "A snapshot never writes to the signal table."),
         .unsupported(
             "slot.max.retries", "slot.retry.delay.ms", "retriable.restart.connector.wait.ms",
-            "lsn.flush.timeout.", "connection.validation.timeout.ms", "executor.shutdown.timeout.ms",
-            reason: "The connector retries with the worker's backoff, up to errors.max.retries times."),
-        .unsupported("custom.metric.tags", "statistics.metrics.enabled", reason: "The connector has no JMX metrics."),
+            "lsn.flush.timeout.", "connection.validation.timeout.ms",
+            "executor.shutdown.timeout.ms",
+            reason:
+                "The connector retries with the worker's backoff, up to errors.max.retries times."),
         .unsupported(
-            "schema.refresh.mode", "schema.history.", "database.history", "database.history.", "include.schema.changes",
-            reason: "The connector reads a table's schema whenever the server reports a change of the table."),
+            "custom.metric.tags", "statistics.metrics.enabled",
+            reason: "The connector has no JMX metrics."),
         .unsupported(
-            "driver.", "database.tcpKeepAlive", reason: "The connector does not use the JDBC driver."),
+            "schema.refresh.mode", "schema.history.", "database.history", "database.history.",
+            "include.schema.changes",
+            reason:
+                "The connector reads a table's schema whenever the server reports a change of the table."
+        ),
+        .unsupported(
+            "driver.", "database.tcpKeepAlive",
+            reason: "The connector does not use the JDBC driver."),
     ]
 }

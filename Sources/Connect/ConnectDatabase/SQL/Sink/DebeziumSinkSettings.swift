@@ -79,13 +79,15 @@ struct DebeziumSinkSettings {
     ]
 
     static let usage = SettingUsage(
-        unlisted: ["hibernate.connection.", "table.name.format", "database.time_zone"] + unsupported.map(\.key),
+        unlisted: ["hibernate.connection.", "table.name.format", "database.time_zone"]
+            + unsupported.map(\.key),
         rules: [
             .unsupported(
                 "connection.pool.", "connection.restart.on.errors",
                 reason: "Each task has one connection, which the task reopens after an error."),
             .unsupported("hibernate.", reason: "The sink does not use Hibernate."),
-            .unsupported("use.reduction.buffer", reason: "The sink applies all records in their order."),
+            .unsupported(
+                "use.reduction.buffer", reason: "The sink applies all records in their order."),
             .unsupported(
                 "dialect.", "cloud.events.", "column.naming.", "collection.naming.", "openlineage.",
                 reason: "The sink lacks this feature of Debezium."),

@@ -84,9 +84,12 @@ struct SinkSettings {
             .unsupported("mssql.use.merge.holdlock", reason: "It applies only to SQL Server."),
             .unsupported(
                 "timestamp.precision.mode",
-                reason: "It applies only to timestamp.fields.list, which the sink does not support."),
+                reason: "It applies only to timestamp.fields.list, which the sink does not support."
+            ),
             .requires(keyFields.name, if: "pk.mode is not none") { $0[keyMode] != .noKey },
-            .requires(placeholder.name, if: "insert.mode is upsert or update") { $0[insertMode] != .insert },
+            .requires(placeholder.name, if: "insert.mode is upsert or update") {
+                $0[insertMode] != .insert
+            },
         ])
 
     let config: Config

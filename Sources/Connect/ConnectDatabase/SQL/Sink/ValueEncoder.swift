@@ -131,7 +131,9 @@ struct ValueEncoder {
             return encodeDateOrTime(
                 SQLDateTime(milliseconds: time), valueKind: .timestamp, kind: kind)
         case .array(let elements):
-            return schema.valueSchema.flatMap { encodeArray(elements, schema: $0, typeName: typeName) }
+            return schema.valueSchema.flatMap {
+                encodeArray(elements, schema: $0, typeName: typeName)
+            }
         case .struct(let contents):
             guard schema.name == Self.variableScaleDecimal,
                 case .bytes(let bytes) = contents["value"],

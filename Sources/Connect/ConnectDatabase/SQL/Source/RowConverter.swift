@@ -87,7 +87,8 @@ struct RowConverter {
             SQLDateTime.init(milliseconds:))
     }
 
-    private static func connectSchema(of kind: SQLColumn.Kind, settings: SourceSettings) -> Schema? {
+    private static func connectSchema(of kind: SQLColumn.Kind, settings: SourceSettings) -> Schema?
+    {
         let address = settings.database.address
         return switch kind {
         case .boolean: .boolean

@@ -145,7 +145,8 @@ struct SourceSettings {
                 reason: "It only tunes the threads of the Java connector."),
             .requires(
                 namesExcluded.name, excluded.name, schemaPattern.name, catalogPattern.name,
-                tableTypes.name, discoveryInterval.name, if: "the connector reads tables instead of a query"
+                tableTypes.name, discoveryInterval.name,
+                if: "the connector reads tables instead of a query"
             ) { $0[query].isEmpty },
             .requires(schemaPattern.name, if: "the database is PostgreSQL") {
                 $0[DatabaseSettings.url].product == .postgres
@@ -153,7 +154,9 @@ struct SourceSettings {
             .requires(catalogPattern.name, if: "the database is MariaDB or MySQL") {
                 $0[DatabaseSettings.url].product == .mariaDB
             },
-            .requires(numericMapping.name, mapsPrecision.name, if: "the database is not MariaDB or MySQL") {
+            .requires(
+                numericMapping.name, mapsPrecision.name, if: "the database is not MariaDB or MySQL"
+            ) {
                 $0[DatabaseSettings.url].product != .mariaDB
             },
             .requires(

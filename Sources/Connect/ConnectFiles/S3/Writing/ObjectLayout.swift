@@ -37,7 +37,8 @@ struct ObjectLayout {
         case .json:
             format = .json(
                 JSONConverter(
-                    schemasEnabled: false, decimalFormat: config[S3Settings.decimalFormat], replacesNullWithDefault: config[S3Settings.replacesNull]))
+                    schemasEnabled: false, decimalFormat: config[S3Settings.decimalFormat],
+                    replacesNullWithDefault: config[S3Settings.replacesNull]))
             (separator, plainExtension) = ([UInt8(ascii: "\n")], ".json")
         case .bytes:
             format = .bytes

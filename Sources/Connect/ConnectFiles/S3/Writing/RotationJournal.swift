@@ -33,7 +33,9 @@ struct RotationJournal {
         (self.key, self.client) = (key, client)
         let object = try client.perform { s3 throws(ObjectStoreError) in try s3.object(key) }
         guard let entries = Self.entries(in: object?.array ?? []) else {
-            throw ConnectError(.fatal, "The rotation journal in the S3 object \(key) is corrupt.", remedy: Self.remedy)
+            throw ConnectError(
+                .fatal, "The rotation journal in the S3 object \(key) is corrupt.",
+                remedy: Self.remedy)
         }
         self.entries = entries
     }

@@ -31,7 +31,9 @@ struct InsertField: KeyOrValueTransformation {
             constant, ConfigKey.replacesNull,
         ],
         usage: SettingUsage(rules: [
-            .requires(constant.name, if: "static.field is set") { $0[InsertedValueSource.static.key] != nil }
+            .requires(constant.name, if: "static.field is set") {
+                $0[InsertedValueSource.static.key] != nil
+            }
         ]))
 
     private let insertions: [(source: InsertedValueSource, name: String, schema: Schema)]
