@@ -16,7 +16,8 @@ struct PeriodicTimer {
         (self.name, self.interval, due) = (name, interval, interval == nil ? nil : first)
     }
 
-    /// Runs `body` if the work is due. After a failure, the status shows the cause, and the timer schedules an early retry.
+    /// Runs `body` if the work is due. After a failure, the status shows the cause, and the timer schedules an
+    /// early retry.
     ///
     /// - Parameter body: Returns a warning for each part of the work that failed.
     mutating func runIfDue(

@@ -4,11 +4,11 @@ internal import ConnectCore
 /// The warnings about plug-ins that have replaced NULL with a field's default, although the user has not chosen this
 /// behaviour (decision 0210). Each plug-in causes at most one warning.
 final class NullReplacementWarnings {
-    /// A plug-in of a task, with the facts that a warning about the plug-in needs.
+    /// A plug-in of a task, with the texts of a warning about the plug-in.
     struct Source {
         /// The words that name the plug-in at the start of a sentence, such as "The value converter".
         fileprivate let subject: String
-        /// The sentences that tell the user how to keep NULL, or nil if the user has chosen the replacement.
+        /// The sentences that explain how to keep NULL, or nil if the user has chosen the replacement.
         fileprivate let remedy: String?
 
         /// - Parameters:
@@ -58,7 +58,8 @@ final class NullReplacementWarnings {
         else { return }
         onWarning(
             source.subject,
-            "\(source.subject) has replaced NULL in the field '\(field.prefix(100))' with the field's default. \(remedy)"
+            "\(source.subject) has replaced NULL in the field '\(field.prefix(100))' "
+                + "with the field's default. \(remedy)"
         )
     }
 }

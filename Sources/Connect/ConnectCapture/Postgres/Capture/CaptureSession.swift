@@ -231,8 +231,8 @@ final class CaptureSession {
                 "The replication slot has a change from before the publication existed, and the server cannot decode "
                     + "that change: \(error)",
                 remedy:
-                    "If publication.name has changed, restore its old value. "
-                    + "Otherwise, run SELECT pg_drop_replication_slot("
+                    "If publication.name has changed, restore its old value. Otherwise, run "
+                    + "SELECT pg_drop_replication_slot("
                     + "'\(settings[PostgresKeys.slot])'), and reset the connector's offsets for a new snapshot."
             )
         }

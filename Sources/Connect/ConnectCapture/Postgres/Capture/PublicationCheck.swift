@@ -77,7 +77,8 @@ struct PublicationCheck {
         }
         let signals = settings.signalTable
         let hasSignals =
-            signals.isEmpty || coverage.published.contains { $0.description == signals }        setWarning("signalTableNotPublished", names: hasSignals ? [] : [signals]) {
+            signals.isEmpty || coverage.published.contains { $0.description == signals }
+        setWarning("signalTableNotPublished", names: hasSignals ? [] : [signals]) {
             "The connector receives no signals, because the publication \(publication) lacks the table \($0). "
                 + "Create the table and add it to the publication, or correct signal.data.collection."
         }

@@ -37,7 +37,8 @@ struct TableCheck {
             catalog.warnings.set(
                 "tablesRemoved",
                 "These tables or partitions have been dropped, renamed, detached or excluded, and their rows have "
-                    + "no delete events: \(PublicationCheck.abbreviatedList(lost)). Check the consumers that keep a copy of them."
+                    + "no delete events: \(PublicationCheck.abbreviatedList(lost)). "
+                    + "Check the consumers that keep a copy of them."
             )
         }
         Self.report(ledger, to: catalog.warnings)
@@ -67,7 +68,8 @@ struct TableCheck {
                     )
                 }
             let text =
-                "Events may be missing for these tables, because \(cause): \(PublicationCheck.abbreviatedList(names)). Request "
+                "Events may be missing for these tables, because \(cause): "
+                + "\(PublicationCheck.abbreviatedList(names)). Request "
                 + "a snapshot of them through signal.data.collection. A snapshot has no events for deleted rows."
             warnings.set(event, names.isEmpty ? nil : text)
         }
