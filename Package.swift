@@ -136,11 +136,16 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("ConnectAPI", uses: "Settings", for: .speed),
         module("ConnectFormats", uses: "ConnectAPI", "RegistryClient", "TimeFormats", for: .speed),
         module("ConnectorKit", uses: "ConnectAPI", "HTTPClient"),
+        module("ConnectVerification", uses: "ConnectAPI", "Ports"),
         module("ConnectCore", uses: "ClientRuntime", "ConnectAPI", "HTTP"),
-        module("ConnectWorker", uses: "ClientSetup", "ConnectCore", "HTTPServer", "SchemaFormats"),
+        module(
+            "ConnectWorker", uses: "ClientSetup", "ConnectCore", "ConnectVerification",
+            "HTTPServer", "SchemaFormats"),
         module("ConnectHTTP", uses: "ConnectFormats", "ConnectorKit"),
         module("ConnectFiles", uses: "ConnectFormats", "ConnectorKit", "ObjectStore"),
-        module("ConnectDatabase", uses: "ConnectFormats", "ConnectorKit", "SQLClient", for: .speed),
+        module(
+            "ConnectDatabase", uses: "ConnectFormats", "ConnectVerification", "ConnectorKit",
+            "SQLClient", for: .speed),
         module("ConnectCapture", uses: "ConnectDatabase", "Cryptography", for: .speed),
         module("ConnectMirror", uses: "Configuration", "ConnectWorker"),
         module(
@@ -263,6 +268,7 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
         tests("ConnectFilesTests"),
         tests("ConnectFormatsTests"),
         tests("ConnectMirrorTests"),
+        tests("ConnectVerificationTests", uses: "TestSupport"),
     ],
     "Tests/Console": [
         tests("WebConsoleTests", uses: "TestSupport")

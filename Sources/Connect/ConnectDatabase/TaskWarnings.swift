@@ -39,11 +39,15 @@ package final class TaskWarnings {
             kinds[kind].entries.append((subject, text))
             log.warn(event, ["warning": text])
         }
-        report(
-            kinds.compactMap { kind in
-                let others = kind.entries.count - 1
-                let suffix = others > 0 ? " The log has \(others) more under \(kind.event)." : ""
-                return kind.entries.last.map { $0.text + suffix }
-            })
+        report(texts)
+    }
+
+    /// The latest warning of each kind.
+    package var texts: [String] {
+        kinds.compactMap { kind in
+            let others = kind.entries.count - 1
+            let suffix = others > 0 ? " The log has \(others) more under \(kind.event)." : ""
+            return kind.entries.last.map { $0.text + suffix }
+        }
     }
 }

@@ -1,4 +1,5 @@
 public import ConnectAPI
+internal import ConnectVerification
 internal import SQLClient
 
 /// The PostgreSQL connector and Debezium's transforms.
@@ -9,7 +10,7 @@ public enum PostgresPlugins {
 }
 
 /// Change data capture from PostgreSQL, with the settings, events and offsets of Debezium's connector.
-final class PostgresConnector: SourceConnector {
+final class PostgresConnector: VerifiableSource {
     static let descriptor = PluginDescriptor(
         className: "io.debezium.connector.postgresql.PostgresConnector",
         summary: "Captures the rows and changes of a PostgreSQL database.",
@@ -18,9 +19,11 @@ final class PostgresConnector: SourceConnector {
 
     private let config: Config
     private let settings: PostgresSettings
+    private let context: any ConnectorContext
 
     init(config: Config, context: any ConnectorContext) {
         self.config = config
+        self.context = context
         settings = PostgresSettings(config)
     }
 
@@ -53,6 +56,11 @@ final class PostgresConnector: SourceConnector {
     func alterOffsets(_ offsets: [SourcePartition: SourceOffset?]) throws(ConnectError) -> Bool {
         for case let offset? in offsets.values { _ = try CapturePosition(offset) }
         return true
+    }
+
+    func openCapturedTables() throws(ConnectError) -> any CapturedTableReader {
+        guard settings.problems.isEmpty else { throw ConnectError(settings.problems) }
+        return try PostgresTableReader(settings, context: context)
     }
 
     static func makeTask(config: Config, context: any SourceTaskContext) throws(ConnectError)

@@ -66,6 +66,9 @@ final class RESTAPI: Sendable {
         router.add("DELETE", "/connectors/{name}/offsets") {
             try $0.modifyOffsets($1, isReset: true)
         }
+        router.add("POST", "/connectors/{name}/verification") { try $0.startVerification($1) }
+        router.add("GET", "/connectors/{name}/verification") { try $0.describeVerification($1) }
+        router.add("DELETE", "/connectors/{name}/verification") { try $0.cancelVerification($1) }
         router.add("GET", "/connector-plugins") { try $0.listPlugins($1) }
         router.add("GET", "/connector-plugins/{name}/config") { try $0.pluginConfig($1) }
         router.add("PUT", "/connector-plugins/{name}/config/validate") { try $0.validateConfig($1) }
@@ -84,6 +87,7 @@ final class RESTAPI: Sendable {
     let kafkaClusterID = Mutex<String?>(nil)
     /// The time at which each logger's level was last changed.
     let loggerChanges = Mutex<[String: Timestamp]>([:])
+    let verifications = VerificationRegistry()
 
     init(_ worker: Worker, herder: LoopBound<Herder>, version: String) {
         (self.worker, self.herder, self.version) = (worker, herder, version)

@@ -28,6 +28,10 @@ final class NullReplacementWarnings {
                     + "The value \(!setting.keepsNull) hides this warning."
         }
 
+        init(sink setup: ConnectorSetup) {
+            self.init("The sink", setup.plugin, prefix: "", settings: setup.settings.values)
+        }
+
         /// The settings that control the replacement, each with the value that keeps NULL.
         private static let nullSettings = [
             (name: "replace.null.with.default", keepsNull: false),

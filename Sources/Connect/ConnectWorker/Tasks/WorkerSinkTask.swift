@@ -27,8 +27,7 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
         let (worker, setup) = (services.worker, services.setup)
         pipeline = try RecordPipeline(setup.config, worker: worker.config, plugins: worker.plugins)
         errors = try RecordErrorHandler(services)
-        nullSource = NullReplacementWarnings.Source(
-            "The sink", setup.plugin, prefix: "", settings: setup.settings.values)
+        nullSource = NullReplacementWarnings.Source(sink: setup)
         commitTimeout = worker.config[WorkerSetting.flushTimeout]
         var (settings, batchSize) = try setup.clients.consumer()
         stateMachine = SinkTaskStateMachine(

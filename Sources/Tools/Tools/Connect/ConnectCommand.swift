@@ -7,11 +7,11 @@ package import ToolKit
 package struct ConnectCommand: Tool {
     package static let name = "connect"
     package static let summary =
-        "List, apply, pause and inspect connectors, and replay dead letters."
+        "List, apply, pause, inspect and verify connectors, and replay dead letters."
     package static let synopsis =
         "(list | status NAME | apply FILE... | dry-run FILE | pause NAME | resume NAME | stop NAME | restart NAME | "
         + "delete NAME | offsets get/alter/reset NAME [FILE] | plugins [CLASS] | replay NAME | "
-        + "convert-slot FILE)"
+        + "verify NAME | convert-slot FILE)"
     package static let scripts: [String] = []
     package static let maxPositionals = Int.max
     package static let helpExitCode = ExitCode.success
@@ -27,7 +27,8 @@ package struct ConnectCommand: Tool {
         Flag(
             "rest-config", .value("file"),
             "A file with ssl.* settings and basic.auth.user.info for the REST API."),
-        Flag.json(with: "list", "status", "apply", "dry-run", "offsets", "plugins", "replay"),
+        Flag.json(
+            with: "list", "status", "apply", "dry-run", "offsets", "plugins", "replay", "verify"),
         Flag("task", .value("id"), "With restart: restart only this task."),
         Flag("only-failed", "With restart: restart only the failed connector and tasks."),
         Flag(
@@ -40,13 +41,20 @@ package struct ConnectCommand: Tool {
         Flag(
             "to", .value("topic"),
             "With replay: write to this topic instead of each record's original one."),
+        Flag(
+            "table", .values("name"),
+            "With verify: compare only this table. The option may be repeated."),
+        Flag(
+            "repair",
+            "With verify: request an incremental snapshot of the missing and different rows."),
         Flag.bootstrapServer, Flag.commandConfig, Flag.timeout,
     ]
 
     /// The flags that only some subcommands accept, each with the names of those subcommands.
     private static let subcommandsOfFlags = [
         ("task", ["restart"]), ("only-failed", ["restart"]), ("record", ["dry-run"]),
-        ("topic", ["dry-run", "replay"]), ("to", ["replay"]),
+        ("topic", ["dry-run", "replay"]), ("to", ["replay"]), ("table", ["verify"]),
+        ("repair", ["verify"]),
         ("bootstrap-server", ["dry-run", "replay"]),
         ("command-config", ["dry-run", "replay"]),
     ]
@@ -66,9 +74,10 @@ package struct ConnectCommand: Tool {
             throw .usage(
                 "Option --\(flag) can only be used with \(accepted.joined(separator: " or ")).")
         }
-        // The first signal lets a dead-letter replay finish its current transaction before the tool exits.
+        // The first signal lets a dead-letter replay finish its current transaction, and a verification send its
+        // cancellation, before the tool exits.
         InterruptHandler.onSignal {
-            if word != "replay" || InterruptHandler.count > 1 {
+            if !["replay", "verify"].contains(word) || InterruptHandler.count > 1 {
                 HostProcess.exit(ExitCode.interrupted)
             }
         }
@@ -98,6 +107,7 @@ package struct ConnectCommand: Tool {
         case ("plugins", 0): try await listPlugins()
         case ("plugins", 1): try await describePlugin(operands[0])
         case ("convert-slot", 1): try await convertSlot(file: operands[0])
+        case ("verify", 1): return try await verify(operands[0])
         case ("replay", 1): return try await replay(operands[0])
         default:
             let form = Self.synopsis.dropFirst().dropLast().split(separator: " | ").first {

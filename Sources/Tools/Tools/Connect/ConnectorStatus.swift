@@ -84,10 +84,12 @@ struct ConnectorStatus {
             + warnings
     }
 
-    private static func progress(of task: JSONValue) -> String? {
+    /// Returns the text of the member `progress` of a task or a verification, or nil if the member is absent.
+    static func progress(of task: JSONValue) -> String? {
         guard let progress = task["progress"], let activity = progress["activity"]?.string,
             let completed = progress["completed"]?.number?.int64
         else { return nil }
+        guard completed != 0 else { return activity }
         // The total is an estimate, which the operation can exceed.
         guard let total = progress["total"]?.number?.int64, completed >= 0, total > completed else {
             return "\(activity): \(completed)"

@@ -320,22 +320,9 @@ final class CaptureSession {
         {
             return tables
         }
-        // The snapshot uses the same names for partitioned tables as the stream.
-        let query: SQLStatement = """
-            SELECT to_jsonb(p) ->> 'pubviaroot' = 'true' FROM pg_publication p
-            WHERE pubname = \(settings[PostgresKeys.publication])
-            """
-        let usesRoots =
-            try catalog.connection.rows(query, count: 1).first?[0].isTrue
-            ?? settings[PostgresKeys.publishesViaRoot]
-        let filter = try request.tables(settings)
-        // A partition keeps its own name if the publication does not contain its root.
-        let published =
-            usesRoots ? try catalog.publishedTables(settings[PostgresKeys.publication]) : []
-        let all = try catalog.tables()
-        let tables = try all.filter {
-            try !(usesRoots ? $0.isPartition && !published.contains($0.name) : $0.isPartitioned)
-                && settings.captures($0.name) && filter.accepts($0.name.description)
+        let (all, filter) = (try catalog.tables(), try request.tables(settings))
+        let tables = try catalog.tablesWithEvents(among: all).filter {
+            try filter.accepts($0.name.description)
         }
         context.log.info(
             "snapshotStarted",

@@ -85,6 +85,23 @@ final class PostgresCatalog {
         }.sorted { $0.name < $1.name }
     }
 
+    /// Returns the captured tables under whose names the stream reports changes. For a partitioned table, these are
+    /// either the root or the partitions.
+    func tablesWithEvents(among all: [Table]) throws -> [Table] {
+        let publication = settings[PostgresKeys.publication]
+        let query: SQLStatement =
+            "SELECT to_jsonb(p) ->> 'pubviaroot' = 'true' FROM pg_publication p WHERE pubname = \(publication)"
+        let usesRoots =
+            try connection.rows(query, count: 1).first?[0].isTrue
+            ?? settings[PostgresKeys.publishesViaRoot]
+        // A partition keeps its own name if the publication does not contain its root.
+        let published = usesRoots ? try publishedTables(publication) : []
+        return try all.filter {
+            try !(usesRoots ? $0.isPartition && !published.contains($0.name) : $0.isPartitioned)
+                && settings.captures($0.name)
+        }
+    }
+
     /// Returns the current definition of a table, which is empty if the table has been dropped.
     func definition(ofTable id: UInt32) throws -> TableDefinition {
         let columns: SQLStatement = """

@@ -49,6 +49,8 @@ final class SnapshotReader {
     let request: SnapshotRequest
     /// The estimated number of rows of the whole snapshot.
     let estimatedRows: Int64
+    /// A limit on the rows of a chunk that replaces the chunk size, and that also applies to a table without a key.
+    var rowsMax: Int?
 
     private let catalog: PostgresCatalog
     private let settings: PostgresSettings
@@ -189,6 +191,7 @@ final class SnapshotReader {
         if request.kind == .incremental, !scan.keyIndexes.isEmpty {
             scan.limit = settings[PostgresKeys.chunkSize]
         }
+        scan.limit = rowsMax ?? scan.limit
         scan.keyColumns = scan.keyIndexes.map { "\(names[$0]):\(relation.columns[$0].typeID)" }
         // If the key has changed since the cursor was stored, the row order differs, so the table is read again.
         let start =

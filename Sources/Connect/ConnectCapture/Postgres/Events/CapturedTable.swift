@@ -61,7 +61,7 @@ final class CapturedTable {
                 definition[column.name] ?? TableDefinition.Column(column: column, isRequired: false)
             let captured = CapturedColumn(
                 index: index, definition: known, type: types[index], mapping: mapping,
-                marker: marker)
+                marker: settings.placeholderBytes)
             if key.contains(column.name) { keyColumns.append(captured) }
             if isIncluded {
                 valueColumns.append(
@@ -200,14 +200,6 @@ final class CapturedTable {
         keySchema = keyColumns.isEmpty ? nil : try structSchema("Key", keyColumns)
         rowSchema = try structSchema("Value", valueColumns)
         envelopeSchema = EventSchemas.envelope(name: schemaName("Envelope"), row: rowSchema)
-    }
-
-    private var marker: [UInt8] {
-        let text = settings[PostgresKeys.placeholder]
-        return
-            (text.hasPrefix("hex:")
-            ? Array((#"\x"# + text.dropFirst(4)).utf8)[...].byteaContents : nil)
-            ?? Array(text.utf8)
     }
 
     private func applyColumnSettings(

@@ -92,6 +92,15 @@ final class PostgresSettings {
         return address
     }
 
+    /// The placeholder for an unchanged TOAST value.
+    var placeholderBytes: [UInt8] {
+        let text = self[Keys.placeholder]
+        return
+            (text.hasPrefix("hex:")
+            ? Array((#"\x"# + text.dropFirst(4)).utf8)[...].byteaContents : nil)
+            ?? Array(text.utf8)
+    }
+
     func captures(_ table: TableName) throws -> Bool {
         try schemas.accepts(table.schema) && tables.accepts(table.description)
     }

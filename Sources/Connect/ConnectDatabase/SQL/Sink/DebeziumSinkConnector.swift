@@ -1,7 +1,8 @@
 internal import ConnectAPI
+internal import ConnectVerification
 
 /// The SQL sink with the settings of Debezium's JDBC sink. The connector reads change events without a transform.
-final class DebeziumSinkConnector: SinkConnector {
+final class DebeziumSinkConnector: VerifiableSink {
     static let descriptor = PluginDescriptor(
         className: "io.debezium.connector.jdbc.JdbcSinkConnector", aliases: ["DebeziumJdbcSink"],
         summary: "Applies change events to a PostgreSQL, MariaDB or SQLite database.",
@@ -22,6 +23,10 @@ final class DebeziumSinkConnector: SinkConnector {
 
     func taskConfigs(maxTasks: Int) -> [[String: String]] {
         Array(repeating: config.properties, count: maxTasks)
+    }
+
+    func openWrittenTables() throws(ConnectError) -> any WrittenTableReader {
+        try SinkTableReader(settings, context: context)
     }
 
     static func makeTask(config: Config, context: any SinkTaskContext) throws(ConnectError)

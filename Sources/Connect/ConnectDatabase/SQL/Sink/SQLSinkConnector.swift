@@ -1,9 +1,10 @@
 internal import ConnectAPI
+internal import ConnectVerification
 internal import SQLClient
 
 /// A sink connector that writes each record as a row, at least once. The connector uses the settings of Confluent's
 /// JDBC sink.
-final class SQLSinkConnector: SinkConnector {
+final class SQLSinkConnector: VerifiableSink {
     static let descriptor = PluginDescriptor(
         className: "io.confluent.connect.jdbc.JdbcSinkConnector",
         aliases: ["JdbcSink", "JdbcSinkConnector"],
@@ -23,6 +24,10 @@ final class SQLSinkConnector: SinkConnector {
 
     func taskConfigs(maxTasks: Int) -> [[String: String]] {
         Array(repeating: settings.config.properties, count: maxTasks)
+    }
+
+    func openWrittenTables() throws(ConnectError) -> any WrittenTableReader {
+        try SinkTableReader(settings, context: context)
     }
 
     static func makeTask(config: Config, context: any SinkTaskContext) throws(ConnectError)

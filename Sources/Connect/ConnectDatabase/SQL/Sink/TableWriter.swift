@@ -9,6 +9,9 @@ final class TableWriter {
     /// The maximum total size of a statement's parameters. This limit is well below MariaDB's `max_allowed_packet`.
     private static let statementBytesMax = 1 << 20
 
+    /// False if a missing table or column is an error regardless of the settings, as it is for a verification.
+    var changesTables = true
+
     private let connection: any SQLConnection
     private let settings: SinkSettings
     private let encoder: ValueEncoder
@@ -109,7 +112,7 @@ final class TableWriter {
     /// Runs a statement of a plan, and returns the number of rows that the statement matched.
     @discardableResult
     private func execute(_ statement: SQLStatement, of plan: WritePlan) throws -> Int {
-        func run() throws -> Int {
+        try plan.inSessionTimeZone(of: connection) {
             try settings.database.address.explainingPermissionErrors {
                 try connection.execute(statement)
             } remedy: {
@@ -117,13 +120,6 @@ final class TableWriter {
             }
             return connection.affectedRows
         }
-        guard plan.needsUTCSession else { return try run() }
-        try connection.execute("SET @session_zone = @@time_zone, time_zone = '+00:00'")
-        let outcome = Result(catching: run)
-        // The task keeps the connection only after a success or a rejected record.
-        if case .failure(let error) = outcome, !error.isCausedByRecord { throw error }
-        try connection.execute("SET time_zone = @session_zone")
-        return try outcome.get()
     }
 
     /// Returns a table's columns, or nil if the table does not exist. The search path applies only in a transaction.
@@ -147,7 +143,7 @@ final class TableWriter {
 
     /// Returns the plan for a record shape, after creating or altering the table if necessary. Returns nil for a delete
     /// or a truncate of a table that the sink has not created yet.
-    private func writePlan(for shape: RecordShape) throws -> WritePlan? {
+    func writePlan(for shape: RecordShape) throws -> WritePlan? {
         if let plan = plans[shape] { return plan }
         let table = settings.table(for: shape)
         let fields = try SinkField.fields(of: shape, settings: settings)
@@ -200,6 +196,11 @@ final class TableWriter {
     }
 
     private func createTable(_ table: SQLTable, fields: [SinkField]) throws -> [TableColumn] {
+        guard changesTables else {
+            throw ConnectError(
+                .failed, "The table \(table) does not exist.",
+                remedy: "To write the table again, stop the sink, reset its offsets and resume it.")
+        }
         guard settings[SinkSettings.creates] else {
             throw ConnectError(
                 .failed, "The table \(table) does not exist.",
@@ -222,6 +223,9 @@ final class TableWriter {
     }
 
     private func addColumn(_ field: SinkField, to table: SQLTable) throws -> [TableColumn] {
+        guard changesTables else {
+            throw ConnectError(.data, "The table \(table) has no column '\(field.name)'.")
+        }
         guard settings[SinkSettings.evolves], !field.isKey else {
             throw ConnectError(
                 .data, "The table \(table) has no column '\(field.name)'.",

@@ -1,9 +1,10 @@
-internal import ConnectAPI
+internal import Bytes
+package import ConnectAPI
 internal import SQLClient
 internal import TextFormats
 
 /// The value with which a change event marks a large (TOAST) column that an update did not change (decision 0133).
-struct ToastPlaceholder {
+package struct ToastPlaceholder {
     static let defaultText = "__debezium_unavailable_value"
     /// In an array of UUIDs, Debezium uses the name-based UUID of the placeholder. This is the UUID of `defaultText`.
     private static let defaultUUID = "b68a35a7-17ad-35b3-af2a-ae46edb4545a"
@@ -14,10 +15,14 @@ struct ToastPlaceholder {
     private let text: String
     /// The placeholder in each kind of field.
     private let forms: [Value]
+    /// The placeholder in a field of bytes, or in an array of bytes, that a converter has written as Base64.
+    private let base64Forms: [Value]
 
-    init(_ text: String) {
+    package init(_ text: String) {
         self.text = text
         let (string, bytes) = (Value.string(text), Value.bytes(Array(text.utf8)))
+        let base64 = Value.string(SharedBytes(utf8: text).base64)
+        base64Forms = [base64, .array([base64])]
         forms =
             [
                 string, bytes, .array([string]), .array([bytes]),
@@ -28,6 +33,11 @@ struct ToastPlaceholder {
     }
 
     func matches(_ value: Value) -> Bool { forms.contains(value) }
+
+    /// Like `matches`, but also recognizes the forms that a converter without schemas returns.
+    package func matchesAfterConversion(_ value: Value) -> Bool {
+        matches(value) || base64Forms.contains(value)
+    }
 
     /// Returns the value to insert if the row does not exist. Returns nil if the column accepts the placeholder itself.
     func substitute(in column: TableColumn, schema: Schema) -> SQLValue? {

@@ -27,7 +27,7 @@ final class WritePlan {
     /// The number of rows that fit in one statement.
     let rowsMax: Int
     /// True if a MariaDB `TIMESTAMP` column receives Debezium's zoned timestamps, which are written in UTC.
-    let needsUTCSession: Bool
+    private let needsUTCSession: Bool
     /// The events of the warnings that were shown for this plan, so that each warning is formatted only once.
     var reportedWarnings: Set<String> = []
 
@@ -92,6 +92,22 @@ final class WritePlan {
 
     /// Returns the names of the columns at `indexes`, for use in an error message.
     func names(at indexes: [Int]) -> String { indexes.map { names[$0] }.joined(separator: ", ") }
+
+    /// The names of the columns without quotes, in the order of a row's values.
+    var columnNames: [String] { columns.map(\.target.name) }
+
+    /// Runs statements of this plan in the session time zone that the plan's values need.
+    func inSessionTimeZone<Output>(of connection: any SQLConnection, _ run: () throws -> Output)
+        throws -> Output
+    {
+        guard needsUTCSession else { return try run() }
+        try connection.execute("SET @session_zone = @@time_zone, time_zone = '+00:00'")
+        let outcome = Result(catching: run)
+        // The task keeps the connection only after a success or a rejected record.
+        if case .failure(let error) = outcome, !error.isCausedByRecord { throw error }
+        try connection.execute("SET time_zone = @session_zone")
+        return try outcome.get()
+    }
 
     func encodeRow(_ record: SinkRecord) throws(ConnectError) -> Row {
         var row = Row(record: record)
@@ -205,7 +221,7 @@ final class WritePlan {
 
 extension SQLStatement {
     /// Appends parameters in parentheses.
-    fileprivate mutating func append(list: [SQLValue]) {
+    mutating func append(list: [SQLValue]) {
         for (index, value) in list.enumerated() {
             append(sql: index == 0 ? "(" : ",")
             append(value)

@@ -1,0 +1,223 @@
+internal import ConnectAPI
+internal import ConnectVerification
+internal import SQLClient
+
+/// The access of a verification to the tables that a SQL sink writes. The reader derives rows from records with the
+/// sink's own plans.
+final class SinkTableReader: WrittenTableReader {
+    /// A table, and the columns that the records have written so far.
+    private struct WrittenTable {
+        let table: SQLTable
+        let keyColumns: [String]
+        var otherColumns: [String] = []
+    }
+
+    /// A record that writes or deletes a row, before the database has converted its values.
+    private struct PendingRow {
+        /// The position of the record's change in the result of `expectedChanges`.
+        let index: Int
+        let row: WritePlan.Row
+    }
+
+    /// The limits of one `StoredValueQuery`. SQLite allows 32,766 parameters, and each row needs one more parameter.
+    private static let statementLimits = (rows: 500, parameters: 30_000, bytes: 1 << 20)
+
+    private let settings: SinkSettings
+    private let context: any PluginContext
+    private let cancellation = SQLCancellation()
+    private let connection: any SQLConnection
+    private let taskWarnings = TaskWarnings(log: PluginLog { _, _, _ in }, report: { _ in })
+    private let changeReader: RowChangeReader
+    private let writer: TableWriter
+    private var tables: [String: WrittenTable] = [:]
+
+    init(_ settings: SinkSettings, context: any PluginContext) throws(ConnectError) {
+        guard settings.problems.isEmpty else { throw ConnectError(settings.problems) }
+        guard settings[SinkSettings.keyMode] != .noKey else {
+            throw ConnectError(
+                .failed,
+                "The sink writes rows without a key, so a row cannot be matched with a record.",
+                remedy:
+                    "A verification needs another \(settings.name(of: SinkSettings.keyMode)) than none."
+            )
+        }
+        (self.settings, self.context) = (settings, context)
+        connection = try context.interruption.cancelling(cancellation) { [cancellation] in
+            try settings.database.connect(context, cancellation: cancellation)
+        }
+        changeReader = RowChangeReader(settings, warnings: taskWarnings)
+        writer = TableWriter(connection, settings: settings, warnings: taskWarnings)
+        writer.changesTables = false
+    }
+
+    var warnings: [String] { taskWarnings.texts }
+
+    func expectedChanges(for records: [SinkRecord]) throws(ConnectError) -> [ExpectedChange] {
+        try context.interruption.cancelling(cancellation) {
+            var changes: [ExpectedChange] = []
+            var batches: [(plan: WritePlan, rows: [PendingRow])] = []
+            for record in records {
+                var change = RowChange(record: record, action: .write)
+                var effect = Result<RowEffect, ConnectError>.success(.truncate)
+                do {
+                    guard let read = try changeReader.change(for: record) else { continue }
+                    change = read
+                    guard let plan = try writer.writePlan(for: RecordShape(change)) else {
+                        continue
+                    }
+                    if change.action != .truncate {
+                        let pending = PendingRow(
+                            index: changes.count, row: try plan.encodeRow(change.record))
+                        let batch =
+                            try batches.lastIndex { $0.plan === plan }
+                            ?? startBatch(of: plan, in: &batches)
+                        batches[batch].rows.append(pending)
+                    }
+                } catch let error as ConnectError where error.kind == .data {
+                    effect = .failure(error)
+                }
+                changes.append(
+                    ExpectedChange(
+                        record: record, table: settings.table(for: RecordShape(change)).description,
+                        effect: effect))
+            }
+            for (plan, rows) in batches {
+                try setEffects(
+                    of: rows[...], plan: plan, query: StoredValueQuery(plan, on: connection),
+                    in: &changes)
+            }
+            return changes
+        }
+    }
+
+    func readRows(of name: String, _ receive: (DigestedRow) throws -> Void) throws(ConnectError) {
+        guard let written = tables[name] else {
+            throw ConnectError(.data, "None of its records has a usable key.")
+        }
+        let (product, columns) = (connection.product, written.keyColumns + written.otherColumns)
+        let list = columns.map(product.quoted).joined(separator: ", ")
+        try context.interruption.cancelling(cancellation) {
+            try connection.begin(isolation: nil, writes: false)
+            try settings.database.address.explainingPermissionErrors(
+                in: {
+                    _ = try connection.start(
+                        "SELECT \(sql: list) FROM \(sql: written.table.sql(product))")
+                },
+                remedy: { written.table.grant("SELECT", to: $0) })
+            while let values = try connection.nextRow() {
+                try receive(
+                    digestedRow(values, columns: columns, keyCount: written.keyColumns.count))
+            }
+            try connection.execute("COMMIT")
+        }
+    }
+
+    /// Remembers the columns of a plan, and appends an empty batch. Returns the index of the batch.
+    private func startBatch(
+        of plan: WritePlan, in batches: inout [(plan: WritePlan, rows: [PendingRow])]
+    ) throws(ConnectError) -> Int {
+        let key = Array(plan.columnNames.prefix(plan.keyCount))
+        var written =
+            tables[plan.table.description] ?? WrittenTable(table: plan.table, keyColumns: key)
+        guard Set(written.keyColumns) == Set(key) else {
+            throw ConnectError(.data, "Its key has other columns than the keys of earlier records.")
+        }
+        written.otherColumns += plan.columnNames.dropFirst(key.count).filter {
+            !written.otherColumns.contains($0)
+        }
+        tables[plan.table.description] = written
+        batches.append((plan, []))
+        return batches.count - 1
+    }
+
+    /// Sets the effect of each row. If the rows exceed the limits of a statement, or if the database rejects a value,
+    /// this method bisects the rows.
+    private func setEffects(
+        of rows: ArraySlice<PendingRow>, plan: WritePlan, query: StoredValueQuery,
+        in changes: inout [ExpectedChange]
+    ) throws {
+        let limits = Self.statementLimits
+        let values = rows.map(\.row.valuesWithoutPlaceholders)
+        let fitsInStatement =
+            rows.count <= limits.rows && rows.count * plan.columnNames.count <= limits.parameters
+            && values.joined().reduce(0) { $0 + $1.size } <= limits.bytes
+        if fitsInStatement || rows.count == 1, let stored = try acceptedValues(values, query: query)
+        {
+            for (pending, values) in zip(rows, stored) {
+                changes[pending.index].effect = .success(
+                    effect(of: pending.row, stored: values, plan: plan))
+            }
+        } else if let rejected = rows.first, rows.count == 1 {
+            // The sink cannot write this row. Its unconverted values make the key differ until a later record arrives.
+            let key = try acceptedValues([Array(values[0].prefix(plan.keyCount))], query: query)?
+                .first
+            changes[rejected.index].effect =
+                key.map {
+                    .success(
+                        effect(
+                            of: rejected.row, stored: $0 + values[0].dropFirst(plan.keyCount),
+                            plan: plan))
+                }
+                ?? .failure(ConnectError(.data, "The database rejects its key."))
+        } else {
+            let middle = rows.startIndex + rows.count / 2
+            try setEffects(of: rows[..<middle], plan: plan, query: query, in: &changes)
+            try setEffects(of: rows[middle...], plan: plan, query: query, in: &changes)
+        }
+    }
+
+    /// Returns the stored form of rows, or nil if the database rejects a value.
+    private func acceptedValues(_ rows: [[SQLValue]], query: StoredValueQuery) throws
+        -> [[SQLValue]]?
+    {
+        do { return try query.storedValues(of: rows) } catch  where error.isCausedByRecord {
+            return nil
+        }
+    }
+
+    private func effect(of row: WritePlan.Row, stored: [SQLValue], plan: WritePlan) -> RowEffect {
+        let digested = digestedRow(
+            stored, columns: plan.columnNames, keyCount: plan.keyCount, unchanged: row.unchanged)
+        return plan.operation == .delete ? .delete(digested.key) : .write(digested)
+    }
+
+    private func digestedRow(
+        _ values: [SQLValue], columns: [String], keyCount: Int, unchanged: [Int] = []
+    ) -> DigestedRow {
+        let fields = zip(columns, values).map { MapEntry($0, Value($1)) }
+        let placeholder = Value.string(settings[SinkSettings.placeholder])
+        // With insert.mode=insert, the sink stores a placeholder like any other text.
+        let detectsPlaceholders =
+            placeholder != .string("") && settings[SinkSettings.insertMode] != .insert
+        return DigestedRow(
+            key: RowKey(.map(Array(fields.prefix(keyCount)))),
+            columns: fields.indices.dropFirst(keyCount).map { index in
+                let isPlaceholder =
+                    unchanged.contains(index)
+                    || (detectsPlaceholders && fields[index].value == placeholder)
+                return (
+                    columns[index], isPlaceholder ? .unavailable : ValueDigest(fields[index].value)
+                )
+            })
+    }
+}
+
+extension WritePlan.Row {
+    /// The parameters, with NULL instead of each placeholder, which the column's type may not accept.
+    fileprivate var valuesWithoutPlaceholders: [SQLValue] {
+        values.indices.map { unchanged.contains($0) ? .null : values[$0] }
+    }
+}
+
+extension Value {
+    fileprivate init(_ value: SQLValue) {
+        self =
+            switch value {
+            case .null: .null
+            case .integer(let number): .int64(number)
+            case .double(let number): .float64(number)
+            case .text(let text): .string(text)
+            case .bytes(let bytes): .bytes(bytes)
+            }
+    }
+}

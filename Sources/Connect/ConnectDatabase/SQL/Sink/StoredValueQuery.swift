@@ -1,0 +1,79 @@
+internal import SQLClient
+
+/// A query that returns parameters as a table would store them, without changing the table.
+///
+/// A database rounds numbers and times to the precision of a column, and rewrites the text of JSON and arrays. Only the
+/// database can therefore convert a record's values to a form that is comparable with the table's rows.
+struct StoredValueQuery {
+    private static let temporaryTable = "martlet_verification"
+
+    private let plan: WritePlan
+    private let connection: any SQLConnection
+    /// The type of each of the plan's columns, including its length or precision. The list is only set for PostgreSQL.
+    private var postgresTypes: [String] = []
+
+    init(_ plan: WritePlan, on connection: any SQLConnection) throws {
+        (self.plan, self.connection) = (plan, connection)
+        guard connection.product == .postgres else { return }
+        let query: SQLStatement = """
+            SELECT attname, format_type(atttypid, atttypmod) FROM pg_attribute
+            WHERE attrelid = to_regclass(\(plan.table.sql(.postgres)))
+            """
+        let columns = try connection.transaction { try connection.rows(query) }
+        postgresTypes = plan.columnNames.map { name in
+            columns.first { $0.first?.text == name }?.last?.text ?? "text"
+        }
+    }
+
+    /// Returns the stored form of rows that have the same number of values. The values of a row belong to the leading
+    /// columns of the plan. Throws an error of the kind `data` if a column cannot store its value.
+    func storedValues(of rows: [[SQLValue]]) throws -> [[SQLValue]] {
+        let stored =
+            try connection.product == .postgres ? cast(rows) : passThroughTemporaryTable(rows)
+        guard stored.map(\.count) == rows.map(\.count) else {
+            throw SQLError(.statement, "The database returned other rows than it received")
+        }
+        return stored
+    }
+
+    private func cast(_ rows: [[SQLValue]]) throws -> [[SQLValue]] {
+        var query: SQLStatement = "VALUES "
+        for (number, row) in rows.enumerated() {
+            for (index, value) in row.enumerated() {
+                query.append(sql: index > 0 ? "," : number > 0 ? ",(" : "(")
+                query.append(value)
+                query.append(sql: "::" + postgresTypes[index])
+            }
+            query.append(sql: ")")
+        }
+        return try connection.transaction { try connection.rows(query) }
+    }
+
+    /// MariaDB and SQLite cannot cast a value to the exact type of a column, so the rows are stored and read back.
+    private func passThroughTemporaryTable(_ rows: [[SQLValue]]) throws -> [[SQLValue]] {
+        let (product, name) = (connection.product, Self.temporaryTable)
+        let columns = plan.columnNames.prefix(rows[0].count).enumerated().map {
+            "t.\(product.quoted($1)) AS c\($0)"
+        }
+        try connection.execute(
+            SQLStatement(
+                sql: product == .sqlite
+                    ? "DROP TABLE IF EXISTS temp.\(name)" : "DROP TEMPORARY TABLE IF EXISTS \(name)"
+            ))
+        // The outer join makes all columns nullable, and keeps their types.
+        try connection.execute(
+            """
+            CREATE TEMPORARY TABLE \(sql: name) AS SELECT 0 AS ordinal, \(sql: columns.joined(separator: ", "))
+            FROM (SELECT 1) one LEFT JOIN \(sql: plan.table.sql(product)) t ON 1 = 0 WHERE 1 = 0
+            """)
+        var insert: SQLStatement = "INSERT INTO \(sql: name) VALUES "
+        for (number, row) in rows.enumerated() {
+            insert.append(sql: number > 0 ? "," : "")
+            insert.append(list: [.integer(Int64(number))] + row)
+        }
+        try plan.inSessionTimeZone(of: connection) { try connection.execute(insert) }
+        return try connection.rows("SELECT * FROM \(sql: name) ORDER BY ordinal").map {
+            Array($0.dropFirst())
+        }
+    }
+}

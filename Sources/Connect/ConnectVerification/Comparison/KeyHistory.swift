@@ -1,0 +1,112 @@
+/// The direction in which a connector copies rows. The direction determines which columns are compared.
+package enum CopyDirection {
+    /// Each column of a table row must be in the topic. A record that lacks the column stands for NULL.
+    case tableToTopic
+    /// Each column that a record of the key has written must be in the table. Other columns may have any value.
+    case topicToTable
+}
+
+/// The truncate events of one group of topics, which apply to all its keys.
+struct Truncations {
+    /// The latest truncate event before the window.
+    private(set) var latest: TopicRecordOrigin?
+    private(set) var isInWindow = false
+
+    mutating func add(_ event: TopicRecordOrigin) {
+        if event.isInWindow {
+            isInWindow = true
+        } else if latest?.precedes(event) ?? true {
+            latest = event
+        }
+    }
+}
+
+/// The state machine that decides whether the table row of one key agrees with the key's records.
+///
+/// The table was read at an unknown time within the window. The row therefore agrees with the topic if it equals the
+/// state at the start of the window, or the state after any record in the window. Rows and states are arrays of digests
+/// that are indexed by column number, and nil means that the row does not exist.
+struct KeyHistory {
+    enum Verdict: Equatable {
+        case equal
+        case onlyInTable
+        case onlyInTopic
+        case different(columns: [Int])
+        /// The row equals none of the states, but the key has changed within the window. Compaction may have removed
+        /// the matching record, or the change may have corrected a difference.
+        case undecided
+    }
+
+    private let row: [ValueDigest]?
+    private let direction: CopyDirection
+    private var state: [ValueDigest]?
+    private var latestRecord: TopicRecordOrigin?
+    private var hasChangedInWindow = false
+    private var hasMatched = false
+
+    init(row: [ValueDigest]?, direction: CopyDirection) {
+        (self.row, self.direction) = (row, direction)
+    }
+
+    /// Applies a record whose `columns` are nil if the record deletes the row. The records of one partition must arrive
+    /// in offset order.
+    mutating func apply(
+        _ columns: [ValueDigest]?, from record: TopicRecordOrigin, truncations: Truncations
+    ) {
+        if let truncate = truncations.latest, record.precedes(truncate) { return }
+        if record.isInWindow {
+            hasChangedInWindow = true
+            hasMatched = hasMatched || compareWithState() == .equal
+        }
+        // A key moves to another partition when partitions are added, and partitions are read in any order.
+        if let latestRecord, record.precedes(latestRecord) { return }
+        latestRecord = record
+        state = columns.map(merged)
+    }
+
+    func verdict(truncations: Truncations) -> Verdict {
+        let current = compareWithState()
+        guard !hasMatched, current != .equal else { return .equal }
+        // A record in another partition with the timestamp of a truncate event may be older than that event.
+        let mayBeTruncated = truncations.latest.map { truncate in
+            latestRecord.map { !truncate.precedes($0) } ?? false
+        }
+        if row == nil, truncations.isInWindow || mayBeTruncated == true { return .equal }
+        return hasChangedInWindow || truncations.isInWindow ? .undecided : current
+    }
+
+    /// Returns the state after a write. A placeholder keeps the earlier value, and so does a column that a sink omits.
+    private func merged(_ columns: [ValueDigest]) -> [ValueDigest] {
+        guard let state else { return columns }
+        return (0..<max(columns.count, state.count)).map { index in
+            let (earlier, written) = (state.digest(at: index), columns.digest(at: index))
+            let keepsEarlier =
+                written == .unavailable || (written == .absent && direction == .topicToTable)
+            return keepsEarlier && earlier != .absent ? earlier : written
+        }
+    }
+
+    private func compareWithState() -> Verdict {
+        guard let row else { return state == nil ? .equal : .onlyInTopic }
+        guard let state else { return .onlyInTable }
+        let columns = row.indices.filter {
+            !isEqual(inTable: row[$0], inTopic: state.digest(at: $0))
+        }
+        return columns.isEmpty ? .equal : .different(columns: columns)
+    }
+
+    private func isEqual(inTable stored: ValueDigest, inTopic recorded: ValueDigest) -> Bool {
+        guard stored != .absent else { return true }
+        switch direction {
+        case .tableToTopic: return stored == (recorded == .absent ? .null : recorded)
+        case .topicToTable:
+            // If the topic no longer has the value, the only detectable fault is a stored placeholder.
+            return recorded == .unavailable
+                ? stored != .unavailable : recorded == .absent || stored == recorded
+        }
+    }
+}
+
+extension [ValueDigest] {
+    fileprivate func digest(at index: Int) -> ValueDigest { index < count ? self[index] : .absent }
+}

@@ -1,0 +1,69 @@
+internal import Bytes
+
+/// A table row or a topic record, in the form in which `KeyRangeStore` keeps it.
+struct RowVersion: Equatable {
+    enum Origin: Equatable {
+        case table(TableRowOrigin)
+        case topic(TopicRecordOrigin)
+    }
+
+    /// A key, qualified by the number of the group of tables and topics to which it belongs.
+    struct QualifiedKey: Hashable {
+        let group: Int
+        let key: RowKey
+    }
+
+    let key: QualifiedKey
+    let origin: Origin
+    /// The digests by column number, or nil for a record that deletes the row.
+    let columns: [ValueDigest]?
+}
+
+extension RowVersion {
+    init(from reader: inout ByteReader) throws {
+        func readNumber() throws -> Int { Int(try reader.varlong()) }
+        key = try QualifiedKey(
+            group: readNumber(), key: RowKey(bytes: reader.bytes(readNumber()).array))
+        origin =
+            if try reader.bool() {
+                try .table(
+                    TableRowOrigin(
+                        table: readNumber(), number: reader.varlong(),
+                        locator: String(decoding: reader.bytes(readNumber()).array, as: UTF8.self)))
+            } else {
+                try .topic(
+                    TopicRecordOrigin(
+                        partition: readNumber(), offset: reader.varlong(),
+                        timestamp: reader.varlong(),
+                        isInWindow: reader.bool()))
+            }
+        let count = try readNumber()
+        columns =
+            count < 0
+            ? nil : try (0..<count).map { _ in ValueDigest(rawValue: try reader.uint64()) }
+    }
+
+    func encoded() -> [UInt8] {
+        var writer = ByteWriter()
+        writer.varlong(Int64(key.group))
+        writer.varlong(Int64(key.key.bytes.count))
+        writer.bytes(key.key.bytes)
+        switch origin {
+        case .table(let row):
+            writer.bool(true)
+            for number in [Int64(row.table), row.number, Int64(row.locator.utf8.count)] {
+                writer.varlong(number)
+            }
+            writer.utf8(row.locator)
+        case .topic(let record):
+            writer.bool(false)
+            for number in [Int64(record.partition), record.offset, record.timestamp] {
+                writer.varlong(number)
+            }
+            writer.bool(record.isInWindow)
+        }
+        writer.varlong(Int64(columns?.count ?? -1))
+        for digest in columns ?? [] { writer.uint64(digest.rawValue) }
+        return writer.finish().array
+    }
+}

@@ -1,0 +1,91 @@
+package import TextFormats
+
+/// The result of comparing one group of tables and topics. A group usually consists of one table and one topic.
+package struct TableResult {
+    /// The ways in which a key can fail the comparison. The raw value is the name in the JSON of a result.
+    package enum Finding: String, CaseIterable {
+        case onlyInTable, onlyInTopic, different
+        /// Several rows of the table have the key, and a topic can represent only one row for each key.
+        case duplicateKey
+        /// The key has changed during the verification, and its row equals none of its records.
+        case undecided
+    }
+
+    package struct Example: Equatable {
+        let key: RowKey
+        let finding: Finding
+        /// The names of the columns that differ.
+        let columns: [String]
+    }
+
+    private static let examplesMax = 20
+
+    package internal(set) var tables: [String] = []
+    package internal(set) var topics: [String] = []
+    /// The number of rows that were read from the tables.
+    var rowCount: Int64 = 0
+    /// The number of rows and records that could not be compared.
+    var skippedCount: Int64 = 0
+    /// The reason why the first row or record was skipped, or why the whole table was skipped.
+    var skipCause: String?
+    private(set) var counts: [Finding: Int64] = [:]
+    /// The findings with the lowest keys.
+    private(set) var examples: [Example] = []
+    /// The rows that a snapshot would correct, by the index of their table in `tables`.
+    package internal(set) var repairableRows: [Int: RowSelection] = [:]
+    package var isSnapshotRequested = false
+
+    /// True if any key has a finding, including the keys that are undecided.
+    package var hasFindings: Bool { !counts.isEmpty }
+
+    package var outcome: VerificationOutcome {
+        if counts.keys.contains(where: { $0 != .undecided }) { return .different }
+        return hasFindings || skipCause != nil ? .incomplete : .equal
+    }
+
+    mutating func add(_ finding: Finding, key: RowKey, columns: [String] = []) {
+        counts[finding, default: 0] += 1
+        let index = examples.firstIndex { key < $0.key } ?? examples.count
+        examples.insert(Example(key: key, finding: finding, columns: columns), at: index)
+        if examples.count > Self.examplesMax { examples.removeLast() }
+    }
+
+    /// The result in the format of the REST API.
+    package var json: JSONValue {
+        let examples = examples.map {
+            JSONValue(fields: [
+                "key": .string($0.key.description), "finding": .string($0.finding.rawValue),
+                "columns": .array($0.columns.map(JSONValue.string)),
+            ])
+        }
+        let findings = Finding.allCases.map {
+            JSONValue.Member(name: $0.rawValue, value: .integer(counts[$0] ?? 0))
+        }
+        return JSONValue(fields: [
+            "tables": .array(tables.map(JSONValue.string)),
+            "topics": .array(topics.map(JSONValue.string)),
+            "outcome": .string(outcome.rawValue), "rows": .integer(rowCount),
+            "findings": .object(findings),
+            "examples": .array(examples), "skipped": .integer(skippedCount),
+            "skipCause": .nullable(skipCause),
+            "isSnapshotRequested": .bool(isSnapshotRequested),
+        ])
+    }
+}
+
+/// The conclusion of a verification, or of its part for one table.
+package enum VerificationOutcome: String {
+    /// Every row was compared, and no difference was found.
+    case equal
+    case different
+    /// No difference was found, but some rows or records could not be compared.
+    case incomplete
+
+    /// Combines the outcomes of all tables. A verification that has found no table is incomplete.
+    package init(of results: [TableResult]) {
+        let outcomes = results.map(\.outcome)
+        self =
+            outcomes.contains(.different)
+            ? .different : Set(outcomes) == [.equal] ? .equal : .incomplete
+    }
+}

@@ -1,0 +1,78 @@
+package import ConnectAPI
+internal import TextFormats
+
+/// The identity of a row, as a text such as `id=7, region="north"`. Reports show this text.
+package struct RowKey: Hashable, Comparable, CustomStringConvertible {
+    /// The length above which the end of a key's text is replaced with a digest.
+    private static let bytesMax = 256
+
+    let bytes: [UInt8]
+
+    init(bytes: [UInt8]) { self.bytes = bytes }
+
+    /// Creates the key of a record. The order of the key's fields does not matter.
+    package init(_ value: Value) {
+        let text = Array(Self.text(of: value, isNested: false).utf8)
+        bytes =
+            text.count <= Self.bytesMax
+            ? text : text.prefix(Self.bytesMax) + "... #\(ValueDigest(.bytes(text)).rawValue)".utf8
+    }
+
+    package var description: String { String(decoding: bytes, as: UTF8.self) }
+
+    package static func < (a: Self, b: Self) -> Bool {
+        // Shorter keys come first, so that integers are in numeric order.
+        a.bytes.count == b.bytes.count
+            ? a.bytes.lexicographicallyPrecedes(b.bytes) : a.bytes.count < b.bytes.count
+    }
+
+    private static func text(of value: Value, isNested: Bool = true) -> String {
+        switch value {
+        case .null: return "null"
+        case .boolean(let flag): return String(flag)
+        case .int8, .int16, .int32, .int64: return String(value.integer ?? 0)
+        case .float32(let number): return String(number)
+        case .float64(let number): return String(number)
+        case .string(let text): return JSONValue.string(text).text()
+        case .bytes(let bytes): return "0x" + bytes.hexadecimal
+        case .decimal(let number): return number.description
+        case .date(let number), .time(let number): return String(number)
+        case .timestamp(let milliseconds): return String(milliseconds)
+        case .array(let elements):
+            return "[\(elements.map { text(of: $0) }.joined(separator: ", "))]"
+        case .map, .struct:
+            let fields = (value.namedFields ?? []).map { "\($0.name)=\(text(of: $0.value))" }
+            let list = fields.sorted().joined(separator: ", ")
+            return isNested ? "{\(list)}" : list
+        }
+    }
+}
+
+/// The key of a row, and the digests of its columns.
+package struct DigestedRow {
+    package typealias Column = (name: String, digest: ValueDigest)
+
+    package let key: RowKey
+    package let columns: [Column]
+
+    package init(key: RowKey, columns: [Column]) { (self.key, self.columns) = (key, columns) }
+}
+
+/// The effect of a record on the rows of a table.
+package enum RowEffect {
+    case write(DigestedRow)
+    case delete(RowKey)
+    case truncate
+}
+
+extension Value {
+    /// The fields of a struct, or the entries of a map, which is how a converter without schemas returns a struct. The
+    /// result is nil for other values.
+    var namedFields: [(name: String, value: Value)]? {
+        if case .struct(let contents) = self {
+            return zip(contents.schema.fields, contents.values).map { ($0.name, $1) }
+        }
+        guard case .map(let entries) = self else { return nil }
+        return entries.map { ($0.key.string ?? RowKey($0.key).description, $0.value) }
+    }
+}

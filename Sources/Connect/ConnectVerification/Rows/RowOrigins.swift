@@ -1,0 +1,33 @@
+/// The place of a row in the scan of a table.
+package struct TableRowOrigin: Equatable {
+    /// The index of the table among the tables that share a topic.
+    let table: Int
+    /// The number of rows that the scan has read before this row.
+    let number: Int64
+    /// The text by which a capture connector finds the row again. The text is empty if no repair was requested.
+    let locator: String
+
+    package init(table: Int = 0, number: Int64, locator: String = "") {
+        (self.table, self.number, self.locator) = (table, number, locator)
+    }
+}
+
+/// The place of a record in the topics.
+package struct TopicRecordOrigin: Equatable {
+    /// A number that identifies the partition among the partitions of all topics.
+    let partition: Int
+    let offset: Int64
+    let timestamp: Int64
+    /// True if the record is in the window, so that the table may have been read before or after the record's change.
+    let isInWindow: Bool
+
+    package init(partition: Int, offset: Int64, timestamp: Int64, isInWindow: Bool) {
+        (self.partition, self.offset) = (partition, offset)
+        (self.timestamp, self.isInWindow) = (timestamp, isInWindow)
+    }
+
+    /// Returns true if this record is older than `other`. Only timestamps order the records of different partitions.
+    func precedes(_ other: TopicRecordOrigin) -> Bool {
+        partition == other.partition ? offset < other.offset : timestamp < other.timestamp
+    }
+}

@@ -1,0 +1,45 @@
+package import ConnectAPI
+
+/// A 64-bit hash of a column's value, or one of three markers. A digest is valid only within the process that made it.
+package struct ValueDigest: Equatable {
+    /// The marker for a column that a row or a record does not have.
+    static let absent = ValueDigest(rawValue: 0)
+    static let null = ValueDigest(rawValue: 1)
+    /// The marker for a placeholder, with which a change event omits a large value that an update did not change.
+    package static let unavailable = ValueDigest(rawValue: 2)
+
+    let rawValue: UInt64
+
+    init(rawValue: UInt64) { self.rawValue = rawValue }
+
+    /// Creates the digest of a value. The width of an integer and the order of a map's entries do not matter.
+    package init(_ value: Value) {
+        self = value.isNull ? .null : ValueDigest(rawValue: max(Self.hash(of: value), 3))
+    }
+
+    private static func hash(of value: Value) -> UInt64 {
+        var hasher = Hasher()
+        func combine(_ tag: UInt8, _ content: some Hashable) {
+            hasher.combine(tag)
+            hasher.combine(content)
+        }
+        switch value {
+        case .null: combine(0, 0)
+        case .boolean(let flag): combine(1, flag)
+        case .int8, .int16, .int32, .int64: combine(2, value.integer)
+        case .float32(let number): combine(3, number.isNaN ? .nan : number)
+        case .float64(let number): combine(4, number.isNaN ? .nan : number)
+        // The hash of a `String` would be the same for different Unicode forms of a text.
+        case .string(let text): combine(5, Array(text.utf8))
+        case .bytes(let bytes): combine(6, bytes)
+        case .decimal(let number): combine(7, number.description)
+        case .date(let number), .time(let number): combine(8, number)
+        case .timestamp(let milliseconds): combine(9, milliseconds)
+        case .array(let elements): combine(10, elements.map(hash))
+        case .map(let entries):
+            combine(11, entries.reduce(0 as UInt64) { $0 &+ hash(of: .array([$1.key, $1.value])) })
+        case .struct(let contents): combine(12, contents.values.map(hash))
+        }
+        return UInt64(truncatingIfNeeded: hasher.finalize())
+    }
+}

@@ -1,0 +1,145 @@
+internal import ClientRuntime
+internal import ConnectAPI
+internal import ConnectCore
+internal import ConnectVerification
+internal import Model
+internal import Patterns
+internal import Records
+
+/// The comparison of a sink's tables with its topics (decision 0211).
+///
+/// The tables lag behind the topics. The window therefore starts at offsets that the sink has committed before the
+/// tables are read, and ends at the end offsets after the tables have been read.
+final class SinkVerification {
+    private static let rowsPerProgressReport: Int64 = 1_024
+
+    private let session: VerificationSession
+    private let reader: any WrittenTableReader
+    private let nullSource: NullReplacementWarnings.Source
+    /// The number of the group of each table that has records before the window, and that the options select.
+    private var groups: [String: Int] = [:]
+    /// The records whose table is unknown, because a converter or a transform has rejected them.
+    private var rejected: (count: Int64, firstCause: String?) = (0, nil)
+
+    init(_ session: VerificationSession, reader: any WrittenTableReader) {
+        (self.session, self.reader) = (session, reader)
+        nullSource = NullReplacementWarnings.Source(sink: session.services.setup)
+    }
+
+    func run() throws -> [TableResult] {
+        let topics = try subscribedTopics()
+        let ranges = try session.scanner.offsetRanges(of: topics)
+        try waitUntilCommitted(ranges)
+        try session.readTopics(ranges) { try add($0, isInWindow: false) }
+        if let table = session.options.tables.first(where: { groups[$0] == nil }) {
+            throw ConnectError(
+                .failed, "The connector's topics have no record for a table named \(table).",
+                remedy: "Use the name that the connector's table name format produces.")
+        }
+        for (table, group) in groups.sorted(by: <) {
+            do { try scan(table, group: group) } catch {
+                try session.skip("The table \(table)", in: group, after: error)
+            }
+        }
+        let window = try session.scanner.offsetRanges(of: topics).starting(
+            at: ranges.mapValues(\.upperBound))
+        try session.readTopics(window) { try add($0, isInWindow: true) }
+        if let cause = rejected.firstCause {
+            if groups.isEmpty { session.addWarning(cause) }
+            for group in groups.values {
+                session.comparison.skip(rejected.count, in: group, because: cause)
+            }
+        }
+        let results = try session.compare()
+        session.warnOfDeletedRecords(in: ranges, results: results)
+        for warning in reader.warnings { session.addWarning(warning) }
+        return results
+    }
+
+    private func subscribedTopics() throws -> [String] {
+        let config = session.services.setup.config
+        let named = config[ConnectorSetting.topics].filter { !$0.isEmpty }
+        guard named.isEmpty else { return Set(named).sorted() }
+        let pattern = try CapturingPattern(config[ConnectorSetting.topicsPattern])
+        return try session.scanner.admin.perform("list the topics") { try await $0.listTopics() }
+            .filter { try !$0.isInternal && pattern.matches($0.name.text) }.map(\.name.text)
+    }
+
+    /// Waits until the sink has committed every record in `ranges`.
+    private func waitUntilCommitted(_ ranges: TopicScanner.OffsetRanges) throws {
+        func committedOffsets() throws -> [TopicPartition: Offset] {
+            let group = session.services.setup.clients.groupID
+            return try session.scanner.admin.perform("read the offsets of group \(group)") {
+                try await $0.listGroupOffsets(group).mapValues(\.offset)
+            }
+        }
+        // A sink does not commit past a final transaction marker, so the target is the last record and not the end.
+        var lastRecords: [TopicPartition: Offset] = [:]
+        try session.readTopics(ranges.starting(at: committedOffsets())) { records in
+            if let last = records.last { lastRecords[last.partition] = last.offset }
+        }
+        try session.waitForConnector {
+            let committed = try committedOffsets()
+            // Only the partitions that are waited for count as progress, because their task may be the failed task.
+            let behind = lastRecords.filter { committed[$0.key] ?? .zero <= $0.value }
+            return (committed.filter { behind[$0.key] != nil }, behind.isEmpty)
+        }
+    }
+
+    private func add(_ consumed: [ConsumerRecord], isInWindow: Bool) throws {
+        let changes = try reader.expectedChanges(for: consumed.compactMap(convert))
+        session.pipeline.nullWarnings?.check(after: nullSource)
+        for change in changes {
+            // A table whose first record is in the window has not been read.
+            guard isInWindow ? groups[change.table] != nil : session.options.selects(change.table)
+            else { continue }
+            let record = change.record
+            let group = try session.comparison.register(
+                table: change.table, topic: record.origin.topic
+            ).group
+            groups[change.table] = group
+            switch change.effect {
+            case .failure(let error):
+                try session.skip(
+                    "The record at offset \(record.offset) of \(record.origin)", in: group,
+                    after: error)
+            case .success(let effect):
+                let origin = session.scanner.origin(
+                    of: TopicPartition(record.origin), offset: record.offset,
+                    timestamp: record.record.timestamp ?? -1,
+                    isInWindow: isInWindow)
+                try session.comparison.add(effect, from: origin, to: group)
+            }
+        }
+    }
+
+    /// Returns the record that the sink's task receives, or nil if a transform drops or rejects the record.
+    private func convert(_ consumed: ConsumerRecord) throws -> SinkRecord? {
+        do throws(RecordFailure) {
+            return try session.pipeline.transform(session.decode(consumed)).map {
+                SinkRecord(
+                    $0, origin: SinkPartition(consumed.partition), offset: consumed.offset.rawValue)
+            }
+        } catch {
+            guard error.error.kind == .data else { throw error.error }
+            let cause =
+                "The record at offset \(consumed.offset.rawValue) of \(consumed.partition) "
+                + "cannot be converted. \(error.error)"
+            rejected = (
+                rejected.count + 1, rejected.firstCause ?? cause.masking(session.services.secrets)
+            )
+            return nil
+        }
+    }
+
+    private func scan(_ table: String, group: Int) throws(ConnectError) {
+        var count: Int64 = 0
+        try reader.readRows(of: table) { row in
+            if count.isMultiple(of: Self.rowsPerProgressReport) {
+                try session.reportProgress("reading \(table)", completed: count)
+            }
+            count += 1
+            try session.comparison.add(row, from: TableRowOrigin(number: count), to: group)
+        }
+    }
+}

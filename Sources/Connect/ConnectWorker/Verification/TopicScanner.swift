@@ -1,0 +1,141 @@
+internal import ClientRuntime
+internal import ConnectAPI
+internal import ConnectCore
+internal import ConnectVerification
+internal import Model
+internal import Records
+
+/// A blocking reader of the committed records in ranges of offsets, for a verification. The reader uses no group.
+final class TopicScanner {
+    typealias OffsetRanges = [TopicPartition: Range<Offset>]
+
+    /// How long a read waits for any partition to advance before the read fails.
+    private static let stallTimeout = Duration.seconds(60)
+
+    let admin: BlockingAdmin
+    private let services: PluginServices
+    private var partitionNumbers: [TopicPartition: Int] = [:]
+
+    /// - Parameter role: The client of the connector whose address and credentials the scanner uses.
+    init(_ services: PluginServices, role: ClientSettings.Role) throws(ConnectError) {
+        self.services = services
+        admin = BlockingAdmin(
+            client: try services.setup.clients.client(
+                role, id: "connector-verification-\(services.connectorName)"),
+            runtime: services.worker.nextRuntime(), interruption: services.interruption)
+    }
+
+    /// Returns the offsets from the log start to the last stable offset of each partition. A topic that does not exist
+    /// has no partitions.
+    func offsetRanges(of topics: [String]) throws(ConnectError) -> OffsetRanges {
+        guard !topics.isEmpty else { return [:] }
+        return try admin.perform("read the offsets of the connector's topics") { admin in
+            var partitions: [TopicPartition] = []
+            for described in try await admin.describeTopics(topics.map { Identifier($0) }) {
+                if case .failure(.rejected(.unknownTopicOrPartition, _)) = described.result {
+                    continue
+                }
+                let topic = try described.result.get()
+                partitions += topic.partitions.indices.map { TopicPartition(topic.name, Int32($0)) }
+            }
+            let starts = try await admin.listOffsets(partitions.map { ($0, .earliest) })
+            let ends = try await admin.listOffsets(
+                partitions.map { ($0, .latest) }, isolation: .readCommitted)
+            var ranges = OffsetRanges()
+            for (start, end) in zip(starts, ends) {
+                let upper = try end.result.get().offset
+                ranges[start.partition] = min(try start.result.get().offset, upper)..<upper
+            }
+            return ranges
+        }
+    }
+
+    /// Passes the records in `ranges` to `receive`, in batches that belong to one partition.
+    ///
+    /// - Parameter onProgress: Receives the number of offsets that have been read, and the number of all offsets.
+    func read(
+        _ ranges: OffsetRanges, onProgress: (_ completed: Int64, _ total: Int64) throws -> Void,
+        receive: ([ConsumerRecord]) throws -> Void
+    ) throws {
+        var unread = ranges.filter { !$0.value.isEmpty }
+        guard !unread.isEmpty else { return }
+        var settings = ConsumerConfiguration()
+        (settings.isolationLevel, settings.offsetReset) = (.readCommitted, .earliest)
+        settings.allowsAutoTopicCreation = false
+        let consumer = TaskConsumer(admin.client, settings, runtime: admin.runtime)
+        defer { consumer.close(within: .zero) }
+        consumer.assign(unread.keys.sorted().map { ($0, .offset(unread[$0]?.lowerBound ?? .zero)) })
+        let total = unread.offsetCount
+        var lastAdvance = services.uptime
+        while let waiting = unread.keys.min() {
+            try onProgress(total - unread.offsetCount, total)
+            let chunks = try nextChunks(from: consumer)
+            for chunk in chunks {
+                guard let range = unread[chunk.partition] else { continue }
+                var records: [ConsumerRecord] = []
+                try chunk.forEachRecord { if range.contains($0.offset) { records.append($0) } }
+                try receive(records)
+            }
+            // A position also passes transaction markers and aborted records, for which the consumer returns no chunk.
+            for partition in chunks.isEmpty ? Array(unread.keys) : chunks.map(\.partition) {
+                guard let range = unread[partition],
+                    let position = try consumer.position(of: partition),
+                    position > range.lowerBound
+                else { continue }
+                unread[partition] = position < range.upperBound ? position..<range.upperBound : nil
+                if unread[partition] == nil { consumer.setPaused([partition], true) }
+                lastAdvance = services.uptime
+            }
+            guard services.uptime - lastAdvance < Self.stallTimeout else {
+                throw ConnectError(
+                    .failed, "The worker could not read \(waiting).",
+                    remedy: "Check that the partition has a leader.")
+            }
+        }
+    }
+
+    /// Returns the place of a record, in the form that a comparison needs.
+    func origin(of partition: TopicPartition, offset: Int64, timestamp: Int64, isInWindow: Bool)
+        -> TopicRecordOrigin
+    {
+        let number = partitionNumbers[partition] ?? partitionNumbers.count
+        partitionNumbers[partition] = number
+        return TopicRecordOrigin(
+            partition: number, offset: offset, timestamp: timestamp, isInWindow: isInWindow)
+    }
+
+    private func nextChunks(from consumer: TaskConsumer) throws(ConnectError) -> [FetchedChunk] {
+        var notice: ConsumerNotice?
+        let event = try consumer.poll(
+            for: .milliseconds(200), takesRecords: true, services.interruption,
+            onNotice: { notice = $0 })
+        if let notice {
+            throw ConnectError(
+                .failed, "Records were deleted during the verification. \(notice)",
+                remedy: "Repeat the verification.")
+        }
+        switch event {
+        case .chunks(let chunks): return chunks
+        case .rebalance: return []
+        case .failed(let error):
+            guard error.isRetriable else { throw .failed("read the connector's topics", error) }
+            services.warn("fetchFailed", error)
+            return []
+        }
+    }
+}
+
+extension TopicScanner.OffsetRanges {
+    fileprivate var offsetCount: Int64 {
+        values.reduce(0) { $0 &+ $1.upperBound.rawValue &- $1.lowerBound.rawValue }
+    }
+
+    /// Returns the parts of these ranges that start at the given offsets. A partition without an offset is unchanged.
+    func starting(at offsets: [TopicPartition: Offset]) -> Self {
+        Self(
+            uniqueKeysWithValues: map { partition, range in
+                let start = Swift.max(offsets[partition] ?? .zero, range.lowerBound)
+                return (partition, Swift.min(start, range.upperBound)..<range.upperBound)
+            })
+    }
+}

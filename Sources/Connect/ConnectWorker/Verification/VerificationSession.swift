@@ -1,0 +1,143 @@
+internal import ClientRuntime
+internal import ConnectAPI
+internal import ConnectCore
+internal import ConnectVerification
+internal import Model
+internal import Platform
+internal import Ports
+
+/// The options of a verification, which are the body of the request that starts the verification.
+struct VerificationOptions: Equatable {
+    /// The names of the tables to compare. An empty list selects all tables.
+    var tables: [String] = []
+    var repairs = false
+
+    func selects(_ table: String) -> Bool { tables.isEmpty || tables.contains(table) }
+}
+
+/// The resources and steps that the verifications of sources and sinks share. A session is confined to one thread.
+final class VerificationSession {
+    private static let warningsMax = 20
+    private static let offsetPollInterval = Duration.milliseconds(500)
+
+    let services: PluginServices
+    let options: VerificationOptions
+    let pipeline: RecordPipeline
+    let scanner: TopicScanner
+    let comparison: TableComparison
+    private(set) var warnings: [String] = []
+    /// False if the connector is paused or stopped, so that its offsets do not advance.
+    private let isConnectorStarted: Bool
+    private let onProgress: (TaskProgress) -> Void
+
+    init(
+        _ services: PluginServices, options: VerificationOptions, isConnectorStarted: Bool,
+        onProgress: @escaping (TaskProgress) -> Void
+    ) throws(ConnectError) {
+        (self.services, self.options) = (services, options)
+        (self.isConnectorStarted, self.onProgress) = (isConnectorStarted, onProgress)
+        let (setup, worker) = (services.setup, services.worker)
+        let isSink = setup.plugin.kind == .sink
+        pipeline = try RecordPipeline(setup.config, worker: worker.config, plugins: worker.plugins)
+        // A source has no consumer. The worker's consumer settings apply, unless the source writes to another cluster.
+        let isRemote =
+            !isSink && setup.settings.values["producer.override.bootstrap.servers"] != nil
+        scanner = try TopicScanner(services, role: isRemote ? .producer : .consumer)
+        comparison = TableComparison(
+            isSink ? .topicToTable : .tableToTopic, makeFile: Self.makeTemporaryFile)
+    }
+
+    func addWarning(_ warning: String) {
+        if warnings.count < Self.warningsMax, !warnings.contains(warning) {
+            warnings.append(warning)
+        }
+    }
+
+    /// Publishes the progress. Throws if the verification has been cancelled.
+    func reportProgress(_ activity: String, completed: Int64 = 0, total: Int64? = nil)
+        throws(ConnectError)
+    {
+        try services.interruption.check()
+        onProgress(TaskProgress(activity: activity, completed: completed, total: total))
+    }
+
+    /// Passes the records in `ranges` to `receive`, and publishes the progress.
+    func readTopics(_ ranges: TopicScanner.OffsetRanges, receive: ([ConsumerRecord]) throws -> Void)
+        throws
+    {
+        try scanner.read(
+            ranges,
+            onProgress: { try reportProgress("reading the topics", completed: $0, total: $1) },
+            receive: receive)
+    }
+
+    func decode(_ record: ConsumerRecord) throws(RecordFailure) -> ConnectRecord {
+        try pipeline.decode(record) { [interruption = services.interruption] in
+            interruption.isRequested
+        }
+    }
+
+    /// Counts a row or a record that a converter or a transform has rejected. Throws if the error is not caused by the
+    /// data, for example if a schema registry is unavailable.
+    func skip(_ subject: String, in group: Int, after error: ConnectError) throws(ConnectError) {
+        guard error.kind == .data else { throw error }
+        comparison.skip(
+            1, in: group,
+            because: "\(subject) cannot be compared. \(error)".masking(services.secrets))
+    }
+
+    /// Waits until the connector has caught up. Throws if the connector's offsets stop advancing before that.
+    ///
+    /// - Parameter check: Reads the connector's offsets, and decides whether they are recent enough.
+    func waitForConnector<Offsets: Equatable>(
+        _ check: () throws -> (offsets: Offsets, isCaughtUp: Bool)
+    ) throws {
+        let stallTimeout = services.worker.config[WorkerSetting.flushInterval] * 2 + .seconds(60)
+        var latest: (offsets: Offsets, time: Duration)?
+        while case (let offsets, false) = try check() {
+            if offsets != latest?.offsets { latest = (offsets, services.uptime) }
+            guard isConnectorStarted, services.uptime - (latest?.time ?? .zero) < stallTimeout
+            else {
+                throw ConnectError(
+                    .failed,
+                    "The connector has not copied the latest changes, and "
+                        + (isConnectorStarted
+                            ? "its offsets do not advance." : "it is paused or stopped."),
+                    remedy:
+                        "Check the connector's status, and repeat the verification when its tasks are running."
+                )
+            }
+            try reportProgress("waiting until the connector has committed the latest changes")
+            try services.sleep(for: Self.offsetPollInterval)
+        }
+    }
+
+    func compare() throws -> [TableResult] {
+        try comparison.compare {
+            try reportProgress("comparing ranges of keys", completed: Int64($0), total: Int64($1))
+        }
+    }
+
+    /// Warns of the topics whose deleted records may explain a difference.
+    func warnOfDeletedRecords(in ranges: TopicScanner.OffsetRanges, results: [TableResult]) {
+        let topics = Set(results.filter { $0.outcome == .different }.flatMap(\.topics))
+        for (partition, range) in ranges.sorted(by: { $0.key < $1.key })
+        where range.lowerBound > .zero && topics.contains(partition.topic.text) {
+            addWarning(
+                "Kafka has deleted the oldest records of the topic \(partition.topic), so rows that have not changed "
+                    + "since then are only in the table. A topic keeps all rows only with cleanup.policy=compact."
+            )
+        }
+    }
+
+    /// Creates a file and removes its name, so that the file's space is released even if the worker is killed.
+    private static func makeTemporaryFile() throws -> any File {
+        let directory = HostProcess.environment["TMPDIR"] ?? "/tmp"
+        let (fileSystem, path) = (
+            LinuxFileSystem(), "\(directory)/martlet-verification-\(UInt64.random(in: 0...(.max)))"
+        )
+        let file = try fileSystem.open(path, .create)
+        try fileSystem.remove(path)
+        return file
+    }
+}

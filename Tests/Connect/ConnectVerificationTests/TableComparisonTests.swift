@@ -1,0 +1,111 @@
+import ConnectAPI
+import Ports
+import TestSupport
+import Testing
+
+@testable import ConnectVerification
+
+struct TableComparisonTests {
+    private func row(_ id: Int64, _ version: Int64) -> DigestedRow {
+        DigestedRow(key: RowKey(.int64(id)), columns: [("version", ValueDigest(.int64(version)))])
+    }
+
+    /// Compares 3,000 keys. By the last digit of its key, a row is missing (1), deleted (2) or outdated (3).
+    private func compareFaultyCopy(
+        limits: ComparisonLimits, makeFile: @escaping TemporaryFileFactory
+    ) throws -> (result: TableResult, partCount: Int) {
+        let comparison = TableComparison(.tableToTopic, limits: limits, makeFile: makeFile)
+        let group = try comparison.register(table: "items", topic: "shop.items").group
+        for id: Int64 in 0..<3_000 where id % 10 != 2 {
+            try comparison.add(
+                row(id, 2), from: TableRowOrigin(number: id, locator: "(\(id))"), to: group)
+        }
+        for version: Int64 in 1...2 {
+            for id: Int64 in 0..<3_000 where id % 10 != 1 && (id % 10 != 3 || version == 1) {
+                let origin = TopicRecordOrigin(
+                    partition: 0, offset: version * 3_000 + id, timestamp: 0, isInWindow: false)
+                try comparison.add(.write(row(id, version)), from: origin, to: group)
+            }
+        }
+        var partCount = 0
+        return (try comparison.compare { _, _ in partCount += 1 }[0], partCount)
+    }
+
+    @Test
+    func
+        `small memory limits move rows to the file and split the ranges without changing the result`()
+        throws
+    {
+        var small = ComparisonLimits()
+        (small.rangeCount, small.bufferBytes, small.comparisonBytes) = (4, 512, 100_000)
+        let file = try MemoryFileSystem().open("/rows", .create)
+        var fileCount = 0
+        let runs = try [ComparisonLimits(), small].map { limits in
+            try compareFaultyCopy(limits: limits) {
+                fileCount += 1
+                return file
+            }
+        }
+        #expect(fileCount == 1 && runs[0].partCount == 256 && runs[1].partCount > 4)
+        for (result, _) in runs {
+            #expect(result.counts == [.onlyInTable: 300, .onlyInTopic: 300, .different: 300])
+            #expect(result.examples.prefix(4).map(\.key.description) == ["1", "2", "3", "11"])
+            let rows = result.repairableRows[0]
+            #expect(
+                rows?.locators == nil && rows?.firstLocator == "(1)"
+                    && rows?.lastLocator == "(2993)")
+        }
+    }
+
+    @Test func `a comparison fails with a remedy if its temporary file cannot be created`() {
+        var limits = ComparisonLimits()
+        limits.bufferBytes = 64
+        let error = #expect(throws: ConnectError.self) {
+            try compareFaultyCopy(limits: limits) {
+                throw FileError(.readOnly, operation: "open", path: "/tmp", reason: "")
+            }
+        }
+        #expect(error?.description.contains("TMPDIR") == true)
+    }
+
+    @Test func `a table is not equal if two rows share a key or if a record was skipped`() throws {
+        let comparison = TableComparison(.topicToTable) {
+            try MemoryFileSystem().open("/rows", .create)
+        }
+        let groups = try ["equal", "duplicate", "skipped"].map {
+            try comparison.register(table: $0, topic: "t").group
+        }
+        for group in groups + [groups[1]] {
+            try comparison.add(row(1, 1), from: TableRowOrigin(number: 1), to: group)
+            let origin = TopicRecordOrigin(partition: 0, offset: 0, timestamp: 0, isInWindow: false)
+            try comparison.add(.write(row(1, 1)), from: origin, to: group)
+        }
+        comparison.skip(1, in: groups[2], because: "The record is corrupt.")
+        let results = try comparison.compare { _, _ in }
+        #expect(results.map(\.outcome) == [.equal, .different, .incomplete])
+        let selections = [[], [results[0]], [results[0], results[2]], results]
+        #expect(
+            selections.map(VerificationOutcome.init(of:)) == [
+                .incomplete, .equal, .incomplete, .different,
+            ])
+    }
+
+    @Test
+    func `two values have the same digest and key only if a database considers them identical`() {
+        let (a, b) = (MapEntry("a", .int32(1)), MapEntry("b", .null))
+        let long = String(repeating: "x", count: 300)
+        let cases: [(first: Value, second: Value, areEqual: Bool)] = [
+            (.int32(7), .int64(7), true), (.map([a, b]), .map([b, a]), true),
+            (.float64(.nan), .float64(.nan), true),
+            (.string("\u{E9}"), .string("e\u{301}"), false), (.string("7"), .int64(7), false),
+            (.null, .string("null"), false), (.string(long + "a"), .string(long + "b"), false),
+            (.array([.int8(1), .int8(2)]), .array([.int8(2), .int8(1)]), false),
+        ]
+        for (first, second, areEqual) in cases {
+            let actual = [
+                ValueDigest(first) == ValueDigest(second), RowKey(first) == RowKey(second),
+            ]
+            #expect(actual == [areEqual, areEqual], "\(first)")
+        }
+    }
+}

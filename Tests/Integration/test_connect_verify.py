@@ -1,0 +1,233 @@
+"""Tests that `martlet connect verify` finds every difference between a table and its topic, and no false difference."""
+
+import json
+import signal
+import subprocess
+
+from confluent_kafka import Producer
+
+from cluster import BINARY, run
+from databases import MariaDB, SQLite, eventually
+from test_debezium_sink import LARGE, SinkTestCase
+from test_postgres_capture import ITEMS
+
+SIGNALS = "CREATE TABLE signals (id varchar(42) PRIMARY KEY, type varchar(32) NOT NULL, data varchar(2048));"
+TYPED = """CREATE TABLE items (id int PRIMARY KEY, amount numeric(10, 3), ratio float8, at timestamp, zoned timestamptz,
+    day date, doc jsonb, data bytea, flag boolean, note text);"""
+TYPED_ROWS = r"""INSERT INTO items VALUES (10, 1.256, 0.1, '2020-02-29 01:02:03.456789', '2020-02-29 01:02:03+05',
+    '2020-02-29', '{"b": 1,   "a": [2]}', 'a\000', true, 'it''s \ é');"""
+
+
+class VerificationTestCase(SinkTestCase):
+    def command(self, *options, name=None):
+        return "connect", "verify", name or self.name, "--url", self.worker.url, *options
+
+    def verify(self, *options, name=None):
+        done = run(*self.command("--json", *options, name=name), check=False)
+        self.assertTrue(done.stdout, done.stderr)
+        result = json.loads(done.stdout)
+        self.assertEqual(done.returncode, 0 if result["outcome"] == "equal" else 1)
+        return result
+
+    def assert_findings(self, expected, *options, name=None):
+        """Checks the examples of the only table, as a dictionary from each key to its finding and columns."""
+        result = self.verify(*options, name=name)
+        (table,) = result["tables"]
+        actual = {each["key"]: " ".join([each["finding"], *each["columns"]]) for each in table["examples"]}
+        self.assertEqual((actual, result["outcome"]), (expected, "different" if expected else "equal"), result)
+        return table
+
+    def assert_fails(self, text, *options, name=None):
+        done = run(*self.command(*options, name=name), check=False)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn(text, done.stdout + done.stderr)
+
+    def change_without_events(self, statements):
+        """Changes `items` while the table is not in the connector's publication."""
+        self.sql(f"""ALTER PUBLICATION dbz_publication DROP TABLE items; {statements};
+            ALTER PUBLICATION dbz_publication ADD TABLE items""")
+
+    def produce(self, key, value):
+        producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
+        producer.produce(self.topic, value, key, partition=0)
+        self.assertEqual(producer.flush(120), 0)
+
+
+class CapturedTables(VerificationTestCase):
+    def prepare_repairable(self, name, rows):
+        setup = ITEMS + SIGNALS + "CREATE PUBLICATION dbz_publication FOR TABLE items, signals;"
+        self.prepare(name, setup, rows, signal_data_collection="public.signals", incremental_snapshot_chunk_size=50)
+        self.start_streaming()
+
+    def repaired_keys(self):
+        return [event["after"]["id"] for event in self.events() if event["source"]["snapshot"] == "incremental"]
+
+    def test_a_table_and_its_copy_are_equal_while_their_rows_keep_changing(self):
+        self.prepare_pipeline("busy", rows=300, incremental_snapshot_chunk_size=20)
+        self.start_streaming()
+        self.start_sink()
+        writer = self.start_writer(400)
+        for name in ("busy", "busy-sink") * 2:
+            writer.wait_for_rounds()
+            self.assertGreater(self.assert_findings({}, name=name)["rows"], 200)
+
+    def test_verify_names_each_change_without_an_event_and_repairs_only_those_rows(self):
+        self.prepare_repairable("gaps", rows=200)
+        self.change_without_events("""UPDATE items SET version = 5 WHERE id IN (51, 200); INSERT INTO items VALUES (0);
+            DELETE FROM items WHERE id = 7""")
+        changed = {"id=0": "onlyInTable", "id=51": "different version", "id=200": "different version"}
+        report = run(*self.command(), check=False)
+        self.assertRegex(report.stdout, r"public.items +gaps.public.items +different +200 +1 +1 +2 +0 +0\n")
+        self.assertIn("id=51 differs in version", report.stdout)
+        self.assertTrue(self.assert_findings({**changed, "id=7": "onlyInTopic"}, "--repair")["isSnapshotRequested"])
+        self.assert_findings({"id=7": "onlyInTopic"})
+        self.assertEqual(self.repaired_keys(), [0, 51, 200])
+        self.produce('{"id":7}', None)
+        self.assert_findings({})
+
+    def test_a_repair_of_many_rows_reads_the_range_from_the_first_to_the_last_of_these_rows(self):
+        self.prepare_repairable("range", rows=400)
+        self.change_without_events("UPDATE items SET version = 1 WHERE id BETWEEN 100 AND 320 AND id % 2 = 0")
+        (table,) = self.verify("--repair")["tables"]
+        self.assertEqual((table["findings"]["different"], len(table["examples"])), (111, 20))
+        self.assert_findings({})
+        self.assertEqual(self.repaired_keys(), list(range(100, 321)))
+
+    def test_verify_compares_flattened_records_without_the_metadata_that_transforms_add(self):
+        self.prepare(
+            "flat",
+            TYPED,
+            rows=3,
+            column_mask_with_3_chars="public.items.note",
+            transforms="flat,route",
+            transforms_flat_type="io.debezium.transforms.ExtractNewRecordState",
+            transforms_flat_add_fields="op,lsn,source.ts_ms,table",
+            transforms_flat_add_fields_prefix="",
+            transforms_flat_delete_tombstone_handling_mode="rewrite",
+            transforms_route_type="RegexRouter",
+            transforms_route_regex=".*",
+            transforms_route_replacement="routed",
+        )
+        self.start_streaming()
+        self.sql(TYPED_ROWS + "DELETE FROM items WHERE id = 1; ALTER TABLE items ADD empty int")
+        self.assertEqual(self.assert_findings({})["topics"], ["routed"])
+        self.sql("ALTER TABLE items ADD filled int DEFAULT 1; UPDATE items SET flag = false WHERE id > 2")
+        self.assert_findings({"id=2": "different filled"})
+
+    def test_verify_applies_toast_placeholders_and_truncate_events_for_a_source_and_a_sink(self):
+        self.prepare_pipeline("large", LARGE, rows=3, skipped_operations="none")
+        self.start_streaming()
+        self.start_sink(truncate_enabled="true")
+        self.sql("TRUNCATE items; INSERT INTO items (id) VALUES (4), (5); UPDATE items SET version = 1")
+        self.assert_copied()
+        for name in ("large", "large-sink"):
+            self.assertEqual(self.assert_findings({}, name=name)["rows"], 2)
+        self.target("UPDATE items SET body = 'short' WHERE id = 4")
+        self.assert_findings({'id="4"': "different body"}, name="large-sink")
+
+    def test_verify_finds_the_keys_of_a_table_that_was_emptied_without_events(self):
+        self.prepare("emptied", rows=2)
+        self.start_streaming()
+        self.sql("TRUNCATE items")
+        self.assert_findings({"id=1": "onlyInTopic", "id=2": "onlyInTopic"})
+
+    def test_the_outcome_is_incomplete_for_a_table_without_a_key_or_a_record_that_cannot_be_decoded(self):
+        self.prepare("partial", ITEMS + "CREATE TABLE notes (line text); INSERT INTO notes VALUES ('a');", rows=1)
+        self.start_streaming()
+        result = self.verify()
+        self.assertEqual(
+            [each["outcome"] for each in (result, *result["tables"])], ["incomplete", "equal", "incomplete"]
+        )
+        self.assertIn("have no key", result["tables"][1]["skipCause"])
+        self.assert_findings({}, "--table", "public.items")
+        self.produce('{"id":1}', "not JSON")
+        self.assert_fails("The record at offset 1 of partial.public.items-0 cannot be", "--table", "public.items")
+
+    def test_the_result_warns_if_a_converter_replaces_null_on_both_sides_of_the_comparison(self):
+        self.prepare("masked", "CREATE TABLE items (id int PRIMARY KEY, rank int DEFAULT 7);")
+        self.start_streaming()
+        self.sql("INSERT INTO items VALUES (1, NULL)")
+        self.assertIn("replaced NULL in the field 'rank'", self.verify()["warnings"][0])
+
+    def test_verify_fails_with_a_remedy_instead_of_reporting_the_lag_of_a_stopped_connector(self):
+        self.prepare("lagging", rows=1)
+        self.start_streaming()
+        self.stop_connector()
+        self.assert_findings({})
+        self.sql("INSERT INTO items VALUES (2)")
+        self.assert_fails("it is paused or stopped")
+
+    def test_verify_rejects_an_unknown_table_an_unsupported_connector_and_an_impossible_repair(self):
+        self.prepare_pipeline("refused", rows=1)
+        self.start_streaming()
+        self.start_sink()
+        self.create("file", {"connector.class": "FileStreamSink", "topics": "none", "file": self.directory + "/out"})
+        self.assert_fails("no table named items", "--table", "items")
+        self.assert_fails("signal.data.collection", "--repair")
+        self.assert_fails("reset its offsets", "--repair", name="refused-sink")
+        self.assert_fails("cannot be verified", name="file")
+        self.assert_fails("not found", name="missing")
+
+    def test_an_interrupted_command_cancels_a_verification_that_waits_for_a_lock(self):
+        self.prepare("locked", rows=1)
+        self.start_streaming()
+        holder = subprocess.Popen(self.postgres.client("locked"), stdin=subprocess.PIPE, text=True)
+        self.addCleanup(holder.communicate)
+        print("BEGIN; LOCK items;", file=holder.stdin, flush=True)
+        locks = "SELECT count(*) FROM pg_locks WHERE relation = 'items'::regclass AND "
+        eventually(lambda: self.sql(locks + "mode = 'AccessExclusiveLock'") == [["1"]], "the lock")
+        with subprocess.Popen([BINARY, *self.command()], stderr=subprocess.PIPE, text=True) as command:
+            try:
+                self.assertRegex(command.stderr.readline(), "connecting|listing the tables")
+                eventually(lambda: self.sql(locks + "NOT granted") != [["0"]], "the verification to wait")
+                path = "/connectors/locked/verification"
+                self.assertEqual(self.worker.request("POST", path, {"repair": True})[0], 409)
+            finally:
+                command.send_signal(signal.SIGINT)
+            self.assertEqual(command.wait(120), 130)
+        eventually(lambda: "cancelled" in self.worker.request("GET", path)[1].get("error", ""), "the cancellation")
+
+
+class WrittenTables(VerificationTestCase):
+    def check_sink(self, sql, connection, quote='"'):
+        """Copies rows of many types to `items` in another database, and damages the copy with the function `sql`."""
+        sink = f"{self.name}-sink"
+        self.start_streaming()
+        self.sql(TYPED_ROWS + "DELETE FROM items WHERE id = 4; UPDATE items SET note = 'later' WHERE id = 3")
+        self.start_sink(connection)
+        self.assert_target("SELECT id FROM items WHERE note = 'later'", [["3"]], run=sql)
+        self.assertEqual(self.assert_findings({}, name=sink)["rows"], 4)
+        sql("""DELETE FROM items WHERE id = 1; INSERT INTO items (id) VALUES (4);
+            UPDATE items SET amount = 1.27, note = NULL WHERE id = 10""")
+        expected = {1: "onlyInTopic", 4: "onlyInTable", 10: "different amount note"}
+        self.assert_findings({f"id={quote}{key}{quote}": text for key, text in expected.items()}, name=sink)
+
+    def test_verify_reports_only_real_differences_in_postgresql_columns_that_round_their_values(self):
+        target = """CREATE TABLE items (id bigint PRIMARY KEY, amount numeric(8, 2), ratio real, at timestamp(0),
+            zoned timestamptz, day date, doc jsonb, data bytea, flag boolean, note char(20), own int DEFAULT 3)"""
+        self.prepare_pipeline("rounded", TYPED, rows=4, target=target)
+        self.check_sink(self.target, None)
+
+    def test_verify_reports_only_real_differences_in_a_mariadb_table(self):
+        mariadb = MariaDB(self.cluster.port_base + 51)
+        self.addCleanup(mariadb.stop)
+        mariadb.sql("""CREATE TABLE items (id bigint PRIMARY KEY, amount decimal(8, 2), ratio float, at datetime,
+            zoned timestamp NULL, day date, doc json, data blob, flag boolean, note char(20)) CHARACTER SET utf8mb4""")
+        self.prepare_pipeline("maria", TYPED, rows=4)
+        self.check_sink(mariadb.sql, mariadb.jdbc_settings())
+
+    def test_verify_reports_only_real_differences_in_a_sqlite_table(self):
+        sqlite = SQLite(self.directory)
+        self.prepare_pipeline("lite", TYPED, rows=4)
+        self.check_sink(sqlite.sql, {"connection.user": None, **sqlite.jdbc_settings()}, quote="")
+
+    def test_a_record_that_the_sink_has_skipped_is_a_difference_until_a_later_record_replaces_it(self):
+        self.prepare_pipeline("skipped", rows=2, target="CREATE TABLE items (id int PRIMARY KEY, version smallint)")
+        self.start_streaming()
+        self.start_sink(errors_tolerance="all", errors_log_enable="true")
+        self.sql("UPDATE items SET version = 100000 WHERE id = 2; UPDATE items SET version = 1 WHERE id = 1")
+        self.assert_target("SELECT version FROM items ORDER BY id", [["1"], ["0"]])
+        self.assert_findings({'id="2"': "different version"}, name="skipped-sink")
+        self.sql("UPDATE items SET version = 2 WHERE id = 2")
+        self.assert_copied()
+        self.assert_findings({}, name="skipped-sink")
