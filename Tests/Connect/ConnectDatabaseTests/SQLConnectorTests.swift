@@ -150,7 +150,9 @@ private func sinkSettings(_ properties: [String: String]) throws -> SinkSettings
         }
         let clocks = try instants.map { instant in
             try DatabaseClock(delay: 0) { shifts in
-                shifts.map { calendar.local(instant.adding(milliseconds: $0), for: .timestamp) }
+                shifts.map {
+                    calendar.localDateTime(instant.adding(milliseconds: $0), for: .timestamp)
+                }
             }
         }
         for (index, clock) in clocks.enumerated() {
@@ -178,7 +180,7 @@ private func sinkSettings(_ properties: [String: String]) throws -> SinkSettings
             "batch.size": "1",
         ])
         try TableWriter(
-            database, settings: settings, warnings: TaskWarnings(context), workerProperties: [:]
+            database, settings: settings, warnings: TaskWarnings(context)
         ).write(
             records)
     }

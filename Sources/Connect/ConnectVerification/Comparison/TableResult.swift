@@ -67,7 +67,7 @@ package struct TableResult {
             "outcome": .string(outcome.rawValue), "rows": .integer(rowCount),
             "findings": .object(findings),
             "examples": .array(examples), "skipped": .integer(skippedCount),
-            "skipCause": .nullable(skipCause),
+            "skipCause": skipCause.map(JSONValue.string) ?? .null as JSONValue,
             "isSnapshotRequested": .bool(isSnapshotRequested),
         ])
     }

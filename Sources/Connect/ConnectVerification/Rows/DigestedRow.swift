@@ -13,9 +13,12 @@ package struct RowKey: Hashable, Comparable, CustomStringConvertible {
     /// Creates the key of a record. The order of the key's fields does not matter.
     package init(_ value: Value) {
         let text = Array(Self.text(of: value, isNested: false).utf8)
-        bytes =
-            text.count <= Self.bytesMax
-            ? text : text.prefix(Self.bytesMax) + "... #\(ValueDigest(.bytes(text)).rawValue)".utf8
+        guard text.count > Self.bytesMax else {
+            bytes = text
+            return
+        }
+        let suffix = "... #\(ValueDigest(.bytes(text)).rawValue)"
+        bytes = Array(text[..<Self.bytesMax]) + Array(suffix.utf8)
     }
 
     package var description: String { String(decoding: bytes, as: UTF8.self) }
@@ -34,7 +37,8 @@ package struct RowKey: Hashable, Comparable, CustomStringConvertible {
         case .float32(let number): return String(number)
         case .float64(let number): return String(number)
         case .string(let text): return JSONValue.string(text).text()
-        case .bytes(let bytes): return "0x" + bytes.hexadecimal
+        case .bytes(let bytes):
+            return "0x" + bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
         case .decimal(let number): return number.description
         case .date(let number), .time(let number): return String(number)
         case .timestamp(let milliseconds): return String(milliseconds)

@@ -95,7 +95,11 @@ final class SourceVerification {
             do throws(ConnectError) {
                 guard let expected = try expectedRow(for: event, in: topic) else { return }
                 let excluded =
-                    try metadataFields ?? findMetadataFields(in: expected, of: event, topic: topic)
+                    if let metadataFields {
+                        metadataFields
+                    } else {
+                        try findMetadataFields(in: expected, of: event, topic: topic)
+                    }
                 metadataFields = excluded
                 row = DigestedRow(
                     key: expected.key,

@@ -142,7 +142,8 @@ struct ReplicationSetup {
         throw ConnectError(
             .failed,
             "With the publication \(name), PostgreSQL would reject UPDATE and DELETE statements for these tables, "
-                + "because they have no replica identity: \(PublicationCheck.list(keyless.map(\.name.description))).",
+                + "because they have no replica identity: "
+                + "\(PublicationCheck.abbreviatedList(keyless.map(\.name.description))).",
             remedy: "Add primary keys, set REPLICA IDENTITY FULL, or exclude the tables and set "
                 + "publication.autocreate.mode=filtered.")
     }

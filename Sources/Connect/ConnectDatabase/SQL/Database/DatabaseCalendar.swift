@@ -43,7 +43,7 @@ struct DatabaseCalendar {
     }
 
     /// Converts an instant to the value of a timestamp column.
-    func local(_ instant: SQLDateTime, for kind: SQLColumn.Kind) -> SQLDateTime {
+    func localDateTime(_ instant: SQLDateTime, for kind: SQLColumn.Kind) -> SQLDateTime {
         let local = instant.adding(milliseconds: isLocal(kind) ? offset(at: instant) : 0)
         return SQLDateTime(days: date(ofEpochDay: local.days), microseconds: local.microseconds)
     }

@@ -230,7 +230,7 @@ struct ValueEncoder {
             return kind == .year ? .text(String((date.text ?? "").prefix(4))) : date
         }
         guard valueKind == .time else {
-            return text(calendar.local(time, for: kind), kind: .timestamp)
+            return text(calendar.localDateTime(time, for: kind), kind: .timestamp)
         }
         let keepsUTC = isDebeziumSink || !calendar.isLocal(kind)
         return text(keepsUTC ? time : calendar.timeOfDay(time, toUTC: false), kind: .time)
@@ -238,7 +238,7 @@ struct ValueEncoder {
 
     private func localDate(_ days: Int32) -> SQLDateTime {
         shiftsDates
-            ? calendar.local(SQLDateTime(days: Int64(days)), for: .date)
+            ? calendar.localDateTime(SQLDateTime(days: Int64(days)), for: .date)
             : SQLDateTime(days: calendar.date(ofEpochDay: Int64(days)))
     }
 
@@ -254,7 +254,8 @@ struct ValueEncoder {
         if product == .mariaDB, schema.name == Self.zonedTimestamp {
             let instant = value.string.flatMap { SQLDateTime(timestamp: Array($0.utf8)[...]) }
             let zone = DatabaseCalendar(zone: calendar.zone, isLegacy: false, product: product)
-            return kind == .zonedTimestamp ? instant : instant.map { zone.local($0, for: kind) }
+            return kind == .zonedTimestamp
+                ? instant : instant.map { zone.localDateTime($0, for: kind) }
         }
         guard let unit = schema.name.flatMap({ Self.debeziumUnits[$0] }), let number = value.integer
         else { return nil }

@@ -46,7 +46,7 @@ struct DatabaseClock {
                 connection.product == .sqlite
                 ? "strftime('%Y-%m-%d %H:%M:%f', 'now')" : "CURRENT_TIMESTAMP"
             return try select([clock]).flatMap { now in
-                shifts.map { calendar.local(now.adding(milliseconds: $0), for: kind) }
+                shifts.map { calendar.localDateTime(now.adding(milliseconds: $0), for: kind) }
             }
         }
     }

@@ -207,7 +207,7 @@ struct RowConverter {
         case .microsecondsText: return .string(String(Int64(clamping: microseconds)))
         case .nanosecondsText: return .string(String(microseconds * 1_000))
         case .microsecondsISO, .nanosecondsISO:
-            let local = calendar.local(instant, for: .timestamp)
+            let local = calendar.localDateTime(instant, for: .timestamp)
             var text: [UInt8] = []
             local.appendDate(to: &text)
             text.append(UInt8(ascii: "T"))

@@ -207,7 +207,8 @@ final class TablePoller {
                 initial < 0
                 ? calendar.instant(clock.now, from: kind) : SQLDateTime(milliseconds: initial)
         }
-        let start = timestamp.map { calendar.local($0, for: kind) } ?? Self.earliestTimestamp
+        let start =
+            timestamp.map { calendar.localDateTime($0, for: kind) } ?? Self.earliestTimestamp
         warn(
             "repeatedHour", if: clock.isInRepeatedHour,
             "Daylight saving time is ending, so local timestamps are ambiguous. New rows of the \(subject) are "
