@@ -88,8 +88,9 @@ extension PostgresKeys {
             "executor.shutdown.timeout.ms",
             reason:
                 "The connector retries with the worker's backoff, up to errors.max.retries times."),
+        .unsupported("custom.metric.tags", reason: "The connector has no JMX metrics."),
         .unsupported(
-            "custom.metric.tags", "statistics.metrics.enabled",
+            "statistics.metrics.enabled", unless: "false",
             reason: "The connector has no JMX metrics."),
         .unsupported(
             "schema.refresh.mode", "schema.history.", "database.history", "database.history.",
