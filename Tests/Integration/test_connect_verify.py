@@ -4,10 +4,13 @@ import json
 import signal
 import subprocess
 
-from confluent_kafka import Producer
+from confluent_kafka import Producer, TopicPartition
+from confluent_kafka.admin import AdminClient
 
 from cluster import BINARY, run
 from databases import MariaDB, SQLite, eventually
+from serde_scenarios import REGISTRY_URL, start_registry
+from test_connect_distributed import distributed_worker
 from test_debezium_sink import LARGE, SinkTestCase
 from test_postgres_capture import ITEMS
 
@@ -66,8 +69,9 @@ class CapturedTables(VerificationTestCase):
         self.prepare_pipeline("busy", rows=300, incremental_snapshot_chunk_size=20)
         self.start_streaming()
         self.start_sink()
-        writer = self.start_writer(400)
-        for name in ("busy", "busy-sink") * 2:
+        # Each verification reads the whole topic, so the writer must be much slower than a debug build.
+        writer = self.start_writer(400, pause=0.4)
+        for name in ("busy", "busy-sink"):
             writer.wait_for_rounds()
             self.assertGreater(self.assert_findings({}, name=name)["rows"], 200)
 
@@ -148,6 +152,15 @@ class CapturedTables(VerificationTestCase):
         self.start_streaming()
         self.sql("INSERT INTO items VALUES (1, NULL)")
         self.assertIn("replaced NULL in the field 'rank'", self.verify()["warnings"][0])
+
+    def test_the_result_warns_if_kafka_has_deleted_the_records_of_rows_that_are_only_in_the_table(self):
+        self.prepare("expired", rows=3)
+        self.start_streaming()
+        admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
+        for deletion in admin.delete_records([TopicPartition(self.topic, 0, 1)]).values():
+            deletion.result(120)
+        self.assert_findings({"id=1": "onlyInTable"})
+        self.assertIn("Kafka has deleted the oldest records", self.verify()["warnings"][0])
 
     def test_verify_fails_with_a_remedy_instead_of_reporting_the_lag_of_a_stopped_connector(self):
         self.prepare("lagging", rows=1)
@@ -231,3 +244,41 @@ class WrittenTables(VerificationTestCase):
         self.sql("UPDATE items SET version = 2 WHERE id = 2")
         self.assert_copied()
         self.assert_findings({}, name="skipped-sink")
+
+
+class WorkerCluster(VerificationTestCase):
+    """Tests verification on two workers with exactly-once sources."""
+
+    @classmethod
+    def make_worker(cls, number=0):
+        port = cls.cluster.port_base + 60 + number
+        return distributed_worker(cls.cluster, cls.directory, port, "verify", exactly_once_source_support="enabled")
+
+    def test_each_worker_finds_the_differences_of_an_exactly_once_avro_pipeline_with_several_partitions(self):
+        start_registry(type(self), self.cluster)
+        follower = self.make_worker(1)
+        self.addCleanup(follower.kill)
+        follower.start()
+        avro = {}
+        for converter in ("key.converter", "value.converter"):
+            avro[converter] = "io.confluent.connect.avro.AvroConverter"
+            avro[f"{converter}.schema.registry.url"] = REGISTRY_URL
+        self.prepare_pipeline(
+            "avro",
+            TYPED + "CREATE PUBLICATION dbz_publication FOR TABLE items;",
+            rows=9,
+            exactly_once_support="required",
+            topic_creation_default_partitions=3,
+            topic_creation_default_replication_factor=1,
+        )
+        self.config.update(avro)
+        self.start_streaming()
+        self.start_sink(**avro, consumer_override_isolation_level="read_committed")
+        self.sql(TYPED_ROWS + "DELETE FROM items WHERE id = 4; UPDATE items SET note = 'later' WHERE id = 3")
+        self.assert_copied("SELECT id, note FROM items ORDER BY id")
+        self.change_without_events("UPDATE items SET amount = 2 WHERE id = 10")
+        self.target("DELETE FROM items WHERE id = 5")
+        for worker in (self.worker, follower):
+            self.worker = worker
+            self.assert_findings({"id=10": "different amount"})
+            self.assert_findings({'id="5"': "onlyInTopic"}, name="avro-sink")

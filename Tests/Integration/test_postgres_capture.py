@@ -20,9 +20,9 @@ SIGNALS = "CREATE TABLE signals (id serial PRIMARY KEY, type text, data text);"
 class Writer(threading.Thread):
     """Runs random inserts, updates and deletes on `items` until it is stopped. Versions only ever increase."""
 
-    def __init__(self, postgres, database, keys):
+    def __init__(self, postgres, database, keys, pause):
         super().__init__()
-        self.postgres, self.database, self.keys = postgres, database, keys
+        self.postgres, self.database, self.keys, self.pause = postgres, database, keys, pause
         self.random, self.stopping, self.rounds = random.Random(1), threading.Event(), 0
         postgres.sql("CREATE SEQUENCE versions", database)
         self.start()
@@ -37,7 +37,7 @@ class Writer(threading.Thread):
         )
 
     def run(self):
-        while not self.stopping.wait(0.02):
+        while not self.stopping.wait(self.pause):
             # A failure is expected while a test has the server down.
             done = subprocess.run(
                 self.postgres.client(self.database),
@@ -83,8 +83,8 @@ class CaptureTestCase(WorkerTestCase):
         self.start()
         self.wait(lambda: self.worker.offset(self.name).keys() & {"lsn", "snapshot"} == {"lsn"}, "the stream")
 
-    def start_writer(self, keys):
-        writer = Writer(self.postgres, self.name, keys)
+    def start_writer(self, keys, pause=0.02):
+        writer = Writer(self.postgres, self.name, keys, pause)
         self.addCleanup(writer.stop)
         return writer
 

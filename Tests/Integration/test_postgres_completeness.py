@@ -216,6 +216,24 @@ class Sessions(CaptureTestCase):
         else:
             self.wait_for_status("slot.failover is ignored")
 
+    def test_the_task_warns_while_its_slot_lags_by_more_than_the_server_retains(self):
+        self.prepare("retained", lsn_flush_mode="manual")
+        self.start_streaming()
+        reset = "ALTER SYSTEM RESET max_slot_wal_keep_size; SELECT pg_reload_conf()"
+        self.addCleanup(self.sql, reset)
+        self.sql("ALTER SYSTEM SET max_slot_wal_keep_size = '1MB'; SELECT pg_reload_conf()")
+        self.sql("".join(f"INSERT INTO items VALUES ({key}); SELECT pg_switch_wal();" for key in range(3)))
+        self.wait_for_status("lags by more than max_slot_wal_keep_size")
+        self.sql(reset)
+        eventually(lambda: "warnings" not in self.status(), self.status)
+
+    def test_the_task_warns_that_it_ignores_the_surrogate_key_of_a_snapshot_signal(self):
+        self.prepare("surrogate", ITEMS + SIGNALS, rows=1, signal_data_collection="public.signals")
+        self.start_streaming()
+        self.sql(SNAPSHOT.replace("]}", '], "surrogate-key": "version"}') % "items")
+        self.wait_for_status("The surrogate-key of the signal 1 is ignored")
+        self.wait(lambda: len(self.events()) == 2, "the snapshot")
+
     def test_connector_that_never_advances_its_slot_does_not_block_a_fast_shutdown(self):
         self.prepare("manual", lsn_flush_mode="manual", status_update_interval_ms=600_000)
         self.start_streaming()

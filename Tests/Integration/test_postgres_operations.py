@@ -2,6 +2,7 @@
 
 import json
 import os
+import subprocess
 
 from cluster import run
 from databases import eventually
@@ -127,6 +128,7 @@ class Tables(CaptureTestCase):
         self.prepare(
             "moved",
             rows=2,
+            value_converter_replace_null_with_default="false",
             transforms="t",
             transforms_t_type="io.debezium.transforms.ByLogicalTableRouter",
             transforms_t_topic_regex=r"(.*)_\d",
@@ -171,7 +173,7 @@ class Slots(CaptureTestCase):
     def test_convert_slot_keeps_the_name_and_the_position_of_a_slot_of_another_plug_in(self):
         command = self.prepare_conversion("convert", ITEMS + "CREATE PUBLICATION dbz_publication FOR ALL TABLES;")
         self.start()
-        self.wait_for_status("uses test_decoding", "martlet connect convert-slot")
+        self.wait_for_status("uses the plug-in test_decoding", "martlet connect convert-slot")
         for _ in range(2):
             self.assertIn("uses pgoutput", run(*command).stdout)
         self.worker.request("POST", f"/connectors/{self.name}/restart?includeTasks=true")
@@ -186,6 +188,22 @@ class Slots(CaptureTestCase):
         run(*command)
         self.start()
         self.wait(lambda: self.replayed() == {3: 0}, "the change after the slot's position")
+
+    def test_convert_slot_leaves_the_slot_unchanged_until_its_connector_has_stopped(self):
+        command = self.prepare_conversion("running", ITEMS + "CREATE PUBLICATION dbz_publication FOR ALL TABLES;")
+        address = ["-h", self.postgres.directory, "-p", str(self.postgres.port), "-U", "martlet", "-d", self.name]
+        stream = ["--slot", self.name, "--start", "--no-loop", "--file", os.devnull]
+        with subprocess.Popen([f"{self.postgres.bin}/pg_recvlogical", *address, *stream]) as connector:
+            try:
+                eventually(lambda: self.slot("active") == "t", "the slot to be in use")
+                refused = run(*command, check=False)
+            finally:
+                connector.kill()
+        self.assertIn("Stop the Debezium connector now", refused.stdout)
+        self.assertEqual((refused.returncode, self.slot("plugin")), (1, "test_decoding"))
+        eventually(lambda: self.slot("active") == "f", "the slot to be released")
+        run(*command)
+        self.assertEqual(self.slot("plugin"), "pgoutput")
 
     def test_convert_slot_completes_a_conversion_that_was_interrupted_after_it_dropped_the_slot(self):
         command = self.prepare_conversion("halfway", ITEMS + "CREATE PUBLICATION dbz_publication FOR ALL TABLES;")

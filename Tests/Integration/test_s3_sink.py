@@ -106,6 +106,23 @@ class S3Sink(SinkTestCase):
         self.wait_for_commit("inside", 6)
         self.assertEqual(list(self.ids("inside").values()), [[0, 1, 2], [3, 4, 5]])
 
+    def test_s3_sink_warns_when_it_replaces_null_with_a_default_and_keeps_null_if_the_setting_is_false(self):
+        field = {"field": "id", "type": "int32", "optional": True, "default": 7}
+        self.produce("defaults", [{"schema": {"type": "struct", "fields": [field]}, "payload": {"id": None}}])
+        common = {"topics": "defaults", "flush_size": 1, "value_converter_schemas_enable": "true"}
+        common["value_converter_replace_null_with_default"] = "false"
+        keeps_null = {"replace_null_with_default": "false"}
+        for name, settings, expected in (
+            ("json-default", {}, 7),
+            ("avro-default", AVRO, 7),
+            ("json-null", keeps_null, None),
+            ("avro-null", {**AVRO, **keeps_null}, None),
+        ):
+            self.sink(name, topics_dir=f"topics/{name}", **{**common, **settings})
+            self.wait_for_commit(name, 1)
+            self.assertEqual(list(self.ids(f"{name}/defaults").values()), [[expected]], name)
+            self.assertEqual("replaced NULL in the field 'id'" in self.worker.warnings(name), expected == 7, name)
+
     def test_a_schema_change_starts_a_new_object(self):
         def record(kind, number):
             return {"schema": {"type": "struct", "fields": [{"field": "id", "type": kind}]}, "payload": {"id": number}}
@@ -464,6 +481,26 @@ class S3Sink(SinkTestCase):
         self.produce("beyond", rows(range(3)), timestamps=[1000] * 3)
         self.sink("beyond", rotate_schedule_interval_ms=300)
         self.assertRegex(self.failure("beyond"), "_rotations/beyond/beyond-0 .* offset 999999.* Delete the object")
+
+    def test_the_task_warns_if_a_journaled_batch_is_still_incomplete_after_a_minute(self):
+        def respond(request):
+            is_journal = request.command == "GET" and "_rotations" in request.path
+            return (200, {}, b"0 1000 1 0\n") if is_journal else self.forward(request)
+
+        self.proxy = self.endpoint(respond)
+        self.produce("stalled", rows([0]), timestamps=[1000])
+        # The open transaction hides the last record of the batch from the task.
+        transactional = {"transactional.id": "stalled", "transaction.timeout.ms": 600_000}
+        producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0, **transactional})
+        producer.init_transactions(120)
+        producer.begin_transaction()
+        producer.produce("stalled", json.dumps({"id": 1}), partition=0)
+        self.assertEqual(producer.flush(120), 0)
+        self.sink("stalled", rotate_schedule_interval_ms=300, consumer_override_isolation_level="read_committed")
+        self.worker.wait("stalled", lambda: "are not in S3 yet" in self.worker.warnings("stalled"), "the warning")
+        producer.commit_transaction(120)
+        self.worker.wait("stalled", lambda: not self.worker.warnings("stalled"), "the warning to disappear")
+        eventually(lambda: list(self.ids("stalled").values()) == [[0, 1]], "the object")
 
     def test_a_journaled_batch_is_completed_although_the_task_never_receives_its_last_record(self):
         def respond(request):

@@ -403,6 +403,17 @@ class InAWorker(RegistryCase, SinkTestCase):
         with open(path) as file:
             self.assertEqual(file.read(), "Struct{n=1}\nStruct{n=2}\n")
 
+    def test_validation_rejects_a_converter_with_rule_executors(self):
+        config = {
+            "connector.class": "FileStreamSink",
+            "topics": "encrypted",
+            "file": f"{self.directory}/files/encrypted.txt",
+            "value.converter": CLASSES["avro"],
+            "value.converter.schema.registry.url": REGISTRY_URL,
+            "value.converter.rule.executors": "encrypt",
+        }
+        self.assert_rejected(config, "Rules are not supported")
+
     def test_a_registry_outage_skips_no_record_even_if_all_errors_are_tolerated(self):
         proxy, path = self.endpoint(lambda request: (503, {}, b"")), f"{self.directory}/files/tolerant.txt"
         os.makedirs(os.path.dirname(path), exist_ok=True)
