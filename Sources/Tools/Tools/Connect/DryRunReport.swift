@@ -22,7 +22,7 @@ struct DryRunReport {
         let known = (values + reported).compactMap { $0["name"]?.string }
         let unset = known.filter { settings[$0] == nil }
         let misspelled = Set(settings.keys).subtracting(known).sorted().compactMap { name in
-            unset.first { EditDistance.levenshtein.between(name, $0, limit: 2) != nil }
+            EditDistance.levenshtein.nearest(to: name, among: unset, limit: 2)
                 .map { "The setting \(name) is unknown. Did you mean \($0)?" }
         }
         warnings = reported.compactMap { $0["message"]?.string } + misspelled
