@@ -135,6 +135,6 @@ class ConnectorEditor(BrowserTestCase):
             },
         )
         self.open(self.cluster, "connectors", "unreachable")
-        self.browser.shows("table.whitelist is ignored", ".notice")
+        self.browser.shows("table.whitelist has no effect", ".notice")
         self.browser.shows("Task 0 is retrying", ".notice")
         self.browser.shows("1 task retrying", ".page-title")
