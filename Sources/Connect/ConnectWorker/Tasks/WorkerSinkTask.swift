@@ -15,6 +15,7 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
     private let pipeline: RecordPipeline
     private let errors: RecordErrorHandler
     private let commitTimeout: Duration
+    private let nullSource: NullReplacementWarnings.Source
     private var stateMachine: SinkTaskStateMachine
     /// The subscription of `topics.regex`, or nil if the setting `topics` names the topics.
     private var pattern: PatternSubscription?
@@ -26,6 +27,7 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
         let (worker, setup) = (services.worker, services.setup)
         pipeline = try RecordPipeline(setup.config, worker: worker.config, plugins: worker.plugins)
         errors = try RecordErrorHandler(services)
+        nullSource = NullReplacementWarnings.Source(sink: setup)
         commitTimeout = worker.config[WorkerSetting.flushTimeout]
         var (settings, batchSize) = try setup.clients.consumer()
         stateMachine = SinkTaskStateMachine(
@@ -43,6 +45,14 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
 
     /// Runs the task until it fails or is interrupted.
     func run(_ type: any SinkConnector.Type, _ config: Config) throws(ConnectError) {
+        let nullWarnings = NullReplacementWarnings(services)
+        pipeline.nullWarnings = nullWarnings
+        try nullWarnings.recorder.record { () throws(ConnectError) in try performSteps(type, config)
+        }
+    }
+
+    private func performSteps(_ type: any SinkConnector.Type, _ config: Config) throws(ConnectError)
+    {
         defer { consumer.close(within: .seconds(1)) }
         let task = try type.makeTask(config: config, context: self)
         defer { task.stop() }
@@ -106,6 +116,22 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
 
     var assignment: [SinkPartition] { stateMachine.assignment }
     var errantRecordReporter: (any ErrantRecordReporter)? { errors.hasReporter ? self : nil }
+
+    func endOffset(of partition: SinkPartition) throws(ConnectError) -> Int64 {
+        // The consumer's credentials may describe the topic, whereas the admin client may have no credentials.
+        let client = try services.setup.clients.client(
+            .consumer, id: "connector-consumer-\(services.job)")
+        let admin = BlockingAdmin(
+            client: client, runtime: services.worker.nextRuntime(),
+            interruption: control.interruption)
+        return try admin.perform("read the end offset of \(partition)") {
+            let results = try await $0.listOffsets([(TopicPartition(partition), .latest)])
+            guard let end = try results.first?.result.get() else {
+                throw ClientError.rejected(.unknownTopicOrPartition, message: nil)
+            }
+            return end.offset.rawValue
+        }
+    }
 
     func seek(to offsets: [SinkPartition: Int64]) {
         stateMachine.requestedSeeks.merge(offsets) { $1 }
@@ -173,7 +199,7 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
     }
 
     private func handleNotice(_ notice: ConsumerNotice) {
-        notice.log(as: "sink", to: services.log)
+        services.report(notice, as: "sink")
         guard case .topicRecreated(let partition, _, _) = notice else { return }
         // The offsets of the deleted topic must not be committed for the new topic.
         stateMachine.forgetPositions(of: [SinkPartition(partition)])
@@ -220,6 +246,7 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
 
     private func putRecords(_ records: [SinkRecord], _ task: any SinkTask) throws(ConnectError) {
         let start = services.uptime
+        defer { pipeline.nullWarnings?.check(after: nullSource) }
         do { try task.put(records) } catch {
             if error.isRetriable { services.countRetry(after: error) }
             throw error

@@ -60,13 +60,24 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
 
     /// Runs the task until it fails or is interrupted.
     func run(_ type: any SourceConnector.Type, _ config: Config) throws(ConnectError) {
+        let nullWarnings = NullReplacementWarnings(services)
+        pipeline.nullWarnings = nullWarnings
+        try nullWarnings.recorder.record { () throws(ConnectError) in try performSteps(type, config)
+        }
+    }
+
+    private func performSteps(_ type: any SourceConnector.Type, _ config: Config)
+        throws(ConnectError)
+    {
         defer {
             task.take()?.stop()
             producer.close()
         }
         while true {
             let step = stateMachine.nextStep(control.stopSignals, now: SystemClock.monotonic())
-            if case .finish(let failure) = step { if let failure { throw failure } else { return } }
+            if case .finish(let failure) = step {
+                if let failure { throw addingRejectedRecord(to: failure) } else { return }
+            }
             do {
                 if step == .startTask { try startTask(type, config) } else { try perform(step) }
                 stateMachine.stepEnded(nil)
@@ -74,6 +85,16 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
                 stateMachine.stepEnded(error)
             }
         }
+    }
+
+    /// Adds the source position of a record that Kafka rejected. The position is known if the task confirms records.
+    private func addingRejectedRecord(to failure: ConnectError) -> ConnectError {
+        guard let token = producer.rejectedToken, let record = unconfirmedRecords?[token],
+            let offset = record.sourceOffset
+        else { return failure }
+        let position =
+            "The rejected batch starts at the offset \(offset) of \(record.sourcePartition)."
+        return ConnectError(failure.kind, "\(failure.message) \(position)", remedy: failure.remedy)
     }
 
     private func perform(_ step: SourceTaskStateMachine.Step) throws(ConnectError) {

@@ -33,6 +33,7 @@ struct ConnectorStatus {
         return JSONValue(fields: [
             "name": .string(name), "type": .string(type), "state": member(connector, "state"),
             "workerId": member(connector, "worker_id"), "trace": member(connector, "trace"),
+            "warnings": connector["warnings"] ?? .array([]),
             "tasks": .array(tasks),
         ])
     }
@@ -46,7 +47,8 @@ struct ConnectorStatus {
             let warned = status.tasks.count { $0["warnings"] != nil }
             let counts = [(failed, "failed"), (retrying, "retrying"), (warned, "with warnings")]
             let notes =
-                counts.filter { $0.0 > 0 }.map { "\($0.0) \($0.1)" }
+                (status.connector["warnings"] == nil ? [] : ["connector has warnings"])
+                + counts.filter { $0.0 > 0 }.map { "\($0.0) \($0.1)" }
                 + status.tasks.compactMap(progress(of:)).prefix(1)
             return [
                 status.name, status.type, status.connector["state"]?.string ?? "",
@@ -82,10 +84,12 @@ struct ConnectorStatus {
             + warnings
     }
 
-    private static func progress(of task: JSONValue) -> String? {
+    /// Returns the text of the member `progress` of a task or a verification, or nil if the member is absent.
+    static func progress(of task: JSONValue) -> String? {
         guard let progress = task["progress"], let activity = progress["activity"]?.string,
             let completed = progress["completed"]?.number?.int64
         else { return nil }
+        guard completed != 0 else { return activity }
         // The total is an estimate, which the operation can exceed.
         guard let total = progress["total"]?.number?.int64, completed >= 0, total > completed else {
             return "\(activity): \(completed)"

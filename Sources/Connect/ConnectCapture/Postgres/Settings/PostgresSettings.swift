@@ -25,34 +25,6 @@ final class PostgresSettings {
         case truncate(length: Int)
     }
 
-    /// The settings of Debezium that change events or protect data, and that this connector cannot honour.
-    private static let unsupported: KeyValuePairs<String, [String]> = [
-        "converters": [], "driver.ssl*": [],
-        "database.sslfactory": ["org.postgresql.ssl.NonValidatingFactory"],
-        "snapshot.query.mode": ["select_all"], "source.struct.version": ["v2"],
-        "transaction.topic": ["${database.server.name}.transaction"],
-        "sourceinfo.struct.maker": [
-            "io.debezium.connector.postgresql.PostgresSourceInfoStructMaker"
-        ],
-        "topic.naming.strategy": ["io.debezium.schema.SchemaTopicNamingStrategy"],
-        "transaction.metadata.factory": [
-            "io.debezium.pipeline.txmetadata.DefaultTransactionMetadataFactory"
-        ],
-    ]
-    /// Debezium's settings for unimplemented features that do not affect rows. A value other than `off` is a warning.
-    private static let ignored: KeyValuePairs<String, (off: String, effect: String)> = [
-        "signal.enabled.channels": (
-            "source", "The connector reads signals only from signal.data.collection."
-        ),
-        "notification.enabled.channels": (
-            "", "The task's status shows the progress of snapshots instead."
-        ),
-        "event.processing.failure.handling.mode": ("fail", "The connector never skips an event."),
-        "include.schema.comments": ("false", "Schemas have no column comments."),
-        "xmin.fetch.interval.ms": ("0", "The field source.xmin is always null."),
-        "openlineage.integration.enabled": ("false", "The connector emits no OpenLineage events."),
-    ]
-
     let config: Config
     let columns: NameFilter
     let messagePrefixes: NameFilter
@@ -63,8 +35,6 @@ final class PostgresSettings {
     private(set) var redactions: [(columns: NamePatterns, redaction: Redaction)] = []
     private(set) var replicaIdentities: [(tables: NamePatterns, identity: String)] = []
     private(set) var reselection: ReselectSettings?
-    /// A warning for each setting that has no effect.
-    let warnings: [String]
     /// The invalid settings. A task starts only if this list is empty.
     private(set) var problems: [ConfigProblem] = []
 
@@ -75,12 +45,6 @@ final class PostgresSettings {
             problems = Keys.definition.validate(translated)
         }
         self.config = config
-        warnings =
-            Debezium1Settings.warnings(for: original.properties)
-            + Self.ignored.compactMap { name, rule in
-                let value = original.properties[name]?.trimmedAsInJava.lowercased() ?? rule.off
-                return value == rule.off ? nil : "The setting \(name) is ignored. \(rule.effect)"
-            }
         schemas = NameFilter(
             include: config[Keys.schemasIncluded], exclude: config[Keys.schemasExcluded])
         tables = NameFilter(
@@ -90,7 +54,7 @@ final class PostgresSettings {
         messagePrefixes = NameFilter(
             include: config[Keys.prefixesIncluded], exclude: config[Keys.prefixesExcluded])
         signalTable = config[Keys.signalTable]
-        problems += config.problems(unsupported: Self.unsupported)
+        problems += config.problems(unsupported: Keys.rejected)
         if problems.isEmpty, config[Keys.topicPrefix].isEmpty {
             problems.append(
                 ConfigProblem(Keys.topicPrefix.name, "The setting topic.prefix is required."))
@@ -126,6 +90,15 @@ final class PostgresSettings {
         var address = address
         address.postgresOptions["replication"] = "database"
         return address
+    }
+
+    /// The placeholder for an unchanged TOAST value.
+    var placeholderBytes: [UInt8] {
+        let text = self[Keys.placeholder]
+        return
+            (text.hasPrefix("hex:")
+            ? Array((#"\x"# + text.dropFirst(4)).utf8)[...].byteaContents : nil)
+            ?? Array(text.utf8)
     }
 
     func captures(_ table: TableName) throws -> Bool {

@@ -73,7 +73,34 @@ struct DebeziumSinkSettings {
             "io.debezium.sink.naming.DefaultColumnNamingStrategy",
             "io.debezium.connector.jdbc.naming.DefaultColumnNamingStrategy",
         ],
+        "collection.table.format": ["${table}"],
+        "connection.provider": ["org.hibernate.c3p0.internal.C3P0ConnectionProvider"],
+        "hibernate.default_schema": [], "hibernate.default_catalog": [],
     ]
+
+    static let usage = SettingUsage(
+        unlisted: ["hibernate.connection.", "table.name.format", "database.time_zone"]
+            + unsupported.map(\.key),
+        rules: [
+            .unsupported(
+                "connection.pool.", "connection.restart.on.errors",
+                reason: "Each task has one connection, which the task reopens after an error."),
+            .unsupported("hibernate.", reason: "The sink does not use Hibernate."),
+            .unsupported(
+                "use.reduction.buffer", reason: "The sink applies all records in their order."),
+            .unsupported(
+                "dialect.", "cloud.events.", "column.naming.", "collection.naming.", "openlineage.",
+                reason: "The sink lacks this feature of Debezium."),
+            .requires(keyFields.name, if: "primary.key.mode is record_key or record_value") {
+                [.recordKey, .recordValue].contains($0[keyMode])
+            },
+            .requires("table.name.format", if: "collection.name.format is not set") {
+                $0.properties[tableFormat.name] == nil
+            },
+            .requires("database.time_zone", if: "use.time.zone is not set") {
+                $0.properties[timeZone.name] == nil
+            },
+        ])
 
     let config: Config
     /// True if the sink replaces the dots of a topic name with underscores when it expands `${topic}`.
@@ -116,7 +143,8 @@ struct DebeziumSinkSettings {
             SinkSettings.batchSize.name: String(config[Self.batchSize]),
             SinkSettings.retriesMax.name: String(config[Self.retriesMax]),
             SinkSettings.retryBackoff.name: config.properties[Self.retryBackoff.name] ?? "1000",
-            SinkSettings.usesDefaults.name: "false",
+            SinkSettings.usesDefaults.name: "false", SinkSettings.dateTimeZone.name: "UTC",
+            DatabaseSettings.calendarSystem.name: "PROLEPTIC_GREGORIAN",
         ]
         return result.merging(derived) { $1 }
     }

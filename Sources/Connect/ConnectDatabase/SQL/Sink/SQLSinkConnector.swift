@@ -1,14 +1,15 @@
 internal import ConnectAPI
+internal import ConnectVerification
 internal import SQLClient
 
 /// A sink connector that writes each record as a row, at least once. The connector uses the settings of Confluent's
 /// JDBC sink.
-final class SQLSinkConnector: SinkConnector {
+final class SQLSinkConnector: VerifiableSink {
     static let descriptor = PluginDescriptor(
         className: "io.confluent.connect.jdbc.JdbcSinkConnector",
         aliases: ["JdbcSink", "JdbcSinkConnector"],
         summary: "Writes records to a PostgreSQL, MariaDB or SQLite database.",
-        config: SinkSettings.definition)
+        config: SinkSettings.definition, usage: SinkSettings.usage)
     static let taskClassName = "io.confluent.connect.jdbc.sink.JdbcSinkTask"
 
     private let settings: SinkSettings
@@ -25,6 +26,10 @@ final class SQLSinkConnector: SinkConnector {
         Array(repeating: settings.config.properties, count: maxTasks)
     }
 
+    func openWrittenTables() throws(ConnectError) -> any WrittenTableReader {
+        try SinkTableReader(settings, context: context)
+    }
+
     static func makeTask(config: Config, context: any SinkTaskContext) throws(ConnectError)
         -> any SinkTask
     {
@@ -37,7 +42,7 @@ final class SQLSinkTask: SinkTask {
     private let settings: SinkSettings
     private let context: any SinkTaskContext
     private let warnings: TaskWarnings
-    private let cancellation = SQLCancellation()
+    private let connections: ConnectionProvider
     private var writer: TableWriter?
     private var consecutiveFailures = 0
 
@@ -46,17 +51,23 @@ final class SQLSinkTask: SinkTask {
         self.settings = settings
         self.context = context
         warnings = TaskWarnings(context)
+        connections = ConnectionProvider(settings.database, context: context)
+        warnings.reportIgnoredParameters(of: settings.database.address)
     }
 
     func put(_ records: [SinkRecord]) throws(ConnectError) {
         guard !records.isEmpty else { return }
         do {
-            try context.interruption.cancelling(cancellation) {
-                let writer =
-                    try writer
-                    ?? TableWriter(
-                        settings.database.connect(context, cancellation: cancellation),
-                        settings: settings, warnings: warnings)
+            try context.interruption.cancelling(connections.cancellation) {
+                do {
+                    if let writer { return try write(records, with: writer) }
+                } catch let error as SQLError where error.kind == .connection {
+                    // Servers close idle connections, so the first reconnection does not count as a retry.
+                    context.log.warn("databaseConnectionLost", ["error": error])
+                    writer = nil
+                }
+                let writer = TableWriter(
+                    try connections.connect(), settings: settings, warnings: warnings)
                 self.writer = writer
                 try write(records, with: writer)
             }
@@ -77,13 +88,16 @@ final class SQLSinkTask: SinkTask {
 
     /// Writes records. If the batch is rejected, this method bisects the batch to find and report each invalid record.
     private func write(_ records: [SinkRecord], with writer: TableWriter) throws {
-        let cause: any Error
+        var cause: any Error
         do { return try writer.write(records) } catch  where error.isCausedByRecord {
             cause = error
         }
         guard records.count == 1 else {
             try write(Array(records[..<(records.count / 2)]), with: writer)
             return try write(Array(records[(records.count / 2)...]), with: writer)
+        }
+        if let error = cause as? SQLError, settings[SinkSettings.hidesDatabaseMessages] {
+            cause = SQLError(.data, "The database rejected the record", sqlState: error.sqlState)
         }
         let message =
             "The record at offset \(records[0].offset) of \(records[0].origin) cannot be written. \(cause)"

@@ -6,6 +6,11 @@ internal import SQLClient
 struct SinkSettings {
     enum InsertMode: String, CaseIterable { case insert, upsert, update }
 
+    enum DateTimeZone: String, CaseIterable {
+        case database = "DB_TIMEZONE"
+        case utc = "UTC"
+    }
+
     enum KeyMode: String, CaseIterable {
         case noKey = "none"
         case kafka
@@ -44,16 +49,48 @@ struct SinkSettings {
         "replace.null.with.default", default: true,
         "Whether a null field is written as its schema's default.")
     static let placeholder = ConfigKey.string(
-        "unavailable.value.placeholder", default: "__debezium_unavailable_value",
+        "unavailable.value.placeholder", default: ToastPlaceholder.defaultText,
         "The placeholder value that leaves a column of an existing row unchanged. An empty string disables the check."
+    )
+
+    static let dateTimeZone = ConfigKey<DateTimeZone>.choice(
+        "date.timezone", default: .database,
+        "The time zone in which a date is written. With DB_TIMEZONE, a zone west of UTC stores the previous day."
+    )
+    static let stringColumn = ConfigKey.string(
+        "string.output.value.column.name", default: "record_value",
+        "The column for record values that are plain strings."
+    ).nonEmpty()
+    static let tableTypes = ConfigKey.list(
+        "table.types", default: [],
+        "The kinds of existing tables to which the sink may write. By default, all kinds are allowed."
+    )
+    static let hidesDatabaseMessages = ConfigKey.boolean(
+        "trim.sensitive.log", default: false,
+        "Whether errors about rejected records omit the database's message, which can contain values."
     )
 
     static let definition =
         DatabaseSettings.definition + [
             insertMode, keyMode, keyFields, valueFields, deletes, creates, evolves, tableFormat,
-            batchSize, retriesMax,
-            retryBackoff, usesDefaults, placeholder,
+            tableTypes, batchSize, retriesMax, retryBackoff, usesDefaults, placeholder,
+            dateTimeZone,
+            stringColumn, hidesDatabaseMessages,
         ]
+
+    static let usage = SettingUsage(
+        unlisted: DatabaseSettings.unlistedNames,
+        rules: [
+            .unsupported("mssql.use.merge.holdlock", reason: "It applies only to SQL Server."),
+            .unsupported(
+                "timestamp.precision.mode",
+                reason: "It applies only to timestamp.fields.list, which the sink does not support."
+            ),
+            .requires(keyFields.name, if: "pk.mode is not none") { $0[keyMode] != .noKey },
+            .requires(placeholder.name, if: "insert.mode is upsert or update") {
+                $0[insertMode] != .insert
+            },
+        ])
 
     let config: Config
     let database: DatabaseSettings
@@ -71,7 +108,9 @@ struct SinkSettings {
     }
 
     var encoder: ValueEncoder {
-        ValueEncoder(database: database, createsDebeziumTypes: debezium != nil)
+        ValueEncoder(
+            calendar: database.calendar, isDebeziumSink: debezium != nil,
+            shiftsDates: self[Self.dateTimeZone] == .database)
     }
 
     /// Returns the name under which the user configures a setting, for use in error messages.
@@ -102,7 +141,7 @@ struct SinkSettings {
             ),
         ]
         return checks.filter(\.isViolated).map { ConfigProblem(Self.keyMode.name, $0.message) }
-            + config.problems(unsupported: DatabaseSettings.unsupported)
+            + database.problems
     }
 
     /// Returns true if a field of the value becomes a column.

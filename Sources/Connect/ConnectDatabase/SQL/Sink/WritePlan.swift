@@ -10,6 +10,8 @@ final class WritePlan {
         var values: [SQLValue] = []
         /// The positions of the parameters that are placeholders for unchanged values.
         var unchanged: [Int] = []
+        /// True if `date.timezone` has moved a date to the previous day.
+        var hasShiftedDate = false
         let record: SinkRecord
     }
 
@@ -24,18 +26,21 @@ final class WritePlan {
     let keyCount: Int
     /// The number of rows that fit in one statement.
     let rowsMax: Int
+    /// True if a MariaDB `TIMESTAMP` column receives Debezium's zoned timestamps, which are written in UTC.
+    private let needsUTCSession: Bool
+    /// The events of the warnings that were shown for this plan, so that each warning is formatted only once.
+    var reportedWarnings: Set<String> = []
 
     private let columns: [(field: SinkField, target: TableColumn)]
     private let names: [String]
     private let encoder: ValueEncoder
     private let usesDefaults: Bool
-    /// The forms of Debezium's placeholder for an unchanged value in string, bytes and array fields.
-    private let placeholders: [Value]
+    private let placeholder: ToastPlaceholder?
     /// The clause that lets an INSERT set an identity column, as Debezium's sink does.
     private let overriding: String
     private let fieldsSetting: String
 
-    private var product: SQLProduct { encoder.database.product }
+    private var product: SQLProduct { encoder.calendar.product }
 
     /// Creates a plan. `targets` has the column of each field.
     init(
@@ -62,15 +67,13 @@ final class WritePlan {
                 ? Self.conditionsMax : Self.parametersMax / max(fields.count, 1)
         rowsMax = max(min(limit, settings[SinkSettings.batchSize]), 1)
         let marker = settings[SinkSettings.placeholder]
-        let (text, bytes) = (Value.string(marker), Value.bytes(Array(marker.utf8)))
-        placeholders =
-            marker.isEmpty || mode == .insert
-            ? []
-            : [
-                text, bytes, .array([text]), .array([bytes]),
-                .array(marker.utf8.map { .int32(Int32($0)) }),
-                .array(marker.utf8.map { .int64(Int64($0)) }),
-            ]
+        placeholder = marker.isEmpty || mode == .insert ? nil : ToastPlaceholder(marker)
+        needsUTCSession =
+            settings.database.product == .mariaDB
+            && columns.contains {
+                $0.target.kind == .zonedTimestamp
+                    && $0.field.schema.name == ValueEncoder.zonedTimestamp
+            }
         overriding =
             settings.debezium != nil && settings.database.product == .postgres
             ? " OVERRIDING SYSTEM VALUE" : ""
@@ -90,6 +93,22 @@ final class WritePlan {
     /// Returns the names of the columns at `indexes`, for use in an error message.
     func names(at indexes: [Int]) -> String { indexes.map { names[$0] }.joined(separator: ", ") }
 
+    /// The names of the columns without quotes, in the order of a row's values.
+    var columnNames: [String] { columns.map(\.target.name) }
+
+    /// Runs statements of this plan in the session time zone that the plan's values need.
+    func inSessionTimeZone<Output>(of connection: any SQLConnection, _ run: () throws -> Output)
+        throws -> Output
+    {
+        guard needsUTCSession else { return try run() }
+        try connection.execute("SET @session_zone = @@time_zone, time_zone = '+00:00'")
+        let outcome = Result(catching: run)
+        // The task keeps the connection only after a success or a rejected record.
+        if case .failure(let error) = outcome, !error.isCausedByRecord { throw error }
+        try connection.execute("SET time_zone = @session_zone")
+        return try outcome.get()
+    }
+
     func encodeRow(_ record: SinkRecord) throws(ConnectError) -> Row {
         var row = Row(record: record)
         row.values.reserveCapacity(columns.count)
@@ -97,15 +116,22 @@ final class WritePlan {
             var value = field.value(in: record)
             if value.isNull, usesDefaults || !field.schema.isOptional {
                 value = field.schema.defaultValue
+                if field.schema.isOptional, !value.isNull {
+                    NullReplacementRecorder.recordReplacement(inFieldNamed: field.name)
+                }
             }
             guard !field.isKey || !value.isNull else {
                 throw ConnectError(.data, "The field '\(field.name)' of the primary key is null.")
             }
-            if !field.isKey, placeholders.contains(value) {
+            if case .date(let days) = value, target.kind == .date, encoder.movesToPreviousDay(days)
+            {
+                row.hasShiftedDate = true
+            }
+            if !field.isKey, placeholder?.matches(value) == true {
                 row.unchanged.append(row.values.count)
-                // If the row must be inserted, a JSON column accepts the placeholder only as a JSON string.
-                if field.schema.name == ValueEncoder.json, let text = value.string {
-                    value = .string("\"\(text)\"")
+                if let substitute = placeholder?.substitute(in: target, schema: field.schema) {
+                    row.values.append(substitute)
+                    continue
                 }
             }
             guard
@@ -195,7 +221,7 @@ final class WritePlan {
 
 extension SQLStatement {
     /// Appends parameters in parentheses.
-    fileprivate mutating func append(list: [SQLValue]) {
+    mutating func append(list: [SQLValue]) {
         for (index, value) in list.enumerated() {
             append(sql: index == 0 ? "(" : ",")
             append(value)
