@@ -54,14 +54,14 @@ BIOME := $(BUILD)/biome/bin/biome
 .PHONY: deps packages python java build debug-build test test-extended test-all unit seeds tested-binary integration \
 	conformance processes simulate simulate-soak simulate-mutants fuzz lint format bench failover-bench counts cluster \
 	debezium-bench librdkafka-suite interop upgrade-drill install install-files dist docker-image docker-test clean help \
-	coverage seaweedfs helm console-screenshots docs release-check kubernetes kubernetes-test
+	coverage seaweedfs opensearch helm console-screenshots docs release-check kubernetes kubernetes-test
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{ printf "make %-16s %s\n", $$1, $$2 }' Makefile
 
 cluster install dist docker-image: PACKAGES = $(LIBRARIES)
 
-deps: packages python java seaweedfs helm ## install the build and test dependencies (Debian, Ubuntu)
+deps: packages python java seaweedfs opensearch helm ## install the build and test dependencies (Debian, Ubuntu)
 
 packages:
 	@missing=(); for package in $(PACKAGES); do \
@@ -112,6 +112,17 @@ seaweedfs:
 	else \
 	  echo "SeaweedFS was not found, so the tests of the S3 sink will be skipped. To run them, put weed on the PATH" \
 	    "(https://github.com/seaweedfs/seaweedfs/releases), $(OR_MICROMAMBA)" >&2; \
+	fi
+
+# Debian packages neither OpenSearch nor Elasticsearch. Without a server, the tests of their sink are skipped.
+opensearch:
+	@if [ -x .build/opensearch/bin/opensearch ]; then :; \
+	elif command -v micromamba >/dev/null; then \
+	  micromamba create --quiet --yes --prefix $(abspath .build)/opensearch --override-channels -c conda-forge \
+	    opensearch=2.19.1 openjdk=21; \
+	else \
+	  echo "OpenSearch was not found, so the tests of the Elasticsearch sink will be skipped. To run them, install" \
+	    "micromamba (https://mamba.readthedocs.io) and run 'make deps' again." >&2; \
 	fi
 
 # Debian does not package Helm. Without it, the tests of the chart are skipped.

@@ -142,6 +142,8 @@ let sources: KeyValuePairs<String, [Target]> = [
             "ConnectWorker", uses: "ClientSetup", "ConnectCore", "ConnectVerification",
             "HTTPServer", "SchemaFormats"),
         module("ConnectHTTP", uses: "ConnectFormats", "ConnectorKit"),
+        module("ConnectDatagen", uses: "ConnectFormats", "ConnectorKit", for: .buildTime),
+        module("ConnectElasticsearch", uses: "Compression", "ConnectorKit", "HTTP"),
         module("ConnectFiles", uses: "ConnectFormats", "ConnectorKit", "ObjectStore"),
         module(
             "ConnectDatabase", uses: "ConnectFormats", "ConnectVerification", "ConnectorKit",
@@ -149,7 +151,8 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("ConnectCapture", uses: "ConnectDatabase", "Cryptography", for: .speed),
         module("ConnectMirror", uses: "Configuration", "ConnectWorker"),
         module(
-            "MartletConnect", uses: "ConnectCapture", "ConnectFiles", "ConnectHTTP",
+            "MartletConnect", uses: "ConnectCapture", "ConnectDatagen", "ConnectElasticsearch",
+            "ConnectFiles", "ConnectHTTP",
             "ConnectMirror", for: .buildTime),
     ],
     "Sources/Console": [
@@ -265,6 +268,8 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
         tests("ConnectCaptureTests"),
         tests("ConnectCoreTests", uses: "simulate"),
         tests("ConnectDatabaseTests"),
+        tests("ConnectDatagenTests"),
+        tests("ConnectElasticsearchTests"),
         tests("ConnectFilesTests"),
         tests("ConnectFormatsTests"),
         tests("ConnectMirrorTests"),

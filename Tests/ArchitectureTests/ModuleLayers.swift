@@ -137,6 +137,8 @@ enum ModuleLayers {
         // A family of connectors must not import another family. They share code through `ConnectorKit`.
         "ConnectFiles": ModuleSet(modules: ["MartletConnect"]),
         "ConnectHTTP": ModuleSet(modules: ["MartletConnect"]),
+        "ConnectDatagen": ModuleSet(modules: ["MartletConnect"]),
+        "ConnectElasticsearch": ModuleSet(modules: ["MartletConnect"]),
         "ConnectDatabase": ModuleSet(modules: ["MartletConnect", "ConnectCapture"]),
         "ConnectCapture": ModuleSet(modules: ["MartletConnect", "Tools"]),
         "ConnectMirror": ModuleSet(modules: ["MartletConnect", "Tools"]),

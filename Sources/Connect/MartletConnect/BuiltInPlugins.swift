@@ -1,6 +1,8 @@
 public import ConnectAPI
 internal import ConnectCapture
 internal import ConnectDatabase
+internal import ConnectDatagen
+internal import ConnectElasticsearch
 internal import ConnectFiles
 internal import ConnectFormats
 internal import ConnectHTTP
@@ -14,5 +16,6 @@ public enum BuiltInPlugins {
             ConverterPlugins.all, SchemaConverterPlugins.all,
             CloudEventsPlugins.all, TransformPlugins.all, FilePlugins.all,
             HTTPPlugins.all, MirrorPlugins.all, PostgresPlugins.all, SQLPlugins.all,
+            DatagenPlugins.all, ElasticsearchPlugins.all,
         ].joined())
 }

@@ -1,0 +1,60 @@
+internal import ConnectAPI
+internal import TextFormats
+
+/// The members of one type's `arg.properties`. Reading an annotation removes it, so the remaining annotations are
+/// exactly the annotations that have no effect.
+struct Annotations {
+    static let propertyName = "arg.properties"
+
+    private(set) var remaining: [String: JSONValue] = [:]
+
+    init(_ json: JSONValue?) throws(InvalidValue) {
+        guard let json else { return }
+        guard let members = json.members else {
+            throw InvalidValue("The annotations must be a JSON object.")
+        }
+        for member in members { remaining[member.name] = member.value }
+    }
+
+    mutating func take(_ name: String) -> JSONValue? { remaining.removeValue(forKey: name) }
+
+    mutating func takeString(_ name: String) throws(InvalidValue) -> String? {
+        guard let json = take(name) else { return nil }
+        guard let text = json.string else {
+            throw InvalidValue("The annotation \(name) must be a string.")
+        }
+        return text
+    }
+
+    /// Returns the range of the annotation `range`, whose `max` is exclusive.
+    mutating func takeRange<Number: Comparable>(
+        in limits: ClosedRange<Number>, convert: (JSONNumber) -> Number?
+    ) throws(InvalidValue) -> Range<Number>? {
+        guard let json = take("range") else { return nil }
+        let bounds = try json.numbers(
+            named: ["min", "max"], of: "range", in: limits, convert: convert)
+        let (lowest, end) = (bounds["min"] ?? limits.lowerBound, bounds["max"] ?? limits.upperBound)
+        guard lowest < end else {
+            throw InvalidValue("In the annotation range, min must be less than max.")
+        }
+        return lowest..<end
+    }
+
+    /// Returns the lengths that the annotation `length` allows. The annotation is a number, or an object whose `max`
+    /// is exclusive.
+    mutating func takeLengths() throws(InvalidValue) -> ClosedRange<Int>? {
+        guard let json = take("length") else { return nil }
+        let bounds = try (json.number == nil ? json : JSONValue(fields: ["min": json])).numbers(
+            named: ["min", "max"], of: "length", in: 0...TextPattern.costMax,
+            convert: { $0.int64.map(Int.init) })
+        let shortest = bounds["min"] ?? 0
+        let end = bounds["max"] ?? shortest + (json.number == nil ? Self.openLengthSpan : 1)
+        guard shortest < end else {
+            throw InvalidValue("In the annotation length, min must be less than max.")
+        }
+        return shortest...(end - 1)
+    }
+
+    /// The number of different lengths if the annotation `length` has no `max`.
+    private static let openLengthSpan = 16
+}

@@ -1,0 +1,81 @@
+internal import ConnectAPI
+internal import TextFormats
+
+/// The server's result for one operation of a bulk request.
+enum BulkItemResult: Hashable {
+    case written
+    /// The document exists already, or has a higher version. `storedVersion` is nil if the server does not state it.
+    case conflict(storedVersion: Int64?)
+    case rejected(RecordRejection)
+    /// The operation has failed for a reason other than its document, such as an overloaded node or a closed index.
+    case failed(ConnectError)
+
+    /// The error types with which the server rejects a single document.
+    private static let malformedErrorTypes = [
+        "mapper_parsing_exception", "document_parsing_exception", "illegal_argument_exception",
+        "strict_dynamic_mapping_exception", "action_request_validation_exception",
+    ]
+
+    /// - Parameter item: An element of the response's array `items`.
+    init(_ item: JSONValue, of operation: BulkOperation) {
+        let fields = item[operation.action.rawValue]
+        let status = Int(fields?["status"]?.number?.int64 ?? 0)
+        let error = ServerError(status: status, fields?["error"])
+        let isMissingDocument = status == 404 && operation.action == .delete
+        if fields?["error"] == nil, (200..<300).contains(status) || isMissingDocument {
+            self = .written
+        } else if status == 409, operation.version != nil || operation.action == .create {
+            // The reason starts with the document ID, which may contain any text, so the last match counts.
+            let text = error.reason.split(separator: "current version [").dropFirst().last
+            self = .conflict(storedVersion: text.flatMap { Int64($0.prefix { $0 != "]" }) })
+        } else if status == 400, Self.malformedErrorTypes.contains(error.type) {
+            self = .rejected(RecordRejection(.malformed, "The server returned \(error)."))
+        } else {
+            self = .failed(error.connectError(action: "write to \(operation.target)"))
+        }
+    }
+}
+
+/// An error in a response of Elasticsearch or OpenSearch.
+struct ServerError: Error, CustomStringConvertible {
+    private static let reasonLengthMax = 500
+
+    let status: Int
+    /// The error type, such as `index_not_found_exception`. It is empty if the response names no type.
+    let type: String
+    let reason: String
+
+    /// - Parameter json: The member `error` of a response or of a bulk item.
+    init(status: Int, _ json: JSONValue?) {
+        (self.status, type) = (status, json?["type"]?.string ?? "")
+        reason = json?["reason"]?.string ?? ""
+    }
+
+    /// True if the same request may succeed later. A conflict is the result of concurrent updates.
+    var isRetriable: Bool { [408, 409, 429].contains(status) || status >= 500 }
+
+    var description: String {
+        // The reason of a mapping conflict ends with the field's value, which does not belong in a status or a log.
+        let end = reason.firstRange(of: ". Preview of field's value")?.lowerBound ?? reason.endIndex
+        let details =
+            type.isEmpty
+            ? "" : " (\(type.prefix(100)): \(reason[..<end].prefix(Self.reasonLengthMax)))"
+        return "HTTP \(status)\(details)"
+    }
+
+    /// - Parameter action: The words that complete "The task could not".
+    func connectError(action: String) -> ConnectError {
+        let remedy =
+            switch status {
+            case 300..<400:
+                "Set connection.url to the final URL, because the task follows no redirects."
+            case 401, 403:
+                "Check connection.username and connection.password, the user's privileges, and the index's blocks."
+            case 413: "Lower bulk.size.bytes, or raise the server's http.max_content_length."
+            default: "Check the server's log and its cluster health."
+            }
+        return ConnectError(
+            isRetriable ? .retriable : .failed,
+            "The task could not \(action), because the server returned \(self).", remedy: remedy)
+    }
+}

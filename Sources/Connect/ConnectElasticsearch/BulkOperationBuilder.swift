@@ -1,0 +1,232 @@
+internal import ConnectAPI
+internal import TextFormats
+
+/// One operation of a bulk request.
+struct BulkOperation: Hashable {
+    enum Action: String {
+        case index, create, update, delete
+    }
+
+    /// The origin of the version with which the server orders the writes of a document.
+    enum Version: Hashable {
+        case offset(Int64)
+        case header(Int64)
+    }
+
+    let action: Action
+    /// The name of the index, data stream or alias.
+    let target: String
+    /// The document ID, or nil if the server generates the ID.
+    let id: String?
+    /// True if `id` is the record's key.
+    let hasKeyAsID: Bool
+    let version: Version?
+    /// The document, or nil for a deletion.
+    let document: JSONValue?
+
+    /// The operation in the newline-delimited format of the Bulk API.
+    var lines: String {
+        // With external_gte, the server accepts a repeated record instead of reporting a conflict.
+        let versioning: (number: Int64, type: String)? =
+            switch version {
+            case .offset(let number): (number, "external_gte")
+            case .header(let number): (number, "external")
+            case nil: nil
+            }
+        let metadata = JSONValue(fields: [
+            "_index": .string(target), "_id": id.map(JSONValue.string),
+            "version": versioning.map { .integer($0.number) },
+            "version_type": versioning.map { .string($0.type) },
+            "retry_on_conflict": action == .update ? .integer(5) : nil,
+        ])
+        let source =
+            action == .update
+            ? JSONValue(fields: ["doc": document, "doc_as_upsert": .bool(true)]) : document
+        return JSONValue(entries: [(action.rawValue, metadata)]).text() + "\n"
+            + (source.map { $0.text() + "\n" } ?? "")
+    }
+}
+
+/// The reason why a record is not written.
+struct RecordRejection: Error, Hashable {
+    /// The category of a rejection, which selects the setting that decides whether the task skips the record.
+    enum Kind: Hashable {
+        /// The record cannot be converted to an operation. `drop.invalid.message` applies.
+        case invalid
+        /// The server does not accept the document. `behavior.on.malformed.documents` applies.
+        case malformed
+        /// The record is a tombstone that identifies no document. The task always skips such a record.
+        case deletionWithoutID
+    }
+
+    let kind: Kind
+    /// The cause, as complete sentences.
+    let cause: String
+
+    init(_ kind: Kind, _ cause: String) { (self.kind, self.cause) = (kind, cause) }
+}
+
+/// The converter from sink records to bulk operations. It performs no I/O.
+struct BulkOperationBuilder {
+    private typealias Keys = ElasticsearchSettings
+
+    /// The server's limit on a document ID. A longer ID makes the server reject the whole bulk request.
+    private static let idBytesMax = 512
+    private static let indexNameBytesMax = 255
+    private static let namespaceLengthMax = 100
+
+    let writesDataStreams: Bool
+    /// The existing resource of each topic, or nil if the task derives the targets from the topic names.
+    let resourcesByTopic: [String: String]?
+    private let stream: (prefix: String, namespace: String)
+    private let timestampFields: [String]
+    private let usesKeys: Bool
+    private let generatesIDs: Bool
+    private let topicsIgnoringKey: Set<String>
+    private let topicsIgnoringSchema: Set<String>
+    private let ignoresSchema: Bool
+    private let compactsMaps: Bool
+    private let replacesNull: Bool
+    private let isUpsert: Bool
+    private let versionHeader: String
+    private let nullBehavior: Keys.NullBehavior
+
+    init(_ config: Config) {
+        writesDataStreams = Keys.writesDataStreams(config)
+        resourcesByTopic =
+            config[Keys.resourceUsage] == .disabled ? nil : config[Keys.resourcesByTopic]
+        stream = (
+            "\(config[Keys.streamType].lowercased())-\(config[Keys.streamDataset])-",
+            config[Keys.streamNamespace]
+        )
+        timestampFields = config[Keys.timestampFields]
+        isUpsert = config[Keys.writeMethod] == .upsert
+        (usesKeys, generatesIDs) = (Keys.usesKeys(config), config[Keys.generatesIDs] && !isUpsert)
+        topicsIgnoringKey = Set(config[Keys.topicsIgnoringKey])
+        topicsIgnoringSchema = Set(config[Keys.topicsIgnoringSchema])
+        (ignoresSchema, compactsMaps) = (config[Keys.ignoresSchema], config[Keys.compactsMaps])
+        (replacesNull, versionHeader) = (config[Keys.replacesNull], config[Keys.versionHeader])
+        nullBehavior = config[Keys.nullBehavior]
+    }
+
+    /// Returns the operation for a record, or nil for a tombstone that `behavior.on.null.values` ignores.
+    func operation(for sinkRecord: SinkRecord) throws(RecordRejection) -> BulkOperation? {
+        let record = sinkRecord.record
+        let hasKeyAsID = usesKeys && !topicsIgnoringKey.contains(record.topic)
+        var action: BulkOperation.Action = writesDataStreams ? .create : isUpsert ? .update : .index
+        if record.value.value.isNull {
+            guard nullBehavior != .ignore else { return nil }
+            guard nullBehavior == .delete else {
+                throw RecordRejection(
+                    .invalid, "The record is a tombstone, and behavior.on.null.values is fail.")
+            }
+            guard hasKeyAsID, !record.key.value.isNull else {
+                throw RecordRejection(
+                    .deletionWithoutID, "The tombstone has no key that is used as a document ID.")
+            }
+            action = .delete
+        }
+        // The consumed topic keeps the IDs distinct if a transform routes several topics to one index.
+        let position =
+            "\(sinkRecord.origin.topic)+\(sinkRecord.origin.partition)+\(sinkRecord.offset)"
+        // An update cannot have an external version. A deletion must not have a version either in that case, because
+        // the server's own version of an updated document can exceed the offset.
+        let isVersioned = hasKeyAsID && !isUpsert && !writesDataStreams
+        return BulkOperation(
+            action: action, target: try target(forTopic: record.topic),
+            id: generatesIDs ? nil : hasKeyAsID ? try Self.documentID(record.key.value) : position,
+            hasKeyAsID: hasKeyAsID, version: isVersioned ? try version(of: sinkRecord) : nil,
+            document: action == .delete ? nil : try document(for: record))
+    }
+
+    /// Returns the mapping that a record's schema defines, or nil if the server infers the mapping.
+    func mapping(for record: ConnectRecord) -> JSONValue? {
+        let encoder = encoder(forTopic: record.topic)
+        guard !encoder.ignoresSchema, let schema = record.value.schema, schema.kind == .struct
+        else {
+            return nil
+        }
+        return encoder.mapping(for: schema)
+    }
+
+    private func encoder(forTopic topic: String) -> DocumentEncoder {
+        DocumentEncoder(
+            ignoresSchema: ignoresSchema || topicsIgnoringSchema.contains(topic),
+            compactsMaps: compactsMaps, replacesNull: replacesNull)
+    }
+
+    private func target(forTopic topic: String) throws(RecordRejection) -> String {
+        var name = topic.lowercased()
+        if let resourcesByTopic {
+            guard let resource = resourcesByTopic[topic] else {
+                throw RecordRejection(
+                    .invalid,
+                    "topic.to.external.resource.mapping has no entry for the topic \(topic).")
+            }
+            name = resource
+        } else if writesDataStreams {
+            let namespace = stream.namespace.replacing("${topic}", with: name)
+            name = stream.prefix + namespace.prefix(Self.namespaceLengthMax)
+        } else {
+            name = String(name.prefix(Self.indexNameBytesMax))
+            if name.hasPrefix("-") || name.hasPrefix("_") { name.removeFirst() }
+        }
+        // In a URL, a name such as `_all` or `a*` would refer to other indices.
+        guard let first = name.utf8.first, !"_-+".utf8.contains(first), name != ".", name != "..",
+            name.utf8.count <= Self.indexNameBytesMax,
+            !name.utf8.contains(where: #"\/*?"<>| ,#:"#.utf8.contains)
+        else {
+            throw RecordRejection(
+                .invalid,
+                "'\(name.prefix(Self.indexNameBytesMax))' is not a valid name for an index.")
+        }
+        return name
+    }
+
+    private static func documentID(_ key: Value) throws(RecordRejection) -> String {
+        guard let id = key.string ?? key.integer.map(String.init), !id.isEmpty else {
+            throw RecordRejection(
+                .invalid,
+                "The key is the document ID, so it must be an integer or a non-empty string, but its type is "
+                    + "\(key.typeName). Extract a field of the key with a transform, or set key.ignore=true."
+            )
+        }
+        guard id.utf8.count <= idBytesMax else {
+            throw RecordRejection(
+                .malformed, "The key is longer than the \(idBytesMax) bytes of a document ID.")
+        }
+        return id
+    }
+
+    private func version(of sinkRecord: SinkRecord) throws(RecordRejection) -> BulkOperation.Version
+    {
+        guard !versionHeader.isEmpty else { return .offset(sinkRecord.offset) }
+        let value = sinkRecord.record.headers.last { $0.key == versionHeader }?.value.value
+        guard let number = value?.integer ?? value?.string.flatMap({ Int64($0) }), number >= 0
+        else {
+            throw RecordRejection(
+                .invalid,
+                "The header \(versionHeader) is missing, or is not a non-negative integer.")
+        }
+        return .header(number)
+    }
+
+    private func document(for record: ConnectRecord) throws(RecordRejection) -> JSONValue {
+        let document = encoder(forTopic: record.topic).json(
+            for: record.value.value, schema: record.value.schema)
+        guard var members = document.members else {
+            throw RecordRejection(
+                .malformed,
+                "A document must be an object, but the value's type is \(record.value.value.typeName). "
+                    + "For JSON text, use JsonConverter with schemas.enable=false.")
+        }
+        guard writesDataStreams else { return document }
+        let timestamp =
+            timestampFields.isEmpty
+            ? record.timestamp.map { JSONValue.integer($0) }
+            : timestampFields.compactMap { document[$0] }.first { $0 != .null }
+        guard let timestamp else { return document }
+        members.removeAll { $0.name == "@timestamp" }
+        return .object(members + [JSONValue.Member(name: "@timestamp", value: timestamp)])
+    }
+}

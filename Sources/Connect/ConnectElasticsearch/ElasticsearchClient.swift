@@ -1,0 +1,173 @@
+internal import Bytes
+internal import Compression
+internal import ConnectAPI
+internal import ConnectorKit
+internal import HTTP
+internal import Model
+internal import Ports
+internal import TextFormats
+
+/// A blocking client of the REST API that Elasticsearch 7 and later share with OpenSearch.
+struct ElasticsearchClient {
+    private typealias Keys = ElasticsearchSettings
+
+    /// The state of an index, a data stream or an alias.
+    enum TargetState {
+        case missing, withoutMapping, withMapping
+    }
+
+    /// The path of the Bulk API, with a filter that omits the parts of the response that the task does not read.
+    private static let bulkPath =
+        "_bulk?filter_path=error,items.*.status,items.*.error.type,items.*.error.reason"
+
+    private let http: InterruptibleHTTPClient
+    private let template: HTTPClientRequest
+    private let compresses: Bool
+    /// The base URLs of the nodes. The client uses the first URL, and moves that URL to the end after a failure.
+    private var urls: [String]
+
+    init(_ config: Config, context: any SinkTaskContext) throws(ConnectError) {
+        do { template = try Self.requestTemplate(config) } catch { throw ConnectError([error]) }
+        http = InterruptibleHTTPClient(interruption: context.interruption)
+        compresses = config[Keys.compresses]
+        let usesTLS =
+            config[Keys.securityProtocol] == .ssl
+            || config[Keys.urls].contains { $0.lowercased().hasPrefix("https://") }
+        let all = config[Keys.urls].map { url in
+            (url.isHTTPURL ? "" : usesTLS ? "https://" : "http://") + url
+                + (url.hasSuffix("/") ? "" : "/")
+        }
+        // The tasks of a connector start with different nodes.
+        let first = context.taskID % all.count
+        urls = Array(all[first...] + all[..<first])
+    }
+
+    /// Returns a request with the credentials, the timeouts and the TLS settings.
+    static func requestTemplate(_ config: Config) throws(ConfigProblem) -> HTTPClientRequest {
+        var request = HTTPClientRequest(url: "")
+        request.connectTimeout = config[Keys.connectTimeout]
+        request.timeout = config[Keys.connectTimeout] + config[Keys.readTimeout]
+        request.responseBytesMax = 64 << 20
+        if !config[Keys.user].isEmpty {
+            let credentials = SharedBytes(
+                utf8: "\(config[Keys.user]):\(config[Keys.password].value)")
+            request.headers.append(HTTPHeaderField("Authorization", "Basic \(credentials.base64)"))
+        }
+        guard config[Keys.securityProtocol] == .ssl else { return request }
+        // Confluent's connector treats an empty store location as unset.
+        let properties = config.properties(withPrefix: Keys.tlsPrefix).filter {
+            !($0.key.hasSuffix(".location") && $0.value.isEmpty)
+        }
+        do { request.tls = try TLSSettings(reading: { properties[$0] }) } catch {
+            throw ConfigProblem(
+                Keys.securityProtocol.name, "An elastic.https.ssl setting is invalid. \(error)")
+        }
+        return request
+    }
+
+    /// Sends a bulk request, and returns one result for each operation.
+    ///
+    /// - Parameter body: The concatenated `lines` of the operations.
+    mutating func write(_ operations: [BulkOperation], body: String) throws(ConnectError)
+        -> [BulkItemResult]
+    {
+        guard !operations.isEmpty else { return [] }
+        var request = template
+        (request.method, request.body) = ("POST", SharedBytes(utf8: body))
+        request.headers.append(HTTPHeaderField("Content-Type", "application/x-ndjson"))
+        if compresses {
+            do { request.body = try CompressionCodec.gzip.compress(SharedBytes(utf8: body)) } catch
+            {
+                throw ConnectError(.failed, "The compression of a bulk request failed: \(error).")
+            }
+            request.headers.append(HTTPHeaderField("Content-Encoding", "gzip"))
+        }
+        let response: JSONValue
+        switch try send(request, path: Self.bulkPath) {
+        case .success(let json): response = json
+        case .failure(let error): throw error.connectError(action: "send a bulk request")
+        }
+        guard let items = response["items"]?.array, items.count == operations.count else {
+            throw ConnectError(
+                .failed, "The response to a bulk request does not have a result for each record.",
+                remedy: "Check that connection.url refers to Elasticsearch or OpenSearch.")
+        }
+        return zip(items, operations).map { BulkItemResult($0, of: $1) }
+    }
+
+    mutating func state(of target: String) throws(ConnectError) -> TargetState {
+        switch try send(template, path: "\(PercentEncoding.encode(target))/_mapping") {
+        case .success(let indices):
+            let hasMapping = indices.members?.contains {
+                $0.value["mappings"]?.members?.isEmpty == false
+            }
+            return hasMapping == true ? .withMapping : .withoutMapping
+        case .failure(let error):
+            guard error.status == 404 else {
+                throw error.connectError(action: "read the mapping of \(target)")
+            }
+            return .missing
+        }
+    }
+
+    /// Creates an index or a data stream. The call also succeeds if another task has just created the target.
+    mutating func create(_ target: String, isDataStream: Bool) throws(ConnectError) {
+        let path = (isDataStream ? "_data_stream/" : "") + PercentEncoding.encode(target)
+        guard case .failure(let error) = try put(isDataStream ? nil : .object([]), path: path),
+            error.type != "resource_already_exists_exception"
+        else { return }
+        var failure = error.connectError(action: "create \(target)")
+        if isDataStream, error.status == 400 {
+            failure.remedy = "Create an index template for data streams that matches this name."
+        }
+        throw failure
+    }
+
+    mutating func setMapping(_ mapping: JSONValue, of target: String) throws(ConnectError) {
+        guard
+            case .failure(let error) = try put(
+                mapping, path: "\(PercentEncoding.encode(target))/_mapping")
+        else {
+            return
+        }
+        var failure = error.connectError(action: "set the mapping of \(target)")
+        if error.status == 400 {
+            failure.remedy = "Create the mapping yourself, or set schema.ignore=true."
+        }
+        throw failure
+    }
+
+    private mutating func put(_ body: JSONValue?, path: String) throws(ConnectError) -> Result<
+        JSONValue, ServerError
+    > {
+        var request = template
+        (request.method, request.body) = ("PUT", SharedBytes(utf8: body?.text() ?? ""))
+        request.headers.append(HTTPHeaderField("Content-Type", "application/json"))
+        return try send(request, path: path)
+    }
+
+    /// Returns the body of a successful response, or the server's error. Throws if there is no response.
+    private mutating func send(_ unaddressed: HTTPClientRequest, path: String) throws(ConnectError)
+        -> Result<JSONValue, ServerError>
+    {
+        var request = unaddressed
+        request.url = urls[0] + path
+        let response: HTTPClientResponse?
+        do { response = try http.performUnlessInterrupted(request) } catch {
+            urls.append(urls.removeFirst())
+            // The message omits the URL, which may contain credentials.
+            throw ConnectError(
+                error.isRetriable ? .retriable : .failed,
+                "The request to the server failed: \(error).",
+                remedy: error.kind == .timedOut
+                    ? "Check the server, or raise read.timeout.ms." : InterruptibleHTTPClient.remedy
+            )
+        }
+        guard let response else { throw .interrupted }
+        let body = JSONValue(bytes: response.body) ?? .null
+        guard !response.isSuccess else { return .success(body) }
+        let error = ServerError(status: response.status, body["error"])
+        if error.isRetriable { urls.append(urls.removeFirst()) }
+        return .failure(error)
+    }
+}

@@ -1,0 +1,252 @@
+internal import ConnectAPI
+internal import ConnectorKit
+internal import TextFormats
+
+/// The task of the Elasticsearch sink. It buffers nothing between calls.
+final class ElasticsearchSinkTask: SinkTask {
+    private typealias Keys = ElasticsearchSettings
+
+    /// Consecutive records, and the bulk request that writes them.
+    private struct Batch {
+        /// For each record, its operation, nil for an ignored tombstone, or the reason why it has no operation.
+        var conversions: [Result<BulkOperation?, RecordRejection>] = []
+        var operations: [BulkOperation] = []
+        var body = ""
+    }
+
+    /// The limit on the remembered targets. A transform such as `TimestampRouter` produces ever more targets.
+    private static let preparedTargetsMax = 10_000
+    private static let conflictRemedy =
+        "This happens if a topic was recreated, if its keys moved to other partitions, or if the index has another "
+        + "writer. Write to a new index, or set write.method=UPSERT, which uses no versions."
+
+    private let context: any SinkTaskContext
+    private let builder: BulkOperationBuilder
+    private let batchSize: Int
+    private let bulkBytes: Int
+    private let malformedBehavior: Keys.MalformedBehavior
+    private let dropsInvalidRecords: Bool
+    private var client: ElasticsearchClient
+    private var retrier: PutRetrier
+    private var conflicts = VersionConflictTracker()
+    /// The targets that exist and need no mapping from this task.
+    private var preparedTargets: Set<String> = []
+    /// The latest known end offset of each partition that has had a version conflict.
+    private var endOffsets: [SinkPartition: Int64] = [:]
+    private var skippedCount = 0
+    /// The warnings in the task's status, by their kind.
+    private var warnings: [String: String] = [:]
+
+    init(_ config: Config, context: any SinkTaskContext) throws(ConnectError) {
+        self.context = context
+        builder = BulkOperationBuilder(config)
+        client = try ElasticsearchClient(config, context: context)
+        batchSize = config[Keys.batchSize]
+        bulkBytes = config[Keys.bulkBytes] < 0 ? .max : config[Keys.bulkBytes]
+        malformedBehavior = config[Keys.malformedBehavior]
+        dropsInvalidRecords = config[Keys.dropsInvalidRecords]
+        retrier = PutRetrier(
+            config, context: context, retriesMax: config[Keys.retriesMax],
+            backoff: config[Keys.backoff])
+    }
+
+    func put(_ records: [SinkRecord]) throws(ConnectError) {
+        let (pending, deadline) = (retrier.pending(of: records), retrier.deadline())
+        var doneCount = 0
+        do throws(ConnectError) {
+            while doneCount < pending.count {
+                guard doneCount == 0 || context.uptime < deadline else {
+                    throw PutRetrier.deadlineReached
+                }
+                let batch = try makeBatch(from: pending[doneCount...])
+                var results = try client.write(batch.operations, body: batch.body)[...]
+                for conversion in batch.conversions {
+                    switch conversion {
+                    case .failure(let rejection):
+                        try handleRejection(rejection, of: pending[doneCount])
+                    case .success(let operation?):
+                        try handleResult(
+                            results.removeFirst(), of: operation, for: pending[doneCount])
+                    case .success(nil): break
+                    }
+                    doneCount += 1
+                    retrier.resetFailures()
+                }
+            }
+        } catch {
+            throw retrier.fail(with: error, after: pending.prefix(doneCount))
+        }
+        retrier.finish(records)
+    }
+
+    /// Commits no offset beyond a version conflict that is not yet known to be harmless.
+    func preCommit(_ current: [SinkPartition: Int64]) throws(ConnectError) -> [SinkPartition: Int64]
+    {
+        var safe = current
+        for (partition, offset) in current.sorted(by: { $0.key < $1.key }) {
+            if let lost = conflicts.firstUnexplained(before: offset, in: partition) {
+                throw Self.error(for: lost, in: partition)
+            }
+            safe[partition] = min(offset, conflicts.firstOpenOffset(in: partition) ?? offset)
+        }
+        return safe
+    }
+
+    func close(_ partitions: [SinkPartition]) {
+        retrier.forget(partitions)
+        conflicts.forget(partitions)
+        for partition in partitions { endOffsets[partition] = nil }
+    }
+
+    func stop() {}
+
+    // MARK: Requests
+
+    /// Converts as many records as fit in one request, and prepares the targets of their operations.
+    private func makeBatch(from records: ArraySlice<SinkRecord>) throws(ConnectError) -> Batch {
+        var batch = Batch()
+        for record in records.prefix(batchSize) {
+            let conversion = Result { () throws(RecordRejection) in
+                try builder.operation(for: record)
+            }
+            batch.conversions.append(conversion)
+            guard case .success(let operation?) = conversion else { continue }
+            try prepareTarget(of: operation, for: record.record)
+            batch.operations.append(operation)
+            batch.body += operation.lines
+            if batch.body.utf8.count >= bulkBytes { break }
+        }
+        return batch
+    }
+
+    /// Creates the operation's target if it is missing, and gives an index without a mapping the record's mapping.
+    private func prepareTarget(of operation: BulkOperation, for record: ConnectRecord)
+        throws(ConnectError)
+    {
+        let target = operation.target
+        guard !preparedTargets.contains(target) else { return }
+        var state = try client.state(of: target)
+        if state == .missing {
+            guard builder.resourcesByTopic == nil else {
+                throw ConnectError(
+                    .failed, "The resource \(target) does not exist.",
+                    remedy: "Create the resource, or correct topic.to.external.resource.mapping.")
+            }
+            try client.create(target, isDataStream: builder.writesDataStreams)
+            // An index template may have given the new target a mapping.
+            state = try client.state(of: target)
+        }
+        if state != .withMapping {
+            // A tombstone has no schema, so the first document must set the mapping.
+            guard operation.action != .delete else { return }
+            if let mapping = builder.mapping(for: record) {
+                try client.setMapping(mapping, of: target)
+            }
+        }
+        if preparedTargets.count == Self.preparedTargetsMax { preparedTargets.removeAll() }
+        preparedTargets.insert(target)
+    }
+
+    // MARK: Results
+
+    private func handleResult(
+        _ result: BulkItemResult, of operation: BulkOperation, for record: SinkRecord
+    )
+        throws(ConnectError)
+    {
+        switch (result, operation.version) {
+        case (.failed(let error), _): throw error
+        case (.rejected(let rejection), _): try handleRejection(rejection, of: record)
+        case (.conflict(let storedVersion), .offset):
+            try checkConflict(storedVersion: storedVersion, of: operation, for: record)
+        case (.conflict, nil) where operation.hasKeyAsID:
+            setWarning(
+                "duplicateID",
+                "A data stream has not accepted the record at offset \(record.offset) of \(record.origin), because "
+                    + "a document with the record's key exists. To keep all records of a key, set key.ignore=true."
+            )
+        // Other conflicts are intended: the version header has decided, or the data stream already has the record.
+        case (.written, _), (.conflict, _): break
+        }
+        conflicts.addWrite(operation, at: record.offset, in: record.origin)
+    }
+
+    /// Fails if the stored version cannot be the offset of a later record, and otherwise waits for that record.
+    private func checkConflict(
+        storedVersion: Int64?, of operation: BulkOperation, for record: SinkRecord
+    )
+        throws(ConnectError)
+    {
+        guard let storedVersion else {
+            return setWarning(
+                "uncheckedConflict",
+                "The server has a higher version of the document for offset \(record.offset) of \(record.origin), "
+                    + "but has not stated that version. The document may be outdated. \(Self.conflictRemedy)"
+            )
+        }
+        if storedVersion >= endOffsets[record.origin] ?? 0 {
+            endOffsets[record.origin] = try context.endOffset(of: record.origin)
+        }
+        let conflict = VersionConflictTracker.Conflict(
+            offset: record.offset, storedVersion: storedVersion)
+        guard storedVersion < endOffsets[record.origin] ?? 0 else {
+            throw Self.error(for: conflict, in: record.origin)
+        }
+        if !conflicts.addConflict(conflict, of: operation, in: record.origin) {
+            setWarning(
+                "uncheckedConflict",
+                "More than \(VersionConflictTracker.conflictsMax) documents have a higher version than their records, "
+                    + "so the task does not check the cause of further conflicts. This is normal after an offset reset."
+            )
+        }
+    }
+
+    private static func error(
+        for conflict: VersionConflictTracker.Conflict, in partition: SinkPartition
+    )
+        -> ConnectError
+    {
+        ConnectError(
+            .fatal,
+            "The server has discarded the record at offset \(conflict.offset) of \(partition), because its document "
+                + "has the version \(conflict.storedVersion). The partition has no record for that document at "
+                + "offset \(conflict.storedVersion).", remedy: conflictRemedy)
+    }
+
+    /// Fails the task or skips the record, as the settings demand. The status counts every skipped record.
+    private func handleRejection(_ rejection: RecordRejection, of record: SinkRecord)
+        throws(ConnectError)
+    {
+        let message =
+            "The record at offset \(record.offset) of \(record.origin) was not written. \(rejection.cause)"
+        let skippingSetting: String? =
+            switch rejection.kind {
+            case .invalid: dropsInvalidRecords ? nil : "drop.invalid.message=true"
+            case .malformed:
+                malformedBehavior == .fail ? "behavior.on.malformed.documents=warn" : nil
+            case .deletionWithoutID: nil
+            }
+        if let skippingSetting {
+            throw ConnectError(
+                .fatal, message,
+                remedy:
+                    "To skip such records, set \(skippingSetting), and configure a dead-letter topic."
+            )
+        }
+        if rejection.kind != .deletionWithoutID {
+            try context.errantRecordReporter?.report(record, error: ConnectError(.data, message))
+        }
+        if rejection.kind != .malformed || malformedBehavior == .warn {
+            context.log.warn("recordSkipped", ["cause": message])
+        }
+        skippedCount += 1
+        setWarning(
+            "skipped",
+            "The number of skipped records since the task's start is \(skippedCount). \(message)")
+    }
+
+    private func setWarning(_ kind: String, _ text: String) {
+        warnings[kind] = text
+        context.reportWarnings(warnings.sorted(by: <).map(\.value))
+    }
+}
