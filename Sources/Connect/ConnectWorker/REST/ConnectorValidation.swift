@@ -6,17 +6,22 @@ internal import TextFormats
 
 /// The result of validating a connector's settings. It corresponds to Kafka's `ConfigInfos`.
 struct ConnectorValidation {
-    private let worker: Worker
+    private let worker: any ConnectorHost
     private let plugin: Plugin
     private let raw: JobSettings
     private var values: JobSettings
     private var entries: [Setting] = []
     private(set) var problems: [ConfigProblem] = []
-    private var warnings: [SettingWarning] = []
+    private(set) var warnings: [SettingWarning] = []
 
     /// Validates the unresolved settings `raw`. The call blocks, because a connector may check its external system.
     /// Throws if there is no such connector class.
-    init(_ raw: JobSettings, worker: Worker, interruption: Interruption) throws(ConnectError) {
+    ///
+    /// - Parameter createsConnector: If false, the connector's own `validate` method is not called.
+    init(
+        _ raw: JobSettings, worker: any ConnectorHost, interruption: Interruption,
+        createsConnector: Bool = true
+    ) throws(ConnectError) {
         (self.worker, self.raw, values) = (worker, raw, raw)
         plugin = try worker.plugin(for: raw)
         let secrets = resolveVariables()
@@ -27,7 +32,7 @@ struct ConnectorValidation {
             checkTransforms(common)
             if plugin.kind == .sink { checkSink(common) } else { checkSource(common) }
             checkClients()
-            if problems.isEmpty {
+            if problems.isEmpty, createsConnector {
                 recordingProblem("connector.class") { try $0.checkConnector(interruption) }
             }
         }
@@ -163,7 +168,7 @@ struct ConnectorValidation {
     /// another protocol type.
     private mutating func checkConsumerGroup() {
         let group = ClientSettings(worker: worker.config, connector: values).groupID
-        guard group == worker.cluster?.groupID else { return }
+        guard group == worker.groupID else { return }
         let override = "consumer.override.group.id"
         problems.append(
             ConfigProblem(
@@ -232,9 +237,7 @@ struct ConnectorValidation {
 
     private mutating func checkConnector(_ interruption: Interruption) throws(ConnectError) {
         let setup = try worker.setUp(raw)
-        let connector = try PluginServices(
-            Job(setup.name), setup, worker: worker, interruption: interruption
-        ).makeConnector()
+        let connector = try worker.makeConnector(setup, interruption: interruption)
         problems += connector.validate()
         guard let source = connector as? any SourceConnector else { return }
         if setup.config[ConnectorSetting.exactlyOnce] == .required, !source.supportsExactlyOnce {

@@ -70,11 +70,7 @@ final class PluginServices: ConnectorContext {
 
     /// Creates an instance of the connector, without starting it.
     func makeConnector() throws(ConnectError) -> any Connector {
-        guard let type = setup.plugin.connectorType else {
-            preconditionFailure("makeConnector requires a connector plug-in.")
-        }
-        return try type.init(
-            config: setup.plugin.descriptor.config.parse(setup.settings.values), context: self)
+        try setup.makeConnector(context: self)
     }
 
     func count(_ counter: TaskCounter, _ amount: Int = 1) {

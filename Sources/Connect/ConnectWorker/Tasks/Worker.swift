@@ -8,7 +8,7 @@ private import Synchronization
 internal import Telemetry
 
 /// The resources that all connectors, tasks and REST requests of a worker share.
-final class Worker: Sendable {
+final class Worker: ConnectorHost, Sendable {
     let config: Config
     let plugins: PluginRegistry
     let logging: Logging
@@ -35,6 +35,7 @@ final class Worker: Sendable {
         log = logging.log("org.apache.kafka.connect.runtime.Worker")
     }
 
+    var groupID: Identifier? { cluster?.groupID }
     var isExactlyOnce: Bool { cluster != nil && config[WorkerSetting.exactlyOnce] == .enabled }
 
     /// Returns the event loop for a new client.
@@ -42,38 +43,18 @@ final class Worker: Sendable {
         clientThreads[clientCount.add(1, ordering: .relaxed).newValue % clientThreads.count].runtime
     }
 
-    /// Returns the plug-in that a connector's settings name.
-    func plugin(for settings: JobSettings) throws(ConnectError) -> Plugin {
-        guard let name = settings["connector.class"] else {
-            throw ConnectError(
-                .config, "The configuration contains no connector type.",
-                remedy: "Set connector.class.")
-        }
-        return try plugins.connector(named: name)
-    }
-
-    /// Resolves and parses a connector's settings. Blocks on disk I/O.
-    func setUp(_ raw: JobSettings) throws(ConnectError) -> ConnectorSetup {
-        let resolved = try ResolvedSettings(raw, worker: config.properties)
-        let plugin = try plugin(for: raw)
-        do {
-            let common = try ConnectorSetting.definition(for: plugin).parse(resolved.values)
-            let clients = ClientSettings(worker: config, connector: resolved.values)
-            let forbidden = clients.forbiddenOverrides()
-            guard forbidden.isEmpty else { throw ConnectError(forbidden) }
-            return ConnectorSetup(
-                plugin: plugin, settings: resolved, config: common, clients: clients)
-        } catch {
-            throw ConnectError(
-                .config, "\(error)".masking(resolved.secrets(plugin.descriptor.config)))
-        }
-    }
-
     /// Returns a warning for each of a connector's settings that has no effect. Warnings contain no values.
     func settingWarnings(_ settings: JobSettings, of plugin: Plugin) -> [SettingWarning] {
         // A dedicated MirrorMaker passes most of its file to every connector, and checks the file itself.
         guard cluster?.restPath.isEmpty != false else { return [] }
         return SettingAudit(settings, of: plugin, plugins: plugins).warnings
+    }
+
+    func makeConnector(_ setup: ConnectorSetup, interruption: Interruption) throws(ConnectError)
+        -> any Connector
+    {
+        try PluginServices(Job(setup.name), setup, worker: self, interruption: interruption)
+            .makeConnector()
     }
 
     func admin(for setup: ConnectorSetup, _ interruption: Interruption?) throws(ConnectError)
@@ -115,6 +96,15 @@ struct ConnectorSetup: Sendable {
 
     var name: String { settings.raw["name"] ?? "" }
     var secrets: [String] { settings.secrets(plugin.descriptor.config) }
+
+    /// Creates an instance of the connector, without starting it.
+    func makeConnector(context: any ConnectorContext) throws(ConnectError) -> any Connector {
+        guard let type = plugin.connectorType else {
+            preconditionFailure("makeConnector requires a connector plug-in.")
+        }
+        return try type.init(
+            config: plugin.descriptor.config.parse(settings.values), context: context)
+    }
 }
 
 extension Plugin {

@@ -7,11 +7,11 @@ package import ToolKit
 package struct ConnectCommand: Tool {
     package static let name = "connect"
     package static let summary =
-        "List, apply, pause, inspect and verify connectors, and replay dead letters."
+        "List, check, apply, pause, inspect and verify connectors, and replay dead letters."
     package static let synopsis =
         "(list | status NAME | apply FILE... | dry-run FILE | pause NAME | resume NAME | stop NAME | restart NAME | "
         + "delete NAME | offsets get/alter/reset NAME [FILE] | plugins [CLASS] | replay NAME | "
-        + "verify NAME | convert-slot FILE)"
+        + "verify NAME | convert-slot FILE | check [URL] [PATH...])"
     package static let scripts: [String] = []
     package static let maxPositionals = Int.max
     package static let helpExitCode = ExitCode.success
@@ -28,7 +28,8 @@ package struct ConnectCommand: Tool {
             "rest-config", .value("file"),
             "A file with ssl.* settings and basic.auth.user.info for the REST API."),
         Flag.json(
-            with: "list", "status", "apply", "dry-run", "offsets", "plugins", "replay", "verify"),
+            with: "list", "status", "apply", "dry-run", "offsets", "plugins", "replay", "verify",
+            "check"),
         Flag("task", .value("id"), "With restart: restart only this task."),
         Flag("only-failed", "With restart: restart only the failed connector and tasks."),
         Flag(
@@ -47,6 +48,9 @@ package struct ConnectCommand: Tool {
         Flag(
             "repair",
             "With verify: request an incremental snapshot of the missing and different rows."),
+        Flag(
+            "worker-config", .value("file"),
+            "With check: the properties of the worker that would run the connectors."),
         Flag.bootstrapServer, Flag.commandConfig, Flag.timeout,
     ]
 
@@ -54,7 +58,7 @@ package struct ConnectCommand: Tool {
     private static let subcommandsOfFlags = [
         ("task", ["restart"]), ("only-failed", ["restart"]), ("record", ["dry-run"]),
         ("topic", ["dry-run", "replay"]), ("to", ["replay"]), ("table", ["verify"]),
-        ("repair", ["verify"]),
+        ("repair", ["verify"]), ("worker-config", ["check"]),
         ("bootstrap-server", ["dry-run", "replay"]),
         ("command-config", ["dry-run", "replay"]),
     ]
@@ -107,6 +111,7 @@ package struct ConnectCommand: Tool {
         case ("plugins", 0): try await listPlugins()
         case ("plugins", 1): try await describePlugin(operands[0])
         case ("convert-slot", 1): try await convertSlot(file: operands[0])
+        case ("check", _): return try await check(operands)
         case ("verify", 1): return try await verify(operands[0])
         case ("replay", 1): return try await replay(operands[0])
         default:

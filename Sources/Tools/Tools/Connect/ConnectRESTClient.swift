@@ -19,14 +19,18 @@ struct ConnectRESTClient {
     private static let attemptsMax = 6
 
     private let http = CurlHTTPClient(concurrencyMax: 1)
-    private let url: String
+    let url: String
     private let tls: TLSSettings
     private let timeout: Duration
     private var headers = [HTTPHeaderField("Content-Type", "application/json")]
 
-    init(_ arguments: Arguments, on host: ToolContext) throws(ToolFailure) {
+    /// - Parameter operand: A URL from the command line, which takes precedence over `--url`.
+    init(_ arguments: Arguments, url operand: String? = nil, on host: ToolContext)
+        throws(ToolFailure)
+    {
         let given =
-            arguments.value("url") ?? HostProcess.environment[Self.urlVariable] ?? Self.defaultURL
+            operand ?? arguments.value("url") ?? HostProcess.environment[Self.urlVariable]
+            ?? Self.defaultURL
         guard !given.contains("@") else {
             throw .usage("The URL must not contain credentials. Use --user.")
         }

@@ -1,0 +1,117 @@
+internal import ConnectAPI
+internal import ConnectWorker
+internal import Diagnostics
+internal import TextFormats
+internal import ToolKit
+
+/// The result of `martlet connect check` for one connector.
+struct ConnectorCompatibility {
+    /// Whether a Martlet worker would run the connector. The first case that applies is the connector's outcome.
+    enum Outcome: String, CaseIterable {
+        /// Martlet lacks the connector class, a converter, a transform or a predicate.
+        case missing
+        /// Validation rejects a setting.
+        case rejected
+        /// The check could not read or resolve all settings.
+        case unchecked
+        /// The connector would run, but a setting has no effect or the takeover needs a manual step.
+        case differs
+        /// The connector would run with the same settings.
+        case runs
+
+        var summary: String {
+            switch self {
+            case .runs: "would run"
+            case .differs: "would differ"
+            case .unchecked: "not fully checked"
+            case .rejected: "would be rejected"
+            case .missing: "with a missing plug-in"
+            }
+        }
+    }
+
+    let name: String
+    /// The file or the URL from which the settings were read.
+    let origin: String
+    let className: String
+    let outcome: Outcome
+    let findings: [HealthFinding]
+
+    /// Creates the result for a connector whose settings could not be read.
+    init(unreadable name: String, origin: String, cause: String, remedy: String) {
+        (self.name, self.origin, className, outcome) = (name, origin, "", .unchecked)
+        findings = [
+            HealthFinding(
+                .warning, "not-checked", "The settings of \(name) could not be read.",
+                evidence: cause, remedy: remedy)
+        ]
+    }
+
+    init(_ name: String, origin: String, settings: [String: String], worker: OfflineWorker) {
+        (self.name, self.origin) = (name, origin)
+        className = settings["connector.class"]?.trimmedAsInJava ?? ""
+        let assessment = worker.assess(settings.merging(["name": name]) { own, _ in own })
+        let missing = assessment.missingPlugins.map { setting, className in
+            HealthFinding(
+                .error, "missing-plugin",
+                "Connector \(name) needs \(className), which Martlet does not have.",
+                evidence: "the class is the connector's \(setting)",
+                remedy: (setting == "connector.class" ? "" : "use a built-in plug-in instead, or ")
+                    + "keep this connector on a Java worker, which works with Martlet's brokers")
+        }
+        let rejected = assessment.problems.map {
+            HealthFinding(
+                .error, "invalid-setting",
+                "Connector \(name) would be rejected because of \($0.name).",
+                evidence: $0.message,
+                remedy: "correct the cause, or keep this connector on a Java worker")
+        }
+        let unchecked = assessment.unresolvedSettings.map {
+            HealthFinding(
+                .warning, "not-checked",
+                "Connector \(name) was not fully checked, because the value of \($0) is unknown.",
+                evidence: "the setting refers to a config provider that is not defined",
+                remedy:
+                    "run the check on a worker's host, with --worker-config and the worker's environment variables"
+            )
+        }
+        let differing =
+            assessment.warnings.map {
+                HealthFinding(
+                    .warning, "ignored-setting", "Connector \(name) would ignore \($0.name).",
+                    evidence: $0.message,
+                    remedy: "remove the setting if the connector does not depend on it")
+            } + Self.takeoverSteps(of: name, settings: settings)
+        findings = missing + rejected + unchecked + differing
+        outcome =
+            zip(Outcome.allCases, [missing, rejected, unchecked, differing]).first { !$1.isEmpty }?
+            .0 ?? .runs
+    }
+
+    /// Returns the manual steps that a running Java connector needs although its settings are valid.
+    private static func takeoverSteps(of name: String, settings: [String: String])
+        -> [HealthFinding]
+    {
+        guard settings["connector.class"]?.contains("PostgresConnector") == true,
+            settings["plugin.name"] == nil
+        else {
+            return []
+        }
+        return [
+            HealthFinding(
+                .warning, "replication-slot",
+                "Connector \(name) needs its replication slot converted to pgoutput.",
+                evidence: "plugin.name is unset, so Debezium has created the slot with decoderbufs",
+                remedy:
+                    "if the connector has run before, run martlet connect convert-slot before the takeover"
+            )
+        ]
+    }
+
+    var json: JSONValue {
+        [
+            "name": name, "origin": origin, "class": className, "outcome": outcome.rawValue,
+            "findings": findings.map(\.json),
+        ]
+    }
+}

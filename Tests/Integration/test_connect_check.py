@@ -1,0 +1,111 @@
+"""Tests `martlet connect check` on folders of configurations and on a running worker."""
+
+import json
+import os
+import tempfile
+import unittest
+
+from cluster import run
+from object_store import Endpoint
+from standalone_worker import WorkerTestCase
+
+DATAGEN = {"connector.class": "DatagenConnector", "kafka.topic": "t", "quickstart": "users", "iterations": "1"}
+SEARCH = {"connector.class": "ElasticsearchSink", "topics": "t", "connection.url": "http://127.0.0.1:1"}
+POSTGRES = {
+    "connector.class": "io.debezium.connector.postgresql.PostgresConnector",
+    "database.hostname": "127.0.0.1",
+    "database.port": "1",
+    "database.user": "u",
+    "database.dbname": "d",
+    "topic.prefix": "p",
+}
+
+
+def check(*operands):
+    """Returns the exit code, and for each connector its outcome followed by the identifiers of its findings."""
+    done = run("connect", "check", *operands, "--json", check=False, timeout=120)
+    assert done.stdout, done.stderr
+    return done.returncode, {
+        connector["name"]: [connector["outcome"], *(finding["check"] for finding in connector["findings"])]
+        for connector in json.loads(done.stdout)["connectors"]
+    }
+
+
+class Folders(unittest.TestCase):
+    def setUp(self):
+        self.folder = self.enterContext(tempfile.TemporaryDirectory(prefix="martlet-check-"))
+
+    def write(self, name, content):
+        path = os.path.join(self.folder, name)
+        os.makedirs(os.path.dirname(path), exist_ok=True)
+        if name.endswith(".properties"):
+            content = "".join(f"{key}={value}\n" for key, value in content.items())
+        with open(path, "w") as file:
+            file.write(content if isinstance(content, str) else json.dumps(content))
+        return path
+
+    def worker_file(self, **settings):
+        required = {"bootstrap.servers": "127.0.0.1:1", "offset.storage.file.filename": f"{self.folder}/offsets"}
+        return self.write("worker.properties", required | {k.replace("_", "."): v for k, v in settings.items()})
+
+    def test_each_connector_of_a_folder_gets_the_outcome_of_its_worst_finding(self):
+        self.write("a.properties", {"name": "runs", **DATAGEN})
+        self.write("sub/b.json", {"name": "ignored", "config": {**SEARCH, "linger.ms": 5}})
+        self.write("slot.json", POSTGRES)
+        self.write("rejected.json", {**SEARCH, "connection.username": "u"})
+        self.write("mongo.json", {"connector.class": "com.mongodb.kafka.connect.MongoSourceConnector"})
+        self.write("transform.json", {**DATAGEN, "transforms": "x", "transforms.x.type": "com.example.X", "a": "b"})
+        self.write("broken.json", '{"connector.class": ')
+        self.write("resource.yaml", "kind: KafkaConnector")
+        self.write("package.json", {"name": "unrelated"})
+        expected = {
+            "runs": ["runs"],
+            "ignored": ["differs", "ignored-setting"],
+            "slot.json": ["differs", "replication-slot"],
+            "rejected.json": ["rejected", "invalid-setting"],
+            "mongo.json": ["missing", "missing-plugin"],
+            "transform.json": ["missing", "missing-plugin", "ignored-setting"],
+            "broken.json": ["unchecked", "not-checked"],
+            "resource.yaml": ["unchecked", "not-checked"],
+        }
+        self.assertEqual(check(self.folder), (3, expected))
+        self.assertIn(
+            "Connectors: 1 would run, 2 would differ, 2 not fully checked, "
+            "1 would be rejected, 2 with a missing plug-in.",
+            run("connect", "check", self.folder, check=False).stdout,
+        )
+
+    def test_a_variable_is_checked_only_with_the_config_providers_of_the_workers_file(self):
+        secrets = self.write("secrets.properties", {"count": "3"})
+        connector = self.write("a.json", {**DATAGEN, "iterations": f"${{file:{secrets}:count}}"})
+        self.assertEqual(check(connector), (2, {"a.json": ["unchecked", "not-checked"]}))
+        provider = "org.apache.kafka.common.config.provider.FileConfigProvider"
+        worker = self.worker_file(config_providers="file", config_providers_file_class=provider)
+        self.assertEqual(check(connector, "--worker-config", worker), (0, {"a.json": ["runs"]}))
+        self.assertFalse(os.path.exists(f"{self.folder}/offsets"))
+
+    def test_an_error_in_the_workers_file_fails_the_check(self):
+        connector = self.write("a.json", DATAGEN)
+        worker = self.worker_file(value_converter="com.example.Converter")
+        self.assertEqual(check(connector, "--worker-config", worker), (3, {"a.json": ["missing", "missing-plugin"]}))
+        worker = self.worker_file(rest_extension_classes="com.example.Extension")
+        done = run("connect", "check", connector, "--worker-config", worker, check=False)
+        self.assertEqual(done.returncode, 3)
+        self.assertIn("would refuse to start", done.stdout)
+
+    def test_the_check_fails_if_it_finds_nothing_to_check(self):
+        other_server = Endpoint(lambda _: (200, {}, b"{}"))
+        self.addCleanup(other_server.stop)
+        for operand, cause in (self.folder, "contains no connector"), (other_server.url, "list of connectors"):
+            done = run("connect", "check", operand, check=False)
+            self.assertEqual(done.returncode, 1)
+            self.assertIn(cause, done.stderr)
+
+
+class RunningWorker(WorkerTestCase):
+    def test_the_check_reads_the_connectors_of_a_url(self):
+        self.create("first", DATAGEN)
+        self.create("second", {**DATAGEN, "max.intervall": "5"})
+        expected = 2, {"first": ["runs"], "second": ["differs", "ignored-setting"]}
+        self.assertEqual(check(self.worker.url), expected)
+        self.assertEqual(check("--url", self.worker.url), expected)
