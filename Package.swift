@@ -141,6 +141,8 @@ let sources: KeyValuePairs<String, [Target]> = [
             "ConnectWorker", uses: "ClientSetup", "ConnectCore", "ConnectVerification",
             "HTTPServer", "SchemaFormats"),
         module("ConnectHTTP", uses: "ConnectFormats", "ConnectorKit"),
+        module("ConnectDatagen", uses: "ConnectFormats", "ConnectorKit", for: .buildTime),
+        module("ConnectElasticsearch", uses: "Compression", "ConnectorKit", "HTTP"),
         module("ConnectFiles", uses: "ConnectFormats", "ConnectorKit", "ObjectStore"),
         module(
             "ConnectDatabase", uses: "ConnectFormats", "ConnectVerification", "ConnectorKit",
@@ -148,8 +150,8 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("ConnectCapture", uses: "ConnectDatabase", "Cryptography"),
         module("ConnectMirror", uses: "Configuration", "ConnectWorker"),
         module(
-            "MartletConnect", uses: "ConnectCapture", "ConnectFiles", "ConnectHTTP",
-            "ConnectMirror", for: .size),
+            "MartletConnect", uses: "ConnectCapture", "ConnectDatagen", "ConnectElasticsearch",
+            "ConnectFiles", "ConnectHTTP", "ConnectMirror", for: .size),
     ],
     "Sources/Console": [
         module("Diagnostics", uses: "ClientRuntime", "Platform", for: .size),
@@ -264,6 +266,8 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
         tests("ConnectCaptureTests"),
         tests("ConnectCoreTests", uses: "simulate"),
         tests("ConnectDatabaseTests"),
+        tests("ConnectDatagenTests"),
+        tests("ConnectElasticsearchTests"),
         tests("ConnectFilesTests"),
         tests("ConnectFormatsTests"),
         tests("ConnectMirrorTests"),
