@@ -1,5 +1,5 @@
 package import ConnectAPI
-internal import HTTPClient
+package import HTTPClient
 internal import Platform
 package import Ports
 
@@ -19,21 +19,26 @@ package struct InterruptibleHTTPClient {
 
     /// Performs a request and returns its response. Returns nil as soon as an interruption is requested, in which
     /// case the request continues in the background until it ends.
-    package func performUnlessInterrupted(_ request: HTTPClientRequest) throws(HTTPClientError)
+    package func performUnlessInterrupted(
+        _ request: HTTPClientRequest, via proxy: HTTPProxy = .fromEnvironment
+    ) throws(HTTPClientError)
         -> HTTPClientResponse?
     {
         guard !interruption.isRequested else { return nil }
         let outcome = ConditionMonitor<Result<HTTPClientResponse?, HTTPClientError>?>(nil)
-        client.send(request) { result in outcome.changeAndWakeAll { $0 = result.map(Optional.some) }
+        client.send(request, via: proxy) { result in
+            outcome.changeAndWakeAll { $0 = result.map(Optional.some) }
         }
         let cancel: @Sendable () -> Void = { outcome.changeAndWakeAll { $0 = $0 ?? .success(nil) } }
         return try interruption.withHandler(cancel, during: { outcome.wait { $0 } }).get()
     }
 
     /// Performs a cleanup request, which an interruption does not cancel. The request must have a short timeout.
-    package func performDuringShutdown(_ request: HTTPClientRequest) throws(HTTPClientError)
+    package func performDuringShutdown(
+        _ request: HTTPClientRequest, via proxy: HTTPProxy = .fromEnvironment
+    ) throws(HTTPClientError)
         -> HTTPClientResponse
     {
-        try client.perform(request)
+        try client.perform(request, via: proxy)
     }
 }

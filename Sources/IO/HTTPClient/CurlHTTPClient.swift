@@ -37,12 +37,20 @@ public final class CurlHTTPClient: HTTPTransport {
         _ request: HTTPClientRequest,
         completion: @escaping @Sendable (Result<HTTPClientResponse, HTTPClientError>) -> Void
     ) {
+        send(request, via: .fromEnvironment, completion: completion)
+    }
+
+    /// Sends `request` through `proxy` without blocking. `completion` runs exactly once, on any thread.
+    public func send(
+        _ request: HTTPClientRequest, via proxy: HTTPProxy,
+        completion: @escaping @Sendable (Result<HTTPClientResponse, HTTPClientError>) -> Void
+    ) {
         let submittedAt = SystemClock.monotonic()
         let isQueued = pool.submit { [self] in
             var request = request
             // The time in the queue counts towards the timeout.
             request.timeout -= SystemClock.monotonic() - submittedAt
-            completion(Result { () throws(HTTPClientError) in try perform(request) })
+            completion(Result { () throws(HTTPClientError) in try perform(request, via: proxy) })
         }
         guard !isQueued else { return }
         let cause = "\(pool.pendingMax) HTTP requests are already pending"
@@ -50,7 +58,8 @@ public final class CurlHTTPClient: HTTPTransport {
     }
 
     /// Performs `request` on the calling thread, which blocks. Never call it on an event loop.
-    public func perform(_ request: HTTPClientRequest) throws(HTTPClientError) -> HTTPClientResponse
+    public func perform(_ request: HTTPClientRequest, via proxy: HTTPProxy = .fromEnvironment)
+        throws(HTTPClientError) -> HTTPClientResponse
     {
         guard request.timeout > .zero else {
             throw HTTPClientError(.timedOut, "the request timed out before it was sent")
@@ -63,7 +72,7 @@ public final class CurlHTTPClient: HTTPTransport {
             session = try CurlSession()
         }
         defer { idleSessions.withLock { if $0.count < idleSessionsMax { $0.append(session) } } }
-        return try session.perform(request, credentials, needsBody: needsBodies)
+        return try session.perform(request, credentials, via: proxy, needsBody: needsBodies)
     }
 
     private func credentials(for settings: TLSSettings) throws(HTTPClientError) -> PEMCredentials {

@@ -25,7 +25,8 @@ internal import Ports
     deinit { unsafe ccurl_free_session(session) }
 
     func perform(
-        _ request: HTTPClientRequest, _ credentials: PEMCredentials, needsBody: Bool
+        _ request: HTTPClientRequest, _ credentials: PEMCredentials, via proxy: HTTPProxy,
+        needsBody: Bool
     ) throws(HTTPClientError) -> HTTPClientResponse {
         try Self.validate(request)
         // SAFETY: the C functions copy their arguments, and the response is copied before `ccurl_end` frees it.
@@ -43,6 +44,7 @@ internal import Ports
         unsafe ccurl_set_tls_options(
             session, tls.versions.contains(.tls12) ? 1 : 0, tls.versions.contains(.tls13) ? 1 : 0,
             tls.checksHostNames ? 1 : 0)
+        select(proxy)
         let result = unsafe ccurl_perform(session)
         let outcome = unsafe ccurl_outcome(UInt32(result.outcome))
         let head = unsafe [UInt8](
@@ -55,6 +57,20 @@ internal import Ports
             copying: UnsafeRawBufferPointer(start: result.body, count: result.body_size))
         return HTTPClientResponse(
             status: unsafe result.status, headers: Self.fields(in: head), body: body)
+    }
+
+    private func select(_ proxy: HTTPProxy) {
+        // libcurl percent-decodes the user and the password.
+        func escaped(_ text: String) -> String {
+            text.unicodeScalars.map { $0 == "%" ? "%25" : String($0) }.joined()
+        }
+        // SAFETY: the C function copies its arguments.
+        switch proxy {
+        case .fromEnvironment: break
+        case .direct: unsafe ccurl_set_proxy(session, "", "", "")
+        case .server(let url, let user, let password):
+            unsafe ccurl_set_proxy(session, url, escaped(user), escaped(password))
+        }
     }
 
     /// Converts a timeout for libcurl, which treats 0 as unlimited.

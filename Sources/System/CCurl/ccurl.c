@@ -181,6 +181,13 @@ void ccurl_set_tls_options(ccurl_session *session, int with_1_2, int with_1_3, i
     SET(session, CURLOPT_SSL_VERIFYHOST, checks_host_name ? 2L : 0L);
 }
 
+void ccurl_set_proxy(ccurl_session *session, const char *url, const char *user, const char *password) {
+    SET(session, CURLOPT_PROXY, url);
+    if (!user[0]) return;
+    SET(session, CURLOPT_PROXYUSERNAME, user);
+    SET(session, CURLOPT_PROXYPASSWORD, password);
+}
+
 static int outcome(const ccurl_session *session, CURLcode code) {
     if (session->head.is_over_limit || session->body.is_over_limit) return CCURL_TOO_LARGE;
     switch (code) {

@@ -39,6 +39,9 @@ void ccurl_set_limits(
 /// system's certificate authorities, and no client certificate.
 void ccurl_set_certificates(ccurl_session *session, const char *trusted, const char *identity);
 void ccurl_set_tls_options(ccurl_session *session, int with_1_2, int with_1_3, int checks_host_name);
+/// Replaces the proxy of the environment variables. An empty URL selects no proxy, and an empty user no authentication.
+/// The user and the password are percent-encoded.
+void ccurl_set_proxy(ccurl_session *session, const char *url, const char *user, const char *password);
 
 /// The result of a request. The pointers are valid until the next call on the session.
 struct ccurl_response {
