@@ -24,6 +24,24 @@ enum LZ4 {
         return SharedBytes(storage, 0..<written)
     }
 
+    /// Compresses `bytes` to one LZ4 block without a frame.
+    static func compressRaw(_ bytes: SharedBytes) throws(CompressionError) -> SharedBytes {
+        guard bytes.count <= LZ4_MAX_INPUT_SIZE else {
+            throw .limitExceeded(.lz4, limit: Int(LZ4_MAX_INPUT_SIZE))
+        }
+        let bound = LZ4_compressBound(Int32(bytes.count))
+        let storage = ByteStorage(capacity: Int(bound))
+        // SAFETY: the library reads `bytes`, and writes at most `bound` bytes into a buffer of that size.
+        let written = unsafe bytes.withUnsafeBytes { input in
+            unsafe LZ4_compress_default(
+                input.bindMemory(to: CChar.self).baseAddress,
+                storage.unsafeMutableBytes.bindMemory(to: CChar.self).baseAddress,
+                Int32(input.count), bound)
+        }
+        guard written > 0 else { throw .libraryFailed(.lz4, code: Int(written)) }
+        return SharedBytes(storage, 0..<Int(written))
+    }
+
     /// Converts Kafka's LZ4 compression level to the LZ4 library's level. Kafka uses the fast compressor at its default
     /// level 9, and the high-compression one otherwise. The library uses high compression from level 3 and caps the
     /// level at 12.

@@ -1,7 +1,7 @@
 public import Bytes
 internal import CZlib
 
-/// Compression without Kafka's framing, as Avro container files use it.
+/// Compression without Kafka's framing, as Avro container files and Parquet files use it.
 public enum RawCompression {
     /// Compresses `bytes` to the DEFLATE format (RFC 1951).
     public static func deflate(_ bytes: SharedBytes) throws(CompressionError) -> SharedBytes {
@@ -21,6 +21,11 @@ public enum RawCompression {
     public static func snappy(_ bytes: SharedBytes) throws(CompressionError) -> SharedBytes {
         try checkSize(bytes, .snappy)
         return try Snappy.compressRaw(bytes)
+    }
+
+    /// Compresses `bytes` to one LZ4 block, which contains neither its own length nor the length of `bytes`.
+    public static func lz4(_ bytes: SharedBytes) throws(CompressionError) -> SharedBytes {
+        try LZ4.compressRaw(bytes)
     }
 
     /// Returns the CRC-32 of ISO 3309, which differs from the CRC-32C of record batches.
