@@ -1,0 +1,79 @@
+/// The number of nulls and the bounds of the values in a column chunk. Query engines skip a row group if its bounds
+/// exclude a filter, so a wrong bound would hide rows.
+struct ColumnStatistics {
+    /// The maximum length of a bound in bytes. A longer bound is omitted, which keeps the footer small.
+    static let boundBytesMax = 512
+
+    private let type: ParquetScalarType
+    var nullCount = 0
+    /// The lowest and the highest value. A value that is too long for a bound is cut after one excess byte.
+    private var extremes: (min: [UInt8], max: [UInt8])?
+    /// Readers disagree about the position of NaN in the sort order, so a chunk that contains NaN has no bounds.
+    private var hasNaN = false
+
+    init(type: ParquetScalarType) { self.type = type }
+
+    /// The allocated memory in bytes.
+    var memorySize: Int { extremes.map { $0.min.capacity + $0.max.capacity } ?? 0 }
+
+    /// The bounds in plain encoding without a length, or nil if the chunk has no usable bounds.
+    var bounds: (min: [UInt8], max: [UInt8])? {
+        guard var (min, max) = extremes, !hasNaN,
+            min.count <= Self.boundBytesMax, max.count <= Self.boundBytesMax
+        else { return nil }
+        // The two zeros are equal, so the specification requires -0 as a lower bound and +0 as an upper bound.
+        if floatingPoint(min[...]) == 0 { min[min.count - 1] = 0x80 }
+        if floatingPoint(max[...]) == 0 { max[max.count - 1] = 0 }
+        return (min, max)
+    }
+
+    /// The `Statistics` struct of the footer.
+    var thrift: ThriftValue {
+        let bounds = bounds
+        return .fields([
+            3: .i64(nullCount), 5: bounds.map { .binary($0.max) },
+            6: bounds.map { .binary($0.min) },
+        ])
+    }
+
+    /// Widens the bounds to include a value in the encoding of `ParquetRow.values`.
+    mutating func include(_ whole: ArraySlice<UInt8>) {
+        let value = whole.prefix(Self.boundBytesMax + 1)
+        if floatingPoint(value)?.isNaN == true {
+            hasNaN = true
+        } else if let (min, max) = extremes {
+            if isLess(value, than: min[...]) {
+                extremes = (Array(value), max)
+            } else if isLess(max[...], than: value) {
+                extremes = (min, Array(value))
+            }
+        } else {
+            extremes = (Array(value), Array(value))
+        }
+    }
+
+    /// Compares two values in the sort order that the specification defines for the column's type.
+    private func isLess(_ left: ArraySlice<UInt8>, than right: ArraySlice<UInt8>) -> Bool {
+        switch type {
+        case .int32, .int64, .date, .timeMillis, .timestampMillis:
+            Self.signedInteger(left) < Self.signedInteger(right)
+        case .float, .double: floatingPoint(left) ?? 0 < floatingPoint(right) ?? 0
+        case .decimal: UnscaledDecimal(left) < UnscaledDecimal(right)
+        case .boolean, .bytes, .string, .enumeration, .fixed: left.lexicographicallyPrecedes(right)
+        }
+    }
+
+    /// Decodes a value of a `float` or `double` column. Returns nil for a column of another type.
+    private func floatingPoint(_ value: ArraySlice<UInt8>) -> Double? {
+        if case .float = type {
+            return Double(Float(bitPattern: UInt32(truncatingIfNeeded: Self.signedInteger(value))))
+        }
+        guard case .double = type else { return nil }
+        return Double(bitPattern: UInt64(bitPattern: Self.signedInteger(value)))
+    }
+
+    /// Decodes a little-endian two's complement integer of 4 or 8 bytes.
+    private static func signedInteger(_ bytes: ArraySlice<UInt8>) -> Int64 {
+        bytes.reversed().reduce(bytes[bytes.endIndex - 1] >= 0x80 ? -1 : 0) { $0 << 8 | Int64($1) }
+    }
+}
