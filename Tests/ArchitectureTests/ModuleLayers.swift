@@ -129,7 +129,7 @@ enum ModuleLayers {
             modules: [
                 "WebConsole",
                 "ConnectWorker", "ConnectorKit", "RegistryClient", "IdentityProviders",
-                "RegistryServer", "ClientSetup", "martlet",
+                "RegistryServer", "ClientSetup", "martlet", "ObjectStore", "ConnectFiles",
             ]),
         "IdentityProviders": ModuleSet(layers: [.tools], modules: ["ClientSetup", "martlet"]),
         // It contains the broker, which no other library may depend on.

@@ -7,6 +7,10 @@ package struct ObjectStoreError: Error, Hashable, Sendable {
         case network
         /// No source provided credentials.
         case missingCredentials
+        /// STS could not be reached, or did not let the client assume a role.
+        case roleNotAssumed
+        /// The proxy rejected the client's credentials or the destination.
+        case proxyRejected
         /// The request could not be signed.
         case signing
         /// The store is overloaded or has an internal failure.

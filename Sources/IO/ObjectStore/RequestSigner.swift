@@ -4,22 +4,10 @@ internal import Model
 internal import Ports
 internal import TextFormats
 
-/// The AWS credentials that sign requests.
-package struct AWSCredentials: Sendable {
-    let accessKey: String
-    let secretKey: String
-    /// The token of temporary credentials.
-    let sessionToken: String?
-
-    package init(accessKey: String, secretKey: String, sessionToken: String? = nil) {
-        self.accessKey = accessKey
-        self.secretKey = secretKey
-        self.sessionToken = sessionToken
-    }
-}
-
-/// A signer that adds an AWS Signature Version 4 to the Authorization header of S3 requests.
+/// A signer that adds an AWS Signature Version 4 to the Authorization header of a request.
 struct RequestSigner {
+    /// The name of the AWS service, such as `s3` or `sts`.
+    let service: String
     let region: String
     /// The value of the Host header.
     let host: String
@@ -53,7 +41,7 @@ struct RequestSigner {
             ]
         let requestHash = Self.hex(
             try SHA256.hash(SharedBytes(utf8: canonical.joined(separator: "\n"))))
-        let scopeParts = [String(time.prefix(8)), region, "s3", "aws4_request"]
+        let scopeParts = [String(time.prefix(8)), region, service, "aws4_request"]
         let scope = scopeParts.joined(separator: "/")
         // A chain of HMACs derives the signing key, and the last HMAC in this loop computes the signature.
         var signature = SharedBytes(utf8: "AWS4" + credentials.secretKey)
@@ -71,6 +59,10 @@ struct RequestSigner {
 }
 
 extension HTTPClientResponse {
+    /// The code of an AWS error response, or the empty string. The error's message is never used, because the message
+    /// may quote the request with its session token.
+    var errorCode: String { String((element("Code") ?? "").prefix(64)) }
+
     /// Returns the text of the first XML element with this name. AWS's responses do not need a full XML parser.
     func element(_ name: String) -> String? {
         let pieces = body.array.split(separator: UInt8(ascii: "<"))
@@ -79,4 +71,9 @@ extension HTTPClientResponse {
         }
         return String(decoding: piece.dropFirst(name.utf8.count + 1), as: UTF8.self)
     }
+}
+
+/// Returns the URL of an AWS service in a region.
+func awsEndpoint(service: String, region: String) -> String {
+    "https://\(service).\(region).amazonaws.com\(region.hasPrefix("cn-") ? ".cn" : "")"
 }

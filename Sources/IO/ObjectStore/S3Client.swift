@@ -1,6 +1,7 @@
 package import Bytes
 internal import Cryptography
 internal import HTTP
+internal import HTTPClient
 internal import Model
 internal import Ports
 
@@ -28,6 +29,7 @@ package final class S3Client {
     private let environment: any ObjectStoreEnvironment
     private let signer: RequestSigner
     private let bucket: String
+    private let proxy: HTTPProxy
     private let scheme: String
     /// The path of the bucket, without a trailing slash.
     private let basePath: String
@@ -35,15 +37,22 @@ package final class S3Client {
     private let objectHeaders: [HTTPHeaderField]
     private var provider: CredentialsProvider
 
-    package init(_ configuration: S3Configuration, environment: any ObjectStoreEnvironment) {
-        self.environment = environment
-        provider = CredentialsProvider(configuration, http: environment)
-        bucket = configuration.bucket
+    package convenience init(
+        _ configuration: S3Configuration, environment: any ObjectStoreEnvironment
+    ) {
+        self.init(configuration, loader: CredentialsLoader(configuration, environment: environment))
+    }
+
+    init(_ configuration: S3Configuration, loader: CredentialsLoader) {
+        environment = loader.environment
+        provider = CredentialsProvider(loader: loader)
+        (bucket, proxy) = (configuration.bucket, configuration.proxy)
         let (region, usesPath) = (configuration.region, configuration.usesPathStyle)
         let url = configuration.endpoint ?? awsEndpoint(service: "s3", region: region)
         let parts = url.split(separator: "/").map(String.init)
         scheme = parts[0]
-        signer = RequestSigner(region: region, host: usesPath ? parts[1] : "\(bucket).\(parts[1])")
+        signer = RequestSigner(
+            service: "s3", region: region, host: usesPath ? parts[1] : "\(bucket).\(parts[1])")
         basePath = (parts.dropFirst(2) + (usesPath ? [bucket] : [])).map { "/" + $0 }.joined()
         objectHeaders = [
             HTTPHeaderField("content-type", "application/octet-stream"),
@@ -113,7 +122,7 @@ package final class S3Client {
             preconditionFailure("Creating the upload needed credentials.")
         }
         let request = try request(for: operation, credentials)
-        let response = try environment.perform(request, to: "S3", isCancellable: false)
+        let response = try environment.perform(request, to: "S3", via: proxy, isCancellable: false)
         guard response.isSuccess else { throw failure(of: operation, response) }
     }
 
@@ -130,8 +139,11 @@ package final class S3Client {
     private func perform(_ operation: Operation, tolerating code: String?) throws(ObjectStoreError)
         -> HTTPClientResponse
     {
-        let request = try request(for: operation, provider.credentials(at: environment.uptime))
-        let response = try environment.perform(request, to: "S3 at \(signer.host)")
+        let request = try request(for: operation, provider.credentials())
+        let route =
+            if case .server(let url, _, _) = proxy { " through the proxy \(url)" } else { "" }
+        let response = try environment.perform(
+            request, to: "S3 at \(signer.host)\(route)", via: proxy)
         guard response.isSuccess || (code != nil && response.element("Code") == code) else {
             throw failure(of: operation, response)
         }
@@ -163,10 +175,23 @@ package final class S3Client {
         return request
     }
 
+    /// Returns the error for a response, and discards the cached credentials if the store has rejected them.
     private func failure(of operation: Operation, _ response: HTTPClientResponse)
         -> ObjectStoreError
     {
-        let code = String((response.element("Code") ?? "").prefix(64))
+        let code = response.errorCode
+        if code == "ExpiredToken" || Self.causes[code] == .invalidCredentials {
+            provider.invalidate()
+        }
+        // An error of S3 has a code. Proxies also use 401 and 403 for a wrong password or a forbidden host.
+        let hasProxy = if case .server = proxy { true } else { false }
+        if response.status == 407
+            || (hasProxy && code.isEmpty && [401, 403].contains(response.status))
+        {
+            return ObjectStoreError(
+                .proxyRejected,
+                "The proxy returned HTTP \(response.status) for a request to \(signer.host).")
+        }
         let message =
             "S3 returned HTTP \(response.status) \(code) for \(operation.method) s3://\(bucket)/\(operation.key)."
         if response.status >= 500 || response.status == 429 || Self.retriableCodes.contains(code) {

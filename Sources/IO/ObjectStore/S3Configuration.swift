@@ -1,3 +1,5 @@
+package import HTTPClient
+
 /// The location of a bucket, the credentials for it, and the properties of the objects that a client creates.
 package struct S3Configuration: Sendable {
     package var bucket: String
@@ -6,9 +8,16 @@ package struct S3Configuration: Sendable {
     package var endpoint: String?
     /// Whether the bucket is in the URL's path rather than in its host.
     package var usesPathStyle = true
-    /// The credentials that sign requests. If they are nil, the client searches for credentials as the AWS SDKs do.
+    /// The proxy for requests to the store. Requests to STS use the proxy of the environment variables.
+    package var proxy = HTTPProxy.fromEnvironment
+    /// The client's own credentials. If they are nil, the client uses the first of `credentialsSources` that is set up.
     package var credentials: AWSCredentials?
-    /// The session name for a web identity role, unless `AWS_ROLE_SESSION_NAME` is set.
+    package var credentialsSources = CredentialsSource.allCases
+    /// The role that the client assumes with its own credentials. The role's credentials then sign all S3 requests.
+    package var role: AWSRole?
+    /// The region of STS. The default is `AWS_REGION`, `AWS_DEFAULT_REGION` or `region`, in this order.
+    package var stsRegion: String?
+    /// The session name for a role of the environment variables or of a profile, unless they state a session name.
     package var roleSessionName = "martlet"
     /// The server-side encryption: `AES256`, `aws:kms`, or empty for the bucket's default.
     package var encryption = ""

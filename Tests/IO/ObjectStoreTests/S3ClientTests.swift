@@ -1,4 +1,5 @@
 import Bytes
+import HTTPClient
 import Model
 import Ports
 import Testing
@@ -12,9 +13,13 @@ import Testing
         let uptime = Duration.zero
         let currentTime = Timestamp(0)
 
-        func perform(_ request: HTTPClientRequest, isCancellable: Bool) -> HTTPClientResponse? {
+        func perform(_ request: HTTPClientRequest, via proxy: HTTPProxy, isCancellable: Bool)
+            -> HTTPClientResponse?
+        {
             response
         }
+
+        func reportFailedRefresh(_ error: ObjectStoreError) { Issue.record(error) }
     }
 
     /// The example credentials of the AWS documentation.
@@ -33,7 +38,9 @@ import Testing
         throws
     {
         var request = HTTPClientRequest(url: "", headers: [HTTPHeaderField("Range", "bytes=0-9")])
-        try RequestSigner(region: "us-east-1", host: "examplebucket.s3.amazonaws.com").sign(
+        try RequestSigner(
+            service: "s3", region: "us-east-1", host: "examplebucket.s3.amazonaws.com"
+        ).sign(
             &request, path: "/test.txt", query: "", credentials: credentials,
             now: Timestamp(1_369_353_600_000))
         let signature = request.headers.last?.value.suffix(64)
@@ -48,7 +55,7 @@ import Testing
                 (403, "SignatureDoesNotMatch", .invalidCredentials, false),
                 (403, "AccessDenied", .accessDenied, false),
                 (404, "NoSuchBucket", .noSuchBucket, false),
-                (301, "PermanentRedirect", .rejected, false),
+                (407, nil, .proxyRejected, false), (301, "PermanentRedirect", .rejected, false),
             ]
         for (status, code, cause, isRetriable) in cases {
             let body = SharedBytes(utf8: code.map { "<Error><Code>\($0)</Code></Error>" } ?? "")
@@ -60,6 +67,17 @@ import Testing
     @Test func `an upload succeeds if its response has an entity tag`() {
         let response = HTTPClientResponse(status: 200, headers: [HTTPHeaderField("ETag", "1")])
         #expect(errorOfPut(receiving: response) == nil)
+    }
+
+    @Test func `a proxy URL is split into an address with a port, a user and a password`() {
+        let cases: [(url: String, proxy: HTTPProxy?)] = [
+            ("http://p:3128/", .server(url: "http://p:3128", user: "", password: "")),
+            ("HTTPS://a%40b:c:d@p", .server(url: "https://p:443", user: "a@b", password: "c:d")),
+            ("http://u@[::1]", .server(url: "http://[::1]:80", user: "u", password: "")),
+            ("p:3128", nil), ("socks5://p", nil), ("http://", nil), ("http://p:0", nil),
+            ("http://p:x", nil), ("http://p/path", nil), ("http://u:%zz@p", nil),
+        ]
+        for (url, proxy) in cases { #expect(HTTPProxy(url: url) == proxy, "\(url)") }
     }
 
     @Test func `an upload that the owner cancels fails as cancelled`() {

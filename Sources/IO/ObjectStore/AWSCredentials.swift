@@ -1,0 +1,71 @@
+internal import Model
+internal import TimeFormats
+
+/// The AWS credentials that sign requests.
+package struct AWSCredentials: Sendable {
+    let accessKey: String
+    let secretKey: String
+    /// The token of temporary credentials.
+    let sessionToken: String?
+
+    package init(accessKey: String, secretKey: String, sessionToken: String? = nil) {
+        self.accessKey = accessKey
+        self.secretKey = secretKey
+        self.sessionToken = sessionToken
+    }
+}
+
+/// An IAM role, and the properties of the session in which a client assumes the role.
+package struct AWSRole: Sendable {
+    let arn: String
+    /// The name that identifies the session in AWS's audit log.
+    let sessionName: String
+    /// The value that the role's trust policy requires as `sts:ExternalId`, if any.
+    package var externalID: String?
+
+    package init(arn: String, sessionName: String) {
+        self.arn = arn
+        self.sessionName = sessionName
+    }
+}
+
+/// A place where a host provides AWS credentials. The cases have the order of the default chain of the AWS SDKs.
+package enum CredentialsSource: CaseIterable, Sendable, CustomStringConvertible {
+    case environmentVariables, webIdentity, profile, container, instance
+
+    package var description: String {
+        switch self {
+        case .environmentVariables: "AWS_ACCESS_KEY_ID with AWS_SECRET_ACCESS_KEY"
+        case .webIdentity: "AWS_WEB_IDENTITY_TOKEN_FILE with AWS_ROLE_ARN"
+        case .profile: "the AWS profile"
+        case .container: "the container's role"
+        case .instance: "the EC2 instance's role"
+        }
+    }
+}
+
+/// Credentials together with the time at which their issuer stops accepting them.
+struct IssuedCredentials {
+    let credentials: AWSCredentials
+    /// The expiration, or nil if the source does not state an expiration.
+    var expiration: Timestamp?
+}
+
+extension IssuedCredentials {
+    private static let expirationFormat = DateFormat(constant: "yyyy-MM-dd'T'HH:mm:ssXXX")
+
+    /// Reads temporary credentials from the fields of an XML or JSON response. Returns nil if a key is missing.
+    init?(tokenField: String, reading field: (String) -> String?) {
+        guard let key = field("AccessKeyId"), let secret = field("SecretAccessKey") else {
+            return nil
+        }
+        credentials = AWSCredentials(
+            accessKey: key, secretKey: secret, sessionToken: field(tokenField))
+        expiration = field("Expiration").flatMap { text in
+            // Some servers add a fraction of a second, which the format does not allow.
+            let seconds = text.prefix { $0 != "." }
+            let zone = text.dropFirst(seconds.count + 1).drop(while: \.isNumber)
+            return Self.expirationFormat.parse(String(seconds + zone)).map { Timestamp($0) }
+        }
+    }
+}
