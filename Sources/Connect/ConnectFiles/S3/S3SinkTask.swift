@@ -98,7 +98,7 @@ final class S3SinkTask: SinkTask {
         let directory = try partitioner.directory(of: next, time: time)
         try layout.checkKeyLength(of: next, in: directory)
         return EncodedRecord(
-            source: next, bytes: try layout.encode(next.record), time: time, directory: directory)
+            source: next, value: try layout.encode(next.record), time: time, directory: directory)
     }
 
     private func writer(for partition: SinkPartition) throws(ConnectError) -> PartitionWriter {

@@ -1,17 +1,22 @@
 internal import ConnectAPI
 internal import ConnectFormats
 internal import ConnectorKit
+internal import Parquet
 internal import SchemaFormats
 internal import TextFormats
 internal import TimeFormats
 
 /// The settings of the S3 sink. The settings have the same names as in Confluent's connector, except for
-/// `s3.buffer.bytes.max`.
+/// `s3.buffer.bytes.max`. `S3AccessSettings` has the settings for credentials and proxies.
 enum S3Settings {
     enum Format: String, CaseIterable {
         case avro = "AvroFormat"
         case json = "JsonFormat"
         case bytes = "ByteArrayFormat"
+        case parquet = "ParquetFormat"
+
+        /// Whether the format converts records to Avro values. These formats also have codecs of their own.
+        var usesAvro: Bool { self == .avro || self == .parquet }
     }
 
     enum CompressionType: String, CaseIterable {
@@ -55,11 +60,6 @@ enum S3Settings {
     static let usesPathStyle = ConfigKey.boolean(
         "s3.path.style.access.enabled", default: true,
         "Whether the bucket is in the URL's path rather than its host.")
-    static let accessKey = ConfigKey.string(
-        "aws.access.key.id", default: "",
-        "The access key. If it is empty, the worker's AWS credentials apply.")
-    static let secretKey = ConfigKey.password(
-        "aws.secret.access.key", default: "", "The secret of the access key.")
     static let encryption = ConfigKey.string(
         "s3.ssea.name", default: "", "The server-side encryption: AES256 or aws:kms.")
     static let kmsKey = ConfigKey.string(
@@ -83,7 +83,7 @@ enum S3Settings {
         "format.class", "The format of the objects.")
     static let compression = ConfigKey<CompressionType>.choice(
         "s3.compression.type", default: CompressionType.none,
-        "The compression of the objects, except in AvroFormat.")
+        "The compression of the objects in JsonFormat and ByteArrayFormat.")
     static let compressionLevel = ConfigKey.int(
         "s3.compression.level", default: -1, in: -1...9, "The gzip compression level.")
     static let decimalFormat = ConfigKey<JSONConverter.DecimalFormat>.choice(
@@ -94,6 +94,12 @@ enum S3Settings {
         "Whether objects contain the default of a field instead of NULL, as with Confluent's sink.")
     static let avroCodec = ConfigKey<AvroCodec>.choice(
         "avro.codec", default: .null, "The compression of the blocks in AvroFormat.")
+    static let parquetCodec = ConfigKey<ParquetCodec>.choice(
+        "parquet.codec",
+        of: [
+            ("none", .uncompressed), ("uncompressed", .uncompressed), ("snappy", .snappy),
+            ("gzip", .gzip), ("zstd", .zstd), ("lz4", .lz4Raw), ("lz4_raw", .lz4Raw),
+        ], default: "snappy", "The compression of the pages in ParquetFormat.")
     static let enhancedAvro = AvroOptions.enhancedSupport(default: true)
     static let bytesExtension = ConfigKey.string(
         "format.bytearray.extension", default: ".bin",
@@ -159,69 +165,71 @@ enum S3Settings {
     private static let fixed: [ConfigKey<String>] = [
         .only("schema.compatibility", "NONE"), .only("store.kafka.keys", "false"),
         .only("store.kafka.headers", "false"), .only("s3.object.tagging", "false"),
-        .only("s3.sse.customer.key", "").secret(), .only("s3.proxy.url", "").secret(),
+        .only("s3.sse.customer.key", "").secret(),
         .only("storage.class", "io.confluent.connect.s3.storage.S3Storage"),
         .only("s3.schema.partition.affix.type", "NONE"),
         .only("format.json.schema.enable", "false"),
         .only("allow.optional.map.keys", "false"), .only("rotate.file.on.partition.change", "true"),
         .only("partitioner.max.open.files", "-1"), .only("mode", "GENERIC"),
         .only("hive.integration", "false"), .only("csfle.enabled", "false"),
-        ConfigKey.className(
-            "s3.credentials.provider.class", default: "", "Only AWS's default chain is supported."
-        )
-        .require("Only AWS's default credentials provider chain is supported.") { name in
-            name.isEmpty
-                || ["DefaultAWSCredentialsProviderChain", "DefaultCredentialsProvider"].contains(
-                    where: name.hasSuffix)
-        },
     ]
 
     static let definition =
         [
-            bucket, region, endpoint, usesPathStyle, accessKey, secretKey, encryption, kmsKey, acl,
+            bucket, region, endpoint, usesPathStyle, encryption, kmsKey, acl,
             partSize, bufferMax,
             retriesMax, backoff, format, compression, compressionLevel, decimalFormat, replacesNull,
-            avroCodec, enhancedAvro, AvroOptions.writesMetadata, bytesExtension, bytesSeparator,
+            avroCodec, parquetCodec, enhancedAvro, AvroOptions.writesMetadata, bytesExtension,
+            bytesSeparator,
             nullBehavior, flushSize, rotateInterval, rotateSchedule, topicsDirectory,
             directoryDelimiter, fileDelimiter,
             offsetWidth, partitioner, partitionFields, partitionDuration, pathFormat, locale,
             timeZone,
             timeSource, timeField,
-        ] + ConfigDefinition(fixed)
+        ] + S3AccessSettings.definition + ConfigDefinition(fixed)
 
-    static let usage = SettingUsage(rules: [
-        .unsupported(
-            "enable.conditional.writes", reason: "The sink always overwrites an existing object."),
-        .unsupported(
-            "reporter.", reason: "For failed records, set errors.deadletterqueue.topic.name."),
-        .requires(secretKey.name, if: "aws.access.key.id is set") { !$0[accessKey].isEmpty },
-        .requires(compression.name, if: "the format is not AvroFormat, which uses avro.codec") {
-            $0[format] != .avro
-        },
-        .requires(compressionLevel.name, if: "objects are compressed with gzip") {
-            $0[compression] == .gzip && $0[format] != .avro
-        },
-        .requires(
-            avroCodec.name, enhancedAvro.name, AvroOptions.writesMetadata.name,
-            if: "the format is AvroFormat"
-        ) { $0[format] == .avro },
-        .requires(decimalFormat.name, if: "the format is JsonFormat") { $0[format] == .json },
-        .requires(bytesExtension.name, bytesSeparator.name, if: "the format is ByteArrayFormat") {
-            $0[format] == .bytes
-        },
-        .requires(partitionFields.name, if: "the partitioner is FieldPartitioner") {
-            $0[partitioner] == .field
-        },
-        .requires(
-            pathFormat.name, partitionDuration.name, if: "the partitioner is TimeBasedPartitioner"
-        ) { $0[partitioner] == .time },
-        .requires(timeSource.name, if: "the partitioner uses time, or rotate.interval.ms is set") {
-            ![.kafkaPartition, .field].contains($0[partitioner]) || $0[rotateInterval] > 0
-        },
-        .requires(timeField.name, if: "timestamp.extractor is RecordField") {
-            $0[timeSource] == .field
-        },
-    ])
+    static let usage = SettingUsage(
+        rules: S3AccessSettings.usageRules + [
+            .unsupported(
+                "enable.conditional.writes",
+                reason: "The sink always overwrites an existing object."),
+            .unsupported(
+                "reporter.", reason: "For failed records, set errors.deadletterqueue.topic.name."),
+            .requires(compression.name, if: "the format is JsonFormat or ByteArrayFormat") {
+                !$0[format].usesAvro
+            },
+            .requires(compressionLevel.name, if: "objects are compressed with gzip") {
+                $0[compression] == .gzip && !$0[format].usesAvro
+            },
+            .requires(avroCodec.name, if: "the format is AvroFormat") { $0[format] == .avro },
+            .requires(parquetCodec.name, if: "the format is ParquetFormat") {
+                $0[format] == .parquet
+            },
+            .requires(
+                enhancedAvro.name, AvroOptions.writesMetadata.name,
+                if: "the format is AvroFormat or ParquetFormat"
+            ) { $0[format].usesAvro },
+            .requires(decimalFormat.name, if: "the format is JsonFormat") { $0[format] == .json },
+            .requires(bytesExtension.name, bytesSeparator.name, if: "the format is ByteArrayFormat")
+            {
+                $0[format] == .bytes
+            },
+            .requires(partitionFields.name, if: "the partitioner is FieldPartitioner") {
+                $0[partitioner] == .field
+            },
+            .requires(
+                pathFormat.name, partitionDuration.name,
+                if: "the partitioner is TimeBasedPartitioner"
+            ) { $0[partitioner] == .time },
+            .requires(
+                timeSource.name, if: "the partitioner uses time, or rotate.interval.ms is set"
+            ) {
+                ![.kafkaPartition, .field].contains($0[partitioner]) || $0[rotateInterval] > 0
+            },
+            .requires(timeField.name, if: "timestamp.extractor is RecordField") {
+                $0[timeSource] == .field
+            },
+        ])
 
     /// Returns the problems that involve several settings.
     static func problems(in config: Config) -> [ConfigProblem] {
@@ -246,10 +254,10 @@ enum S3Settings {
                 "The names in path.format are always English. Use numbers, or set locale=en."
             problems.append(ConfigProblem(locale.name, message))
         }
-        return problems
+        return problems + S3AccessSettings.problems(in: config)
     }
 
-    @Sendable private static func isHostLabel(_ text: String) -> Bool {
+    @Sendable static func isHostLabel(_ text: String) -> Bool {
         !text.isEmpty
             && text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-._".contains($0)) }
     }

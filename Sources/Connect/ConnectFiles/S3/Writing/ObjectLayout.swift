@@ -1,11 +1,33 @@
 internal import ConnectAPI
 internal import ConnectFormats
+internal import Parquet
 internal import SchemaFormats
+
+/// The value of a record in the form that an object of the sink's format takes.
+enum EncodedValue {
+    case bytes([UInt8])
+    case parquetRow(ParquetRow)
+
+    /// The approximate size of the value in an uncompressed object.
+    var byteCount: Int {
+        switch self {
+        case .bytes(let bytes): bytes.count
+        case .parquetRow(let row): row.byteCount
+        }
+    }
+}
+
+/// The writer of a file format that has a structure of its own around the records, and that compresses its contents.
+enum ContainerWriter {
+    case avro(AvroContainerWriter)
+    case parquet(ParquetWriter)
+}
 
 /// The rules that determine the keys of the S3 objects and the encoding of the records in them.
 struct ObjectLayout {
     private enum RecordEncoding {
         case avro(AvroRecordEncoder, AvroCodec)
+        case parquet(ParquetRecordEncoder)
         case json(JSONConverter)
         case bytes
     }
@@ -26,14 +48,20 @@ struct ObjectLayout {
 
     init(_ config: Config) {
         let plainExtension: String
+        var options = AvroOptions(
+            writesMetadata: config[AvroOptions.writesMetadata],
+            isEnhanced: config[S3Settings.enhancedAvro])
+        options.keepsNull = !config[S3Settings.replacesNull]
         switch config[S3Settings.format] {
         case .avro:
-            var options = AvroOptions(
-                writesMetadata: config[AvroOptions.writesMetadata],
-                isEnhanced: config[S3Settings.enhancedAvro])
-            options.keepsNull = !config[S3Settings.replacesNull]
             format = .avro(AvroRecordEncoder(options: options), config[S3Settings.avroCodec])
             (separator, plainExtension) = ([], ".avro")
+        case .parquet:
+            let codec = config[S3Settings.parquetCodec]
+            format = .parquet(
+                ParquetRecordEncoder(
+                    options: options, codec: codec, rowGroupBytes: config[S3Settings.partSize]))
+            (separator, plainExtension) = ([], Self.extensionPrefix(for: codec) + ".parquet")
         case .json:
             format = .json(
                 JSONConverter(
@@ -46,7 +74,7 @@ struct ObjectLayout {
                 config[S3Settings.bytesSeparator], config[S3Settings.bytesExtension]
             )
         }
-        let isGzip = config[S3Settings.compression] == .gzip && config[S3Settings.format] != .avro
+        let isGzip = config[S3Settings.compression] == .gzip && !config[S3Settings.format].usesAvro
         gzipLevel = isGzip ? Int32(config[S3Settings.compressionLevel]) : nil
         (directoryDelimiter, fileDelimiter) = (
             config[S3Settings.directoryDelimiter], config[S3Settings.fileDelimiter]
@@ -56,6 +84,17 @@ struct ObjectLayout {
             ? "" : config[S3Settings.topicsDirectory] + directoryDelimiter
         offsetWidth = config[S3Settings.offsetWidth]
         fileExtension = plainExtension + (isGzip ? ".gz" : "")
+    }
+
+    /// Returns the text that Parquet's Java library puts before the extension `.parquet`.
+    private static func extensionPrefix(for codec: ParquetCodec) -> String {
+        switch codec {
+        case .uncompressed: ""
+        case .snappy: ".snappy"
+        case .gzip: ".gz"
+        case .zstd: ".zstd"
+        case .lz4Raw: ".lz4raw"
+        }
     }
 
     /// Returns the key of the object that starts with the record `first`. The key contains the record's original topic,
@@ -91,26 +130,29 @@ struct ObjectLayout {
             + ["_rotations", connector, partition.description].joined(separator: directoryDelimiter)
     }
 
-    /// Returns the writer of a new Avro file, or nil for another format. All records of the file must have the schema
-    /// of `first`.
-    func makeContainer(startingWith first: ConnectRecord) throws(ConnectError)
-        -> AvroContainerWriter?
-    {
+    /// Returns the writer of a new Avro or Parquet file, or nil for another format. All records of the file must have
+    /// the schema of `first`.
+    func makeContainer(startingWith first: ConnectRecord) throws(ConnectError) -> ContainerWriter? {
+        if case .parquet(let encoder) = format {
+            return .parquet(try encoder.makeWriter(for: first.value.schema))
+        }
         guard case .avro(let encoder, let codec) = format else { return nil }
         let schema = try encoder.schema(for: first.value.schema)
         let syncMarker = (0..<16).map { _ in UInt8.random(in: .min ... .max) }
         do {
-            return try AvroContainerWriter(schema: schema, codec: codec, syncMarker: syncMarker)
+            return .avro(
+                try AvroContainerWriter(schema: schema, codec: codec, syncMarker: syncMarker))
         } catch {
             throw ConnectError(.fatal, error.description)
         }
     }
 
-    func encode(_ record: ConnectRecord) throws(ConnectError) -> [UInt8] {
+    func encode(_ record: ConnectRecord) throws(ConnectError) -> EncodedValue {
         switch format {
-        case .avro(let encoder, _): return try encoder.encode(record.value)
+        case .avro(let encoder, _): return .bytes(try encoder.encode(record.value))
+        case .parquet(let encoder): return .parquetRow(try encoder.row(for: record.value))
         case .json(let converter):
-            return try converter.encode(record.value, topic: record.topic) ?? []
+            return .bytes(try converter.encode(record.value, topic: record.topic) ?? [])
         case .bytes: break
         }
         guard case .bytes(let bytes) = record.value.value else {
@@ -119,6 +161,6 @@ struct ObjectLayout {
                 "ByteArrayFormat needs bytes, but the value has the type \(record.value.value.typeName).",
                 remedy: "Set value.converter to ByteArrayConverter.")
         }
-        return bytes
+        return .bytes(bytes)
     }
 }

@@ -2,6 +2,7 @@ internal import Bytes
 internal import Compression
 internal import ConnectAPI
 internal import ObjectStore
+internal import Parquet
 internal import SchemaFormats
 
 /// An S3 object that is being written, and becomes visible only when it is completed. A small object is uploaded with
@@ -13,24 +14,33 @@ final class ObjectUpload {
     /// The approximate memory use of an empty object with its key, in bytes.
     private static let overhead = 1 << 10
 
+    /// The memory use below which a Parquet row group is not ended early, because each row group enlarges the footer.
+    private static let rowGroupMemoryMin = 1 << 20
+
     let key: String
     private let client: SinkBucket
     /// The gzip compressor, or nil if compression is disabled or the compressed stream has ended.
     private var gzip: GzipStream?
     private var uncompressed: [UInt8] = []
     /// The writer of an Avro file, which compresses its own blocks.
-    private var container: AvroContainerWriter?
+    private var avro: AvroContainerWriter?
+    /// The writer of a Parquet file. It becomes nil when it has written the footer.
+    private var parquet: ParquetWriter?
     /// The bytes that will be uploaded as the next part of the object.
     private var buffer: [UInt8] = []
     private var uploadID: String?
     private var partTags: [String] = []
 
-    init(key: String, gzipLevel: Int32?, container: AvroContainerWriter?, client: SinkBucket)
+    init(key: String, gzipLevel: Int32?, container: ContainerWriter?, client: SinkBucket)
         throws(ConnectError)
     {
         self.key = key
-        self.container = container
         self.client = client
+        switch container {
+        case .avro(let writer): avro = writer
+        case .parquet(let writer): parquet = writer
+        case nil: break
+        }
         do { gzip = try gzipLevel.map(GzipStream.init) } catch {
             throw ConnectError(.failed, "The gzip compression of \(key) failed: \(error).")
         }
@@ -40,15 +50,29 @@ final class ObjectUpload {
     var memorySize: Int {
         Self.overhead + buffer.count + uncompressed.capacity
             + (gzip == nil ? 0 : GzipStream.stateSize)
-            + (container?.bufferedBytes ?? 0)
+            + (avro?.bufferedBytes ?? 0) + (parquet?.memorySize ?? 0)
     }
 
     /// Buffers a record and its separator, without I/O.
-    func append(_ bytes: [UInt8], separator: [UInt8]) throws(ConnectError) {
-        if container != nil {
-            do { buffer += try container?.append(bytes) ?? [] } catch {
-                throw avroEncodingError(error)
-            }
+    func append(_ value: EncodedValue, separator: [UInt8]) throws(ConnectError) {
+        switch value {
+        case .bytes(let bytes): try append(bytes, separator: separator)
+        case .parquetRow(let row):
+            precondition(parquet != nil, "A Parquet row needs a Parquet file that is still open.")
+            do { try parquet?.append(row, to: &buffer) } catch { throw encodingError(error) }
+        }
+    }
+
+    /// Moves the open row group of a Parquet file to the buffer, which frees the group's dictionaries and lets the task
+    /// upload the group. The method does nothing for another format.
+    func endRowGroupEarly() throws(ConnectError) {
+        guard parquet?.rowGroupMemorySize ?? 0 >= Self.rowGroupMemoryMin else { return }
+        do { try parquet?.endRowGroup(to: &buffer) } catch { throw encodingError(error) }
+    }
+
+    private func append(_ bytes: [UInt8], separator: [UInt8]) throws(ConnectError) {
+        if avro != nil {
+            do { buffer += try avro?.append(bytes) ?? [] } catch { throw encodingError(error) }
         } else if gzip != nil {
             uncompressed += bytes
             uncompressed += separator
@@ -73,7 +97,12 @@ final class ObjectUpload {
 
     func complete() throws(ConnectError) {
         try compressBuffer(isLast: true)
-        do { buffer += try container?.flush() ?? [] } catch { throw avroEncodingError(error) }
+        do {
+            buffer += try avro?.flush() ?? []
+            try parquet?.finish(to: &buffer)
+        } catch { throw encodingError(error) }
+        // This method runs again after a retriable error, and must not write a second footer.
+        parquet = nil
         guard let uploadID else { return try client.putObject(key, SharedBytes(buffer)) }
         try uploadPart(ifAtLeast: 1)
         try client.perform { s3 throws(ObjectStoreError) in
@@ -86,8 +115,8 @@ final class ObjectUpload {
         if let uploadID { try client.abortUpload(key, upload: uploadID) }
     }
 
-    private func avroEncodingError(_ cause: any Error) -> ConnectError {
-        ConnectError(.failed, "The Avro file \(key) could not be encoded: \(cause)")
+    private func encodingError(_ cause: any Error) -> ConnectError {
+        ConnectError(.failed, "The file \(key) could not be encoded: \(cause)")
     }
 
     private func compressBuffer(isLast: Bool) throws(ConnectError) {

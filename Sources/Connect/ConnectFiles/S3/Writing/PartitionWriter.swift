@@ -1,9 +1,9 @@
 internal import ConnectAPI
 
-/// A sink record together with its encoded bytes, its partitioning time and its S3 directory.
+/// A sink record together with its encoded value, its partitioning time and its S3 directory.
 struct EncodedRecord {
     let source: SinkRecord
-    let bytes: [UInt8]
+    let value: EncodedValue
     var time: Int64
     var directory: String
 }
@@ -112,11 +112,11 @@ final class PartitionWriter {
         let object = batch.objects[batch.positions[directoryBytes, default: 0]]
         let sizeBefore = object.memorySize
         try object.uploadPart(ifAtLeast: policy.partSize)
-        try object.append(record.bytes, separator: layout.separator)
+        try object.append(record.value, separator: layout.separator)
         memorySize += object.memorySize - sizeBefore
         batch.lastOffset = record.source.offset
         batch.recordCount += 1
-        batch.byteCount += record.bytes.count
+        batch.byteCount += record.value.byteCount
         batch.isClosing =
             batch.journaledEnd.map { batch.lastOffset >= $0 }
             ?? (batch.recordCount >= policy.flushSize || batch.byteCount >= RotationPolicy.bytesMax)
@@ -150,10 +150,11 @@ final class PartitionWriter {
         context.requestCommit()
     }
 
-    /// Frees memory by uploading parts that are smaller than `s3.part.size`. The objects' contents do not change.
+    /// Frees memory by uploading parts that are smaller than `s3.part.size`. The objects' records do not change.
     func uploadSmallParts() throws(ConnectError) {
         defer { memorySize = batch?.objects.reduce(0) { $0 + $1.memorySize } ?? 0 }
         for object in batch?.objects ?? [] {
+            try object.endRowGroupEarly()
             try object.uploadPart(ifAtLeast: S3Settings.partSizeMin)
         }
     }
@@ -188,7 +189,7 @@ final class PartitionWriter {
     private func shouldRotate(_ batch: OpenBatch, before next: EncodedRecord, now: Int64) -> Bool {
         // Offsets go backwards after the topic was truncated or recreated.
         if batch.recordCount > 0, next.source.offset <= batch.lastOffset { return true }
-        // An Avro file has one schema. Within a journaled batch, the schema changes only if the converter was changed.
+        // An Avro or Parquet file has one schema. Within a journaled batch, only another converter changes the schema.
         if next.source.record.value.schema != batch.first.source.record.value.schema { return true }
         if let end = batch.journaledEnd { return next.source.offset > end }
         if let interval = policy.interval, next.time &- batch.first.time >= interval { return true }

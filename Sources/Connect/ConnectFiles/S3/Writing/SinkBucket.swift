@@ -1,6 +1,7 @@
 internal import Bytes
 internal import ConnectAPI
 internal import ConnectorKit
+internal import HTTPClient
 internal import Model
 internal import ObjectStore
 internal import Ports
@@ -19,13 +20,8 @@ final class SinkBucket {
         var store = S3Configuration(
             bucket: config[S3Settings.bucket], region: config[S3Settings.region])
         if !config[S3Settings.endpoint].isEmpty { store.endpoint = config[S3Settings.endpoint] }
-        if !config[S3Settings.accessKey].isEmpty {
-            store.credentials = AWSCredentials(
-                accessKey: config[S3Settings.accessKey],
-                secretKey: config[S3Settings.secretKey].value)
-        }
+        S3AccessSettings.apply(config, to: &store)
         store.usesPathStyle = config[S3Settings.usesPathStyle]
-        store.roleSessionName = "martlet-connect"
         store.encryption = config[S3Settings.encryption]
         store.kmsKey = config[S3Settings.kmsKey]
         store.acl = config[S3Settings.acl]
@@ -66,7 +62,7 @@ final class SinkBucket {
     }
 }
 
-/// The adapter that gives `S3Client` the clocks and the HTTP client of a task.
+/// The adapter that gives `S3Client` the clocks, the HTTP client and the log of a task.
 private struct TaskEnvironment: ObjectStoreEnvironment {
     let context: any PluginContext
     let http: InterruptibleHTTPClient
@@ -74,11 +70,17 @@ private struct TaskEnvironment: ObjectStoreEnvironment {
     var uptime: Duration { context.uptime }
     var currentTime: Timestamp { Timestamp(context.currentTimeMillis) }
 
-    func perform(_ request: HTTPClientRequest, isCancellable: Bool) throws(HTTPClientError)
+    func perform(_ request: HTTPClientRequest, via proxy: HTTPProxy, isCancellable: Bool)
+        throws(HTTPClientError)
         -> HTTPClientResponse?
     {
         isCancellable
-            ? try http.performUnlessInterrupted(request) : try http.performDuringShutdown(request)
+            ? try http.performUnlessInterrupted(request, via: proxy)
+            : try http.performDuringShutdown(request, via: proxy)
+    }
+
+    func reportFailedRefresh(_ error: ObjectStoreError) {
+        context.log.warn("credentialsNotRefreshed", ["cause": error.message])
     }
 }
 
@@ -92,6 +94,11 @@ extension ConnectError {
             case .missingCredentials:
                 "Set aws.access.key.id and aws.secret.access.key, or give the worker an AWS role."
             case .invalidCredentials: "Check aws.access.key.id and aws.secret.access.key."
+            case .roleNotAssumed:
+                "Check the role's ARN, trust policy and external ID, the worker's own credentials or web identity "
+                    + "token, and that the worker can reach STS."
+            case .proxyRejected:
+                "Check s3.proxy.url, s3.proxy.user and s3.proxy.password, and that the proxy allows the host."
             case .unavailable: "Check that the object store is running and reachable."
             case .incompleteResponse: "Check that store.url refers to an S3 service."
             case .accessDenied:

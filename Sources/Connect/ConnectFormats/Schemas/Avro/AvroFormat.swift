@@ -105,11 +105,16 @@ package final class AvroRecordEncoder {
         }
     }
 
+    /// Converts a value to the Avro type that `schema(for:)` returns for the value's schema.
+    package func avroValue(for data: SchemaAndValue) throws(ConnectError) -> AvroValue {
+        let schema = try schema(for: data.schema)
+        return try AvroValueWriter(schema: schema, options: options).avroValue(
+            data.value, data.schema, as: schema.root)
+    }
+
     /// Returns the binary encoding of a value.
     package func encode(_ data: SchemaAndValue) throws(ConnectError) -> [UInt8] {
-        let schema = try schema(for: data.schema)
-        let value = try AvroValueWriter(schema: schema, options: options).avroValue(
-            data.value, data.schema, as: schema.root)
+        let (schema, value) = (try schema(for: data.schema), try avroValue(for: data))
         var bytes: [UInt8] = []
         try mappingPayloadError { () throws(PayloadError) in try schema.append(value, to: &bytes) }
         return bytes

@@ -21,7 +21,8 @@ package struct AvroOptions: Sendable {
     static let fieldDefault = namespace + ".field.default"
     static let fixedSize = "connect.fixed.size"
     static let precision = "connect.decimal.precision"
-    static let defaultPrecision = 64
+    /// The precision of a decimal whose Connect schema states no precision.
+    package static let defaultPrecision = 64
 
     package static let writesMetadata = ConfigKey.boolean(
         "connect.meta.data", default: true,
