@@ -25,7 +25,7 @@ LIBRARIES := build-essential curl pkg-config zlib1g-dev liblz4-dev libzstd-dev l
 	libprotobuf-dev libprotoc-dev
 PACKAGES = $(LIBRARIES) tzdata openssl kcat python3 python3-venv librdkafka-dev valgrind default-jdk-headless golang-go \
 	krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit librocksdb-dev postgresql mariadb-server \
-	pgbouncer protobuf-compiler \
+	pgbouncer protobuf-compiler tinyproxy-bin \
 	iproute2 golang-github-shopify-sarama-dev golang-github-confluentinc-confluent-kafka-go-dev \
 	chromium-driver chromium-headless-shell prometheus
 PYTHON := .venv/bin/python

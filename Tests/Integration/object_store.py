@@ -35,7 +35,8 @@ def exchange(port, method, path, body=None, headers=None):
 class SeaweedFS:
     """An S3 server that verifies signatures. Tests read its objects through its file API, which needs none."""
 
-    def __init__(self, port):
+    def __init__(self, port, identities=(), arguments=()):
+        """`identities` are further users, and `arguments` are further options of the server."""
         assert WEED, "SeaweedFS is not installed. `make deps` installs it if micromamba is on the PATH"
         self.port, self.filer_port = port, port + 2
         self.directory = tempfile.mkdtemp(prefix="martlet-s3-")
@@ -45,7 +46,7 @@ class SeaweedFS:
             "actions": ["Read", "Write", "List"],
         }
         with open(os.path.join(self.directory, "s3.json"), "w") as file:
-            json.dump({"identities": [identity]}, file)
+            json.dump({"identities": [identity, *identities]}, file)
         ports = [
             f"-{name}.port{suffix}={port + 2 * index + bool(suffix)}"
             for index, name in enumerate(["s3", "filer", "master", "volume"])
@@ -69,6 +70,7 @@ class SeaweedFS:
                     "-s3.localSocket=s3.sock",
                     "-filer.localSocket=filer.sock",
                     *ports,
+                    *arguments,
                 ],
                 cwd=self.directory,
                 stdout=log,

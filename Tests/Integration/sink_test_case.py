@@ -5,7 +5,7 @@ import json
 from confluent_kafka import Producer
 
 from databases import eventually
-from object_store import Endpoint
+from object_store import ACCESS_KEY, BUCKET, SECRET_KEY, Endpoint, SeaweedFS, exchange
 from standalone_worker import StandaloneWorker, WorkerTestCase
 
 STRINGS = {"key.converter": "StringConverter", "value.converter": "StringConverter"}
@@ -13,6 +13,10 @@ PLAIN_JSON = {
     "key.converter": "StringConverter",
     "value.converter": "JsonConverter",
     "value.converter.schemas.enable": "false",
+}
+PARQUET = {
+    "format_class": "io.confluent.connect.s3.format.parquet.ParquetFormat",
+    "value_converter_schemas_enable": "true",
 }
 DEAD_LETTERS = {"errors.tolerance": "all", "errors.deadletterqueue.topic.replication.factor": "1"}
 
@@ -73,3 +77,41 @@ class SinkTestCase(WorkerTestCase):
         )
         eventually(lambda: self.worker.request(*change)[0] == 200, "the offsets to change")
         self.worker.request("PUT", f"/connectors/{name}/resume")
+
+
+class S3TestCase(SinkTestCase):
+    """A test case with SeaweedFS. Sinks reach it through `self.proxy`, which records requests and can inject faults."""
+
+    @classmethod
+    def start_store(cls):
+        return cls.start_database(SeaweedFS)
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.store = cls.start_store()
+        cls.store.wait_until_ready()
+
+    def setUp(self):
+        self.proxy = self.endpoint(self.forward)
+
+    def forward(self, request):
+        return exchange(self.store.port, request.command, request.path, request.body, dict(request.headers))
+
+    def config(self, name, **settings):
+        return {
+            "connector.class": "io.confluent.connect.s3.S3SinkConnector",
+            "topics": name,
+            **PLAIN_JSON,
+            "store.url": self.proxy.url,
+            "s3.bucket.name": BUCKET,
+            "aws.access.key.id": ACCESS_KEY,
+            "aws.secret.access.key": SECRET_KEY,
+            "flush.size": "3",
+            "s3.retry.backoff.ms": "20",
+            "format.class": "io.confluent.connect.s3.format.json.JsonFormat",
+            **dotted(settings),
+        }
+
+    def sink(self, name, **settings):
+        self.create(name, self.config(name, **settings))

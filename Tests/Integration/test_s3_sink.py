@@ -9,11 +9,12 @@ import time
 import zlib
 
 import fastavro
+import pyarrow.parquet
 from confluent_kafka import Producer
 
 from databases import eventually
-from object_store import ACCESS_KEY, BUCKET, SECRET_KEY, SeaweedFS, exchange, needs_seaweedfs
-from sink_test_case import DEAD_LETTERS, PLAIN_JSON, SinkTestCase, dotted
+from object_store import ACCESS_KEY, SECRET_KEY, needs_seaweedfs
+from sink_test_case import DEAD_LETTERS, PARQUET, S3TestCase
 from standalone_worker import MARTLET
 
 PARTITIONERS = "io.confluent.connect.storage.partitioner."
@@ -35,48 +36,15 @@ def rows(numbers):
 
 
 @needs_seaweedfs
-class S3Sink(SinkTestCase):
-    @classmethod
-    def setUpClass(cls):
-        super().setUpClass()
-        cls.store = cls.start_database(SeaweedFS)
-        cls.store.wait_until_ready()
-
-    def setUp(self):
-        self.proxy = self.endpoint(self.forward)
-
-    def forward(self, request):
-        return exchange(self.store.port, request.command, request.path, request.body, dict(request.headers))
-
-    def config(self, name, **settings):
-        return {
-            "connector.class": "io.confluent.connect.s3.S3SinkConnector",
-            "topics": name,
-            **PLAIN_JSON,
-            "store.url": self.proxy.url,
-            "s3.bucket.name": BUCKET,
-            "aws.access.key.id": ACCESS_KEY,
-            "aws.secret.access.key": SECRET_KEY,
-            "flush.size": "3",
-            "s3.retry.backoff.ms": "20",
-            "format.class": "io.confluent.connect.s3.format.json.JsonFormat",
-            **dotted(settings),
-        }
-
-    def sink(self, name, **settings):
-        self.create(name, self.config(name, **settings))
-
+class S3Sink(S3TestCase):
     def ids(self, name):
+        def read(key, body):
+            if key.endswith(".parquet"):
+                return pyarrow.parquet.ParquetFile(io.BytesIO(body)).read().to_pylist()
+            return fastavro.reader(io.BytesIO(body)) if key.endswith(".avro") else map(json.loads, body.splitlines())
+
         objects = self.store.objects(f"topics/{name}")
-        return {
-            key: [
-                row["id"]
-                for row in (
-                    fastavro.reader(io.BytesIO(body)) if key.endswith(".avro") else map(json.loads, body.splitlines())
-                )
-            ]
-            for key, body in objects.items()
-        }
+        return {key: [row["id"] for row in read(key, body)] for key, body in objects.items()}
 
     def test_s3_sink_commits_offsets_only_for_batches_that_it_has_stored_as_objects(self):
         self.produce("names", rows(range(7)))
@@ -520,7 +488,10 @@ class S3Sink(SinkTestCase):
         types = "int32", "int64"
         self.check_crashes("avro-crashes", lambda row: with_schema(row, types[row["id"] // 17 % 2]), **AVRO)
 
-    def check_crashes(self, name, make_value, **settings):
+    def test_every_record_is_in_one_parquet_file_although_the_worker_is_killed_between_uploads(self):
+        self.check_crashes("parquet-crashes", with_schema, uploads_before_kills=(6,), **PARQUET)
+
+    def check_crashes(self, name, make_value, uploads_before_kills=(6, 1, 7), **settings):
         countdown, killed = [0], threading.Event()
 
         def kill_after_upload(request):
@@ -543,7 +514,7 @@ class S3Sink(SinkTestCase):
         )
         self.create(name, config)
         total = 0
-        for uploads in (6, 1, 7):
+        for uploads in uploads_before_kills:
             countdown[0] = uploads
             killed.clear()
             while not killed.wait(0.1):
@@ -568,7 +539,12 @@ class S3Sink(SinkTestCase):
 
     def test_unsupported_and_incomplete_settings_are_rejected(self):
         for settings, text in (
-            ({"format_class": "io.confluent.connect.s3.format.parquet.ParquetFormat"}, "AvroFormat"),
+            ({"format_class": "io.confluent.connect.s3.format.orc.OrcFormat"}, "AvroFormat"),
+            ({"parquet_codec": "lzo"}, "snappy"),
+            ({"s3_proxy_url": "proxy:3128"}, "host[:port]"),
+            ({"s3_credentials_provider_class": "com.example.Provider"}, "classes of the AWS SDK"),
+            ({"s3_credentials_provider_class": "AwsAssumeRoleCredentialsProvider"}, "sts.role.arn"),
+            ({"s3_credentials_provider_sts_role_arn": "arn"}, "To assume the role"),
             ({"s3_sse_customer_key": "k"}, "not supported"),
             ({"timezone": "Mars"}, "time zone"),
             ({"partitioner_class": "FieldPartitioner"}, "partition.field.name"),
