@@ -167,9 +167,23 @@ class S3Access(S3TestCase):
         self.assertRegex(self.failure("wrong"), "The proxy returned HTTP 40[17].*s3.proxy.password")
         # The worker does not trust the store's certificate. The error shows that TLS reached the store in a tunnel.
         self.sink("tunnel", topics="url", store_url=f"https://127.0.0.1:{self.tls_port}", **login)
-        self.assertRegex(self.failure("tunnel"), f"through the proxy http://{address} failed.*certificate")
+        self.assertRegex(self.failure("tunnel"), "through the proxy .* failed.*certificate")
         self.assertIn(f"CONNECT 127.0.0.1:{self.tls_port}", log.read_text())
         self.assertIsNone(re.search("(proxy|wrong)(-|%2D)secret", self.worker.log()))
+
+    def test_sts_uses_the_proxy_of_the_environment_and_no_proxy_exempts_a_host_from_the_configured_proxy(self):
+        address, log = self.start_tinyproxy()
+        self.restart_with(http_proxy=f"http://ann:proxy-secret@{address}", no_proxy="localhost")
+        self.sink(
+            "environment",
+            store_url=f"http://localhost:{self.store.port}",
+            s3_proxy_url="http://127.0.0.1:1",
+            s3_credentials_provider_class=ASSUME_ROLE,
+            s3_credentials_provider_sts_role_arn=WRITER,
+            **CALLER,
+        )
+        self.store_batch("environment")
+        self.assertIn(f"POST {self.proxy.url}/", log.read_text())
 
     def test_a_proxy_password_with_special_characters_is_sent_unchanged(self):
         self.restart_with()

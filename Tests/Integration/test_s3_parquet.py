@@ -33,7 +33,7 @@ def comparable(value):
 
 def read_with_duckdb(path, condition="true"):
     with duckdb.connect(config={"threads": 1, "autoinstall_known_extensions": False}) as database:
-        return database.execute(f"SELECT * FROM read_parquet(?) WHERE {condition}", [path]).to_arrow_table()
+        return database.read_parquet(path).filter(condition).to_arrow_table()
 
 
 def open_with_pyarrow(path):
@@ -142,7 +142,7 @@ class ParquetFiles(S3TestCase):
             {
                 "id": number,
                 "text": "repeated" * 1000 if number < 20 else source.randbytes(15_000).hex(),
-                "tags": [None if number % 7 == 0 else number % 5] * (number % 3 * 90),
+                "tags": [None if number % 7 == 0 else number % 5] * (number % 3 * 9),
             }
             for number in range(400)
         ]

@@ -52,7 +52,7 @@ struct IssuedCredentials {
 }
 
 extension IssuedCredentials {
-    private static let expirationFormat = DateFormat(constant: "yyyy-MM-dd'T'HH:mm:ssXXX")
+    private static let expirationFormat = DateFormat(constant: "yyyy-MM-dd'T'HH:mm:ssZ")
 
     /// Reads temporary credentials from the fields of an XML or JSON response. Returns nil if a key is missing.
     init?(tokenField: String, reading field: (String) -> String?) {
@@ -62,10 +62,11 @@ extension IssuedCredentials {
         credentials = AWSCredentials(
             accessKey: key, secretKey: secret, sessionToken: field(tokenField))
         expiration = field("Expiration").flatMap { text in
-            // Some servers add a fraction of a second, which the format does not allow.
-            let seconds = text.prefix { $0 != "." }
-            let zone = text.dropFirst(seconds.count + 1).drop(while: \.isNumber)
-            return Self.expirationFormat.parse(String(seconds + zone)).map { Timestamp($0) }
+            // The format allows neither a fraction of a second nor the letter Z as the offset.
+            let rest = text.dropFirst("1970-01-01T00:00:00".count)
+            let zone = rest.drop { $0 == "." || $0.isNumber }
+            let normalized = text.dropLast(rest.count) + (zone == "Z" ? "+00:00" : zone)
+            return Self.expirationFormat.parse(String(normalized)).map { Timestamp($0) }
         }
     }
 }

@@ -13,7 +13,7 @@ struct CredentialsProvider {
         var expiryTime: Duration
     }
 
-    /// How long before their expiration credentials are replaced. AWS has issued an instance's next credentials by then.
+    /// How long before their expiration credentials are replaced. An EC2 instance has its next credentials by then.
     private static let refreshMargin = Duration.seconds(300)
     /// How long credentials without an expiration are cached, so that a changed credentials file takes effect.
     private static let reloadInterval = Duration.seconds(120)
