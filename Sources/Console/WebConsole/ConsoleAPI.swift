@@ -82,7 +82,7 @@ final class ConsoleAPI: Sendable {
             guard session.user != nil, let sessionID else {
                 throw APIError(.unavailable, "\(error)")
             }
-            // The password has changed, or the token has expired.
+            // End the session, because the user's password has changed or the user's token has expired.
             await sessions.endSession(sessionID)
             throw error
         }
@@ -203,7 +203,7 @@ final class ConsoleAPI: Sendable {
             throw APIError(
                 .invalidRequest, "The cluster has no authentication, so no login is needed.")
         }
-        // Anyone can send this request, so the cost of parsing it must be small.
+        // Limit the size of the body, because unauthenticated clients can send login requests.
         guard request.body.count <= LoginRequest.bodyBytesMax else {
             throw APIError(.invalidRequest, "The login request is larger than 64 KiB.")
         }

@@ -49,7 +49,7 @@ public struct SchemaDefinition: Hashable, Sendable {
 /// `LocalSchema` only once.
 public final class LocalSchema: Hashable, Sendable {
     public let definition: SchemaDefinition
-    /// The name for the record name strategies, if it is not the schema's `fullName`.
+    /// The name that the record name strategies use instead of the schema's `fullName`, or nil to use `fullName`.
     let recordName: String?
 
     public init(_ definition: SchemaDefinition, recordName: String? = nil) {

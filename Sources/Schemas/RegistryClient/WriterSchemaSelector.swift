@@ -4,7 +4,7 @@ public import SchemaFormats
 public struct WriterSchema: Sendable {
     public let id: Int32
     public let schema: AnySchema
-    /// The application's own schema, or nil if `schema` is already that schema.
+    /// The application's own schema, or nil if `schema` is the application's schema.
     public let local: AnySchema?
     /// The bytes that precede the payload.
     public let prefix: [UInt8]

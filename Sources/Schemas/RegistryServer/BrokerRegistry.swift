@@ -56,7 +56,7 @@ public final class BrokerRegistry: Sendable {
     /// A number that changes whenever the loaded schemas change.
     public var revision: Int { store.read { $0.revision } }
 
-    /// Calls `visit` for each pair of a loaded schema and a subject that has it.
+    /// Calls `visit` once for each loaded schema ID and each subject that uses the ID.
     public func forEachRegistration(_ visit: (_ id: Int32, _ guid: UUID?, Identifier) -> Void) {
         store.snapshot.forEachRegistration(visit)
     }
@@ -114,9 +114,9 @@ extension RegistryConfiguration {
     }
 }
 
-/// The settings that a registry inside a broker derives from the broker's own.
+/// The default settings that a broker's embedded registry derives from the broker's configuration.
 struct BrokerDefaults {
-    /// A connection with the broker's inter-broker address and credentials.
+    /// The client configuration with the broker's inter-broker address and credentials.
     let client: ClientConfiguration
     let hostName: String?
     /// The hosts of all advertised listeners.
@@ -132,7 +132,7 @@ struct BrokerDefaults {
         var client = try ClientConfiguration(localTo: node, listener: name)
         let advertised = node.advertisedListeners.first { $0.listener == name }
         if let advertised, client.tls != nil {
-            // The client also connects to other brokers, so it verifies host names as the broker does.
+            // Use the advertised host and verify host names, because the client also connects to other brokers.
             client.bootstrapServers = [ServerAddress(host: advertised.host, port: advertised.port)]
             client.tls = try node.tlsSettings(of: name)
         }

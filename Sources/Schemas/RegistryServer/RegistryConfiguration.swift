@@ -106,7 +106,7 @@ public struct RegistryConfiguration: Sendable {
             settingName: allowedHostsSetting, crossOrigin: crossOrigin)
     }
 
-    /// Configures an instance whose node has bound the listeners to `ports`, and has already logged their warnings.
+    /// Configures the instance to run in a node's child process. `ports` are the ports that the node has bound.
     mutating func runInChildProcess(ports: [UInt16], memoryBytesMax: Int) {
         for (index, port) in zip(listeners.indices, ports) { listeners[index].port = port }
         childMemoryBytesMax = memoryBytesMax

@@ -97,7 +97,7 @@ public final class RegistryInstance: Sendable {
         _ configuration: RegistryConfiguration, log: Log, handler: @escaping HTTPHandler
     ) throws(ClientSetupError) -> [HTTPServer] {
         var limits = HTTPServer.Limits()
-        // The registry rejects most oversized schemas itself, with Confluent's error code.
+        // The body limit is generous, so that most oversized schemas get Confluent's error code from the registry.
         (limits.bodyBytesMax, limits.bufferedBytesMax) = (40 << 20, 128 << 20)
         if let memory = configuration.childMemoryBytesMax { limits.fit(into: memory) }
         let bindsPorts = configuration.childMemoryBytesMax == nil

@@ -5,7 +5,7 @@ internal import RegistryCore
 internal import Settings
 internal import TextFormats
 
-/// The groups of settings in the registry's part of a properties file.
+/// The methods that read the schema registry's settings from a properties file.
 extension SettingsReader {
     /// The known setting names that are not in the table of `RegistrySettings`.
     private static let otherNames = [
@@ -117,7 +117,7 @@ extension SettingsReader {
 }
 
 extension RegistrySettings {
-    /// The deprecated name of a setting precedes its current name, which therefore overrides it.
+    /// The registry's settings. A current name comes after its deprecated name, so that the current name wins.
     static let table: [FieldSetting<Self>] = [
         .init(\.topic, .identifier("kafkastore.topic")),
         .init(\.groupID, .identifier("group.id")),

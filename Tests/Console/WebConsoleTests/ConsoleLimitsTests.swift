@@ -15,7 +15,7 @@ struct ConsoleLimitsTests {
         #expect(admitted == [4, 4, 0] && afterEnd == [false, true])
     }
 
-    @Test func `the usage history keeps an hour in a bounded number of points`() {
+    @Test func `the usage history covers one hour with a bounded number of data points`() {
         var history = UsageHistory()
         for second in stride(from: Int64(0), through: 7_200, by: 4) {
             history.append(
@@ -40,7 +40,7 @@ struct ConsoleLimitsTests {
         #expect(log.discardedCount + log.changes.count == 20_000)
     }
 
-    @Test func `a byte pattern is found exactly where the standard library finds it`() {
+    @Test func `a byte pattern search gives the same result as the standard library`() {
         var random = PRNG(seed: 36)
         func text(_ count: Int) -> String {
             (0..<count).map { _ in random.next() % 2 == 0 ? "a" : "b" }.joined()

@@ -66,7 +66,7 @@ struct LagTests {
     ]
 
     @Test(arguments: groups.indices)
-    func `the state of a group follows from its progress during the observation`(row: Int) {
+    func `explain derives the state of a group from its observed progress`(row: Int) {
         let (evidence, state, summary) = Self.groups[row]
         let findings =
             ExplanationChecks.partitionFindings(evidence)

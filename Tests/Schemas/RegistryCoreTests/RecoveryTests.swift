@@ -16,7 +16,7 @@ struct RecoveryTests {
         (#"{"keytype":"MODE"}"#, #"{"mode":"X"}"#, 2),
         (#"{"keytype":"DELETE_SUBJECT","subject":"a"}"#, "{}", 2),
     ])
-    func `a corrupt record changes no schema, and a plausible ID in it is never assigned`(
+    func `replay skips a corrupt record but reserves a plausible schema ID found in it`(
         key: String, value: String, nextID: Int32
     ) throws {
         var registry = TestRegistry()

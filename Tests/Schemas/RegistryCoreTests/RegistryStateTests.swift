@@ -62,7 +62,7 @@ struct RegistryStateTests {
             let decision = try decide("POST", path, #"{"schema":"\"int\""}"#, in: store) {
                 checks.add(1, ordering: .relaxed).newValue >= 5
             }
-            // One check ends the request, and one more check discards its result.
+            // The request checks for cancellation once to stop its work, and once more to discard its result.
             #expect(checks.load(ordering: .relaxed) <= 7)
             #expect(decision == .failure(.timedOut))
         }

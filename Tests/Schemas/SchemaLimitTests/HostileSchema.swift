@@ -18,7 +18,7 @@ struct HostileSchema: Sendable, CustomTestStringConvertible {
     }
 }
 
-/// Returns the texts for the numbers from 0 to `count - 1`, joined by `separator`.
+/// Calls `text` for each number from 0 to `count - 1`, and joins the results with `separator`.
 func repeated(_ count: Int, _ separator: String = "", _ text: (Int) -> String) -> String {
     (0..<count).map(text).joined(separator: separator)
 }
@@ -64,7 +64,6 @@ struct Encoded {
     }
 }
 
-/// Returns an Avro record with the given fields.
 func record(_ name: String, _ fields: String, _ attributes: String = "") -> String {
     #"{"type":"record","name":"\#(name)",\#(attributes)"fields":[\#(fields)]}"#
 }

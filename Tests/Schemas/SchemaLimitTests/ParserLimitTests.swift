@@ -172,7 +172,7 @@ struct ComparisonLimitTests {
 
     @Test func `the path to a difference between two cycles of Avro records is abbreviated`() throws
     {
-        // The last records of the two cycles meet after 40 times 41 steps.
+        // The comparison reaches the last records of both cycles together after 40 × 41 steps.
         func cycle(length: Int, lastType: String) throws -> AnySchema {
             let records = (0..<length).reduce(#""n\#(length - 1).R""#) { inner, index in
                 let value = #"{"name":"v","type":\#(index == 0 ? lastType : #""float""#)}"#

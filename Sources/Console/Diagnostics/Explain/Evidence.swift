@@ -1,7 +1,7 @@
 internal import ClientRuntime
 internal import Model
 
-/// The offsets of some partitions, and the state of a group, at one moment. All offsets are non-negative.
+/// A sample of partition offsets and of a group's state, taken at one point in time. All offsets are non-negative.
 struct ProgressSample: Sendable {
     var time: Timestamp
     var highWatermarks: [TopicPartition: Int64] = [:]
@@ -17,7 +17,7 @@ struct ReplicaID: Hashable, Sendable {
     let broker: BrokerID
 }
 
-/// The state of a classic, consumer, streams or share group, in the terms that all of them have in common.
+/// A protocol-independent description of a classic, consumer, streams or share group.
 struct GroupSample: Sendable {
     enum Kind: String, Sendable {
         case classic, consumer, streams, share
@@ -25,7 +25,7 @@ struct GroupSample: Sendable {
 
     struct Member: Sendable {
         let id: Identifier
-        /// The member ID with the client's ID and host.
+        /// The text that identifies the member in messages: its member ID, client ID and host.
         let label: String
         var partitions: [TopicPartition] = []
         /// The reason why a rebalance is waiting for this member, or nil if the rebalance is not waiting for it.
@@ -110,7 +110,7 @@ struct BlockingTransaction: Sendable {
 
 /// The data that `Explainer` has collected, from which `ExplanationChecks` derives findings without any I/O.
 struct Evidence: Sendable {
-    /// The examined partitions, and the brokers that have their replicas.
+    /// The cluster snapshot, limited to the examined partitions and the brokers that host their replicas.
     var snapshot: ClusterSnapshot
     /// The topics whose follower replication is throttled.
     var throttledTopics: Set<Identifier> = []
@@ -118,7 +118,7 @@ struct Evidence: Sendable {
     /// The samples at the start and at the end of the observation.
     var (first, last): (ProgressSample, ProgressSample)
     var transactions: [BlockingTransaction] = []
-    /// The timestamp of the first record that the group has not consumed, for some lagging partitions.
+    /// The timestamp of the group's first unconsumed record in each lagging partition that was examined.
     var oldestUnread: [TopicPartition: Timestamp] = [:]
 
     var elapsed: Duration { last.time - first.time }
@@ -147,14 +147,14 @@ struct Evidence: Sendable {
         return stable
     }
 
-    /// The partitions in which the group has still not consumed the records that were readable at the start.
+    /// The partitions in which the group has not yet consumed all records that were readable in the first sample.
     var laggingPartitions: [TopicPartition] {
         (last.group?.offsets ?? [:]).filter { $1 < readableEnd(of: $0, in: first) ?? 0 }.keys
             .sorted()
     }
 
-    /// True if no transaction, follower, rebalance or lag is pending, so that a longer observation would show nothing
-    /// new.
+    /// True if no partition is blocked by a transaction, no follower or group is lagging, and no rebalance is in
+    /// progress. A longer observation would then show nothing new.
     var isSettled: Bool {
         blockedPartitions.isEmpty && last.followers.isEmpty && last.group?.isRebalancing != true
             && laggingPartitions.isEmpty

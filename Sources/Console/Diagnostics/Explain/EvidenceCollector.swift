@@ -2,8 +2,8 @@ internal import ClientRuntime
 internal import Model
 private import Synchronization
 
-/// The collector of the evidence for one explanation. A failed request leaves a gap in the evidence instead of ending
-/// the analysis.
+/// The collector of the evidence for one `martlet explain` run. If a request fails, the collector records the evidence
+/// as missing (a *gap*) and continues.
 final class EvidenceCollector: Sendable {
     /// The maximum number of replicas, transactions and records that are examined individually.
     private static let detailsMax = 20
@@ -26,7 +26,7 @@ final class EvidenceCollector: Sendable {
         }
     }
 
-    /// Returns the result of `body`. If `body` fails, this method records a gap about `what` and returns nil.
+    /// Returns the result of `body`. If `body` fails, this method records `what` as missing evidence and returns nil.
     func fetchOrRecordGap<Output>(_ what: String, _ body: () async throws -> Output) async
         -> Output?
     {

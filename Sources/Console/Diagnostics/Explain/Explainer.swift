@@ -89,7 +89,7 @@ public struct Explainer: Sendable {
             .map { " Did you mean '\($0)'?" } ?? ""
     }
 
-    /// Returns a note about the groups whose offsets are behind the records that were readable at the start.
+    /// Returns a note about the groups that have not consumed all records that were readable in the first sample.
     private func laggingGroupFindings(of evidence: Evidence, _ collector: EvidenceCollector) async
         -> [HealthFinding]
     {

@@ -49,7 +49,7 @@ public struct Explanation: Sendable {
     public let state: State
     /// The problems, with causes before their consequences.
     public let findings: [HealthFinding]
-    /// The measured state of the group and of up to ten partitions, as one line each.
+    /// Lines of text that describe the measured state of the group and of up to ten partitions.
     public let observations: [String]
     /// One sentence for each piece of evidence that could not be collected, for example because of a missing ACL.
     public let unavailableEvidence: [String]
@@ -100,7 +100,7 @@ extension Duration {
     }
 }
 
-/// Returns a number with a noun in the singular or plural, such as `1 record`.
+/// Returns the count followed by the noun in its singular or plural form, such as `1 record`.
 package func counted(_ count: some BinaryInteger, _ noun: String) -> String {
     "\(count) \(noun)\(count == 1 ? "" : "s")"
 }

@@ -134,7 +134,7 @@ extension ExplanationChecks {
         ]
     }
 
-    /// The progress of a group in some partitions during the observation, in records.
+    /// A group's lag, and the records consumed and produced during the observation, summed over a set of partitions.
     private struct GroupProgress {
         var (lag, consumed, produced): (Int64, Int64, Int64) = (0, 0, 0)
         let text: String
@@ -166,7 +166,7 @@ extension ExplanationChecks {
     private static func groupLagFindings(_ evidence: Evidence, _ group: GroupSample)
         -> [HealthFinding]
     {
-        // Some clients never commit the offset after a final transaction marker, which is not a record.
+        // A lag of one offset may be only a final transaction marker, which some clients never commit past.
         let lagging = evidence.laggingPartitions.filter {
             evidence.oldestUnread[$0] != nil || GroupProgress([$0], evidence).lag > 1
         }

@@ -149,8 +149,8 @@ enum ExplanationChecks {
         return details.joined(separator: "; ") + "; unchanged for \(evidence.elapsed.rounded)"
     }
 
-    /// Returns the finding for one producer's open transaction. `entries` has one element for each blocked partition,
-    /// and must not be empty.
+    /// Returns the finding for one producer's open transaction. `entries` has one element for each partition that the
+    /// transaction blocks, and must not be empty.
     private static func openTransactionFinding(
         about entries: [BlockingTransaction], _ evidence: Evidence
     )

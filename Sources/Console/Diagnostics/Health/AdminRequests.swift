@@ -1,7 +1,7 @@
 package import ClientRuntime
 
 extension Result where Success: Sendable, Failure == ClientError {
-    /// Captures the outcome of a client operation.
+    /// Runs a client operation, and stores its value or its error as a `Result`.
     package init(of operation: @Sendable () async throws(ClientError) -> Success) async {
         do { self = .success(try await operation()) } catch { self = .failure(error) }
     }

@@ -2,7 +2,7 @@ package import ClientRuntime
 package import Model
 internal import WireMessages
 
-/// The responses of one server to a probe round.
+/// The responses that one server returned during one round of a `ClusterProbe`.
 struct ServerResponses: Sendable {
     let address: ServerAddress
     let cluster: ClusterDescription
@@ -145,7 +145,7 @@ extension QuorumDescription {
     package var laggingVoters: [QuorumReplica] {
         let absent = absentVoters
         return voters.filter { voter in
-            // Times come from the network, so negative values are replaced before any arithmetic.
+            // The server may send negative timestamps, so they are replaced before any arithmetic.
             voter.id != leaderID && !absent.contains(voter.id) && voter.logEndOffset < highWatermark
                 && max(voter.lastFetch.rawValue, 0) - max(voter.lastCaughtUp.rawValue, 0)
                     > Self.lagTimeoutMs

@@ -93,7 +93,7 @@ extension ClusterChecks {
             return
                 "resume or restart the broker's process, or list more brokers in --bootstrap-server; \(quorumHint)"
         }
-        // Security settings matter only if a server has accepted the connection.
+        // The remedy mentions security settings only if a server has accepted the connection.
         let isRefused = errors.allSatisfy { $0.probeReason.hasSuffix("Connection refused") }
         return "check the host and port, list the other brokers in --bootstrap-server or "
             + "MARTLET_BOOTSTRAP_SERVER, or start the brokers (`martlet up` starts a local cluster); \(quorumHint)"
@@ -122,7 +122,7 @@ extension QuorumDescription {
     /// The time since a voter or observer last fetched, by the leader's clock, or nil if that time is unknown.
     func timeSinceFetch(of id: BrokerID) -> Duration? {
         let replicas = voters + observers
-        // Times come from the network, so negative values are dropped before any arithmetic.
+        // The server may send negative timestamps, so they are dropped before any arithmetic.
         let times = replicas.filter { $0.lastFetch.rawValue >= 0 }
         guard let now = times.map(\.lastFetch).max(),
             let last = times.filter({ $0.id == id }).map(\.lastFetch).max()

@@ -6,7 +6,7 @@ extension ClusterChecks {
     /// The maximum number of partitions that a health finding lists by name. Further partitions are only counted.
     private static let maxNamesPerFinding = 5
 
-    /// Lists the first partitions or topics by name, followed by the number of the others.
+    /// Returns a list of the first few partitions or topics, followed by the number of omitted items.
     static func abbreviatedList(_ items: [some CustomStringConvertible]) -> String {
         let named = items.prefix(maxNamesPerFinding).map(\.description).joined(separator: ", ")
         let rest = items.count - maxNamesPerFinding
@@ -29,7 +29,7 @@ extension ClusterChecks {
 
     /// The reason why a partition has no leader, which determines the remedy.
     private struct LeaderlessCause: Hashable {
-        /// The unavailable brokers that are eligible to lead.
+        /// The unavailable brokers that are eligible to become the partition's leader.
         let awaited: [BrokerID]
         /// True if another replica exists, which an unclean election could choose.
         let hasOtherReplica: Bool
@@ -167,7 +167,7 @@ extension ClusterChecks {
             }
             let needed = min(topic.minInSync ?? 1, partition.replicas.count)
             guard inSync.count < needed else { continue }
-            // An added replica raises the effective minimum of a partition that has fewer replicas than that minimum.
+            // Adding a replica raises the required ISR size if there were fewer replicas than min.insync.replicas.
             let absent = Set(partition.replicas).subtracting(inSync)
             if absent.allSatisfy({ addingReplicas.contains($0) && known[$0]?.isFenced == false }) {
                 awaitingCopy.append(id)
@@ -275,7 +275,6 @@ extension ClusterChecks {
                 + "martlet leader-election --election-type unclean")
     }
 
-    /// Returns one health finding that lists `topics`, or no finding if `topics` is empty.
     private static func findingsListingTopics(
         _ topics: [Identifier], _ severity: HealthFinding.Severity, _ check: String,
         _ verb: (singular: String, plural: String), _ what: String, _ remedy: String

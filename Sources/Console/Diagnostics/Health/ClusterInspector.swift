@@ -65,7 +65,7 @@ package struct ClusterInspector: Sendable {
         }
     }
 
-    /// Probes the server at `address`, using a client that has no other bootstrap server.
+    /// Probes the server at `address` with a client that uses only this address as its bootstrap server.
     package static func probe(
         _ address: ServerAddress, for broker: BrokerID, _ client: ClientConfiguration,
         _ runtime: ClientRuntime
@@ -82,7 +82,7 @@ package struct ClusterInspector: Sendable {
     private func replicationConfigs(of broker: BrokerID) async -> [String: Int] {
         var replicationConfigs: [String: Int] = [:]
         let resource = ConfigResource(.broker, Identifier(node: broker))
-        // Other broker versions may lack some of these configs. A config that is not returned is not checked.
+        // Other broker versions may lack some of these configs. The checks skip a config that is not returned.
         let described = await Result { () async throws(ClientError) in
             try await admin.describeConfigs([resource])
         }
@@ -134,7 +134,7 @@ package struct ClusterInspector: Sendable {
         let found = await Result { () async throws(ClientError) in
             try await admin.listOffsets(led.map { ($0, .maxTimestamp) })
         }
-        // Other checks report a broker that fails this request.
+        // Ignore the failure here, because other health checks report a broker that does not respond.
         guard case .success(let listed) = found else { return [] }
         return listed.compactMap { partition, result in
             guard case .success(let offset) = result, offset.timestamp != .none else { return nil }

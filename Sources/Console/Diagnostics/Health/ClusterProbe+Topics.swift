@@ -74,7 +74,7 @@ extension ClusterProbe {
         }.get()
         let isWatched = topics.makeTopicNameFilter()
         let watched = all.filter { isWatched($0.name) }
-        // Metadata omits the eligible leader replicas, which identify the broker that an offline partition needs.
+        // Describe topics with offline partitions again, because Metadata omits the eligible leader replicas.
         let offline = watched.filter { $0.partitions.contains { $0.leader == .none } }
         let details = Dictionary(
             try await describeAuthorizedTopics(offline.map(\.name), at: source).map {
@@ -97,7 +97,7 @@ extension ClusterProbe {
             switch result {
             case .success(let topic): described.append(topic)
             case .failure(.rejected(.topicAuthorizationFailed, _)): deniedTopics.insert(name)
-            // The tool itself reports a topic that is missing or invalid.
+            // Ignore other errors, because the command that runs the probe reports a missing or invalid topic.
             case .failure: break
             }
         }

@@ -89,13 +89,13 @@ package actor ClusterProbe {
             configuration.bootstrapServers + knownBrokers, extending: round,
             quorumTimeout: Self.quorumTimeout)
         if round.hasFailures, SystemClock.monotonic() - start > Self.quorumRetryTimeout {
-            // The early responses are outdated by now: an election or a fencing may have completed.
+            // Query the servers again, because an election or a fencing may have completed since they responded.
             round = await queryServers(
                 round.responsive.map(\.address), extending: round,
                 quorumTimeout: Self.quorumRetryTimeout)
         }
         let now = SystemClock.monotonic()
-        // Timeouts count from the start of the round, so that a slow failure is not mistaken for a new failure.
+        // A newly failed server counts as failing since the start of the round, even if it failed by a timeout.
         failingSince = Dictionary(
             uniqueKeysWithValues: round.failures.map {
                 ($0.address, failingSince[$0.address] ?? start)
@@ -219,7 +219,8 @@ package actor ClusterProbe {
     private func describeQuorum(
         _ admin: Admin, at address: ServerAddress, _ timeout: Duration
     ) async -> ProbeResponse {
-        // The controller authorizes the request, so a lost quorum causes a timeout even without the permission.
+        // Reuse an earlier authorization error unless a broker is failing. Only the controller checks the ACL, so the
+        // request can reveal a lost quorum (by a timeout) even if the client lacks the permission.
         if let quorumDenial, !knownBrokers.contains(where: { failingSince[$0] != nil }) {
             return .quorum(address, .failure(quorumDenial))
         }

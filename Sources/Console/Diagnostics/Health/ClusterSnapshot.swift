@@ -50,7 +50,7 @@ package struct ClusterSnapshot: Sendable {
     package var reachability: [BrokerID: Reachability] = [:]
     /// Brokers that respond to clients but cannot reach the active controller.
     package var isolatedBrokers: [BrokerID] = []
-    /// The responses of the servers, from which the checks determine whether the servers agree.
+    /// The responses of each server. The health checks compare them to detect servers that disagree.
     var views: [ServerResponses] = []
     package var topics: [Topic] = []
     /// The error that prevented listing or describing the topics.
@@ -65,7 +65,7 @@ package struct ClusterSnapshot: Sendable {
     /// The local wall-clock time at which the quorum and the record timestamps were queried.
     package var now: Timestamp
 
-    /// The broker configs that specify a number of replicas.
+    /// The names of the broker configs whose value is a number of replicas.
     package static let replicaSettings = [
         "default.replication.factor", "offsets.topic.replication.factor",
         "transaction.state.log.replication.factor",
@@ -88,7 +88,7 @@ package struct ClusterSnapshot: Sendable {
 
     package var unfencedBrokers: [NodeDescription] { cluster.nodes.filter { !$0.isFenced } }
 
-    /// Every partition with its topic.
+    /// All partitions in the snapshot, each paired with its topic.
     package var partitions: [(topic: Topic, partition: PartitionDescription)] {
         topics.flatMap { topic in topic.description.partitions.map { (topic, $0) } }
     }

@@ -3,8 +3,8 @@ internal import Model
 
 /// The findings of one probe round, classified by how soon a tool reports them.
 package struct HealthAssessment: Sendable {
-    /// Failures that the probe inferred from connection errors and timeouts. A normal failover causes these
-    /// briefly, so they are reported only if they persist.
+    /// Failures that the probe inferred from connection errors and timeouts. A normal failover briefly causes the same
+    /// errors, so a tool reports these failures only if they persist.
     package var suspected: [HealthFinding] = []
     /// The health findings about brokers that the controller has fenced. Clients are not necessarily affected.
     package var fenced: [HealthFinding] = []

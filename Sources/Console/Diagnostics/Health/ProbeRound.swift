@@ -16,7 +16,7 @@ package struct ProbeRound: Sendable {
 
     /// True if the servers are controllers (`--bootstrap-controller`).
     let isControllers: Bool
-    /// True if the round is not complete until every server has responded or failed, except for the fenced brokers.
+    /// True if the round waits for a response or a failure from every server that is not a fenced broker.
     var awaitsAllServers = false
     /// The servers that were contacted, bootstrap servers first.
     var addresses: [ServerAddress] = []
@@ -38,7 +38,7 @@ package struct ProbeRound: Sendable {
         return found
     }
 
-    /// The responses of all servers that described their cluster, whichever cluster that is.
+    /// The responses of all servers that answered DescribeCluster, including servers of another cluster.
     private var views: [ServerResponses] {
         addresses.compactMap { address in
             guard case .success(let cluster)? = clusters[address] else { return nil }
@@ -83,7 +83,7 @@ package struct ProbeRound: Sendable {
             && responsive.allSatisfy { quorums[$0.address] != nil }
     }
 
-    /// True if a broker that should be serving failed, or if a server found no active controller.
+    /// True if a request to an unfenced broker failed, or if a server found no active controller.
     var hasFailures: Bool {
         let requiredAddresses = requiredAddresses
         return failures.contains { requiredAddresses.contains($0.address) }
@@ -146,7 +146,7 @@ package struct ProbeRound: Sendable {
         {
             return age <= QuorumDescription.fetchTimeout && age + Self.livenessMargin < failingFor
         }
-        // A bootstrap server has responded. If no advertised address responds, the advertised addresses must be wrong.
+        // If a bootstrap server responds but no advertised address does, the advertised addresses must be wrong.
         let responding = responsive.map(\.address)
         return !snapshot.isQuorumLost && !requiredAddresses.contains(where: responding.contains)
     }

@@ -5,7 +5,7 @@ internal import Model
 internal import SASL
 internal import Telemetry
 
-/// The clients and caches that belong to one set of credentials. Only sessions with equal credentials share them.
+/// The Kafka clients and caches for one set of credentials. Login sessions with equal credentials share an identity.
 final class ClientIdentity: Sendable {
     let view: ClusterView
     /// The user's password or access token as the value of an HTTP `Authorization` header, or nil if there is none.

@@ -9,20 +9,19 @@ internal import TextFormats
 struct LoginRequest: Sendable {
     static let bodyBytesMax = 64 << 10
     private static let userBytesMax = 256
-    /// The maximum size of a private key, which admits a 4,096-bit RSA key. Signing with a much larger key would block
-    /// the console's event loop.
+    /// The maximum size of a private key in bytes, which is enough for a 4,096-bit RSA key. Signing with a much larger
+    /// key would block the console's event loop.
     private static let keyBytesMax = 4 << 10
     private static let certificateBytesMax = 32 << 10
 
-    /// The methods to try, in order. If the form names no mechanism, the list has every method that accepts a password.
+    /// The login methods to try, in order. If the form names no mechanism, all password methods are tried.
     private let methods: [LoginMethod]
     /// The user name, or the ID of a delegation token.
     private let name: String
     /// The password, the token, or the private key and its certificates in PEM format.
     private let secret: String
 
-    /// The user whose password the request may be guessing. The value is nil for tokens and keys, which cannot be
-    /// guessed.
+    /// The name of the user for a password login. The value is nil for tokens and keys, which cannot be guessed.
     var passwordUser: Identifier? {
         guard case .password? = methods.first else { return nil }
         return Identifier(name)
@@ -38,7 +37,7 @@ struct LoginRequest: Sendable {
             -> String
         {
             let text = try parameters.optionalText(name, bytesMax: bytesMax) ?? ""
-            // Control characters separate the fields of SASL messages and of HTTP headers.
+            // Reject control characters, because they separate the fields of SASL messages and of HTTP headers.
             guard !text.isEmpty, text.utf8.allSatisfy({ $0 >= 0x20 }) else {
                 throw parameters.invalidValueError(name, "text without control characters")
             }
@@ -58,7 +57,7 @@ struct LoginRequest: Sendable {
             let key = try parameters.optionalText("key", bytesMax: Self.keyBytesMax) ?? ""
             let chain =
                 try parameters.optionalText("certificate", bytesMax: Self.certificateBytesMax) ?? ""
-            // The key must not be smuggled in with the certificates, where `keyBytesMax` would not apply.
+            // Reject a private key in the certificate field, because it would bypass the `keyBytesMax` limit.
             guard !chain.utf8.contains("PRIVATE KEY".utf8) else {
                 throw parameters.invalidValueError("certificate", "PEM certificates without a key")
             }
@@ -116,7 +115,7 @@ struct LoginRequest: Sendable {
         var tls = TLSSettings()
         (tls.keyStore, tls.trustStore) = (.pemText(secret, password: nil), trustStore)
         tls.verifiesOwnCertificate = true
-        // The library's error is not shown, because it can name the node's files.
+        // The response omits the TLS library's error message, because the message can contain local file paths.
         let failure = APIError(
             .loginFailed,
             "The certificate was not accepted. It must be in PEM format with its unencrypted private key, must "
@@ -127,7 +126,7 @@ struct LoginRequest: Sendable {
         return subject
     }
 
-    /// Returns a claim of the JWT. The form's user name is not used, because the cluster does not verify it.
+    /// Returns the user name in a claim of the JWT. The name in the login form is unverified, so it is not used.
     private func tokenSubject(in claim: String) -> Identifier {
         let payload = secret.split(separator: ".").dropFirst().first.flatMap {
             SharedBytes(base64URL: $0)?.utf8

@@ -23,7 +23,7 @@ struct RequestLimiter {
 
     private let scansMax: Int
 
-    /// - Parameter scansMax: The limit on scans, if the memory limit allows fewer scans than usual.
+    /// Creates a limiter. `scansMax` is the maximum number of record scans that may run at the same time.
     init(scansMax: Int = Kind.scan.concurrencyMax) { self.scansMax = scansMax }
 
     /// Admits a request, or returns false if a limit has been reached. The caller must `end` each admitted request.

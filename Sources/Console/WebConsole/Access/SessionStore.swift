@@ -29,7 +29,6 @@ actor SessionStore {
     /// usage sampler.
     private static let identitiesPerUserMax = 4
 
-    /// The result of a successful login.
     struct NewSession {
         let id: String
         let session: Session
@@ -66,7 +65,7 @@ actor SessionStore {
         return Session(user: nil, csrfToken: anonymousToken, identity: identity)
     }
 
-    /// Returns the session with this ID unless it has expired, and postpones its timeout.
+    /// Returns the session with this ID and resets its idle timeout, or nil if it is unknown or has expired.
     func activeSession(_ id: String?) -> Session? {
         removeExpiredSessions()
         guard let id else { return nil }
@@ -161,7 +160,7 @@ actor SessionStore {
     private func findOrCreateIdentity(of user: Identifier, _ client: ClientConfiguration)
         -> ClientIdentity
     {
-        // The user names are compared as bytes, because the credentials compare Unicode-equivalent names as equal.
+        // Filter by the exact bytes of the user name, because credentials treat Unicode-equivalent names as equal.
         let own = distinctIdentities(in: entries.values.filter { $0.session.user == user }).map(
             \.session.identity)
         let existing = own.first {

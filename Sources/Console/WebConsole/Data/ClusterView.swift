@@ -1,16 +1,16 @@
 internal import ClientRuntime
 internal import Model
 
-/// One identity's connections to the cluster, and the data that was loaded through them.
+/// The cluster connections and the cached cluster data for one set of user credentials.
 ///
-/// Nothing is shared between views, so the brokers' authorizer decides on every value that a user sees (decision 0122).
-/// A broker handles the requests of one connection in order, so slow and frequent requests use separate clients.
+/// Views share no data, so the brokers' authorizer decides on every value that a user sees (decision 0122). A broker
+/// handles the requests of one connection in order, so slow and frequent requests use separate clients.
 final class ClusterView: Sendable {
     let configuration: ClientConfiguration
     let runtime: ClientRuntime
-    /// The client for the user's own operations.
+    /// The admin client for the operations that the user requests.
     let admin: Admin
-    /// The client for offsets and records. Brokers handle its requests without a controller.
+    /// The admin client that reads offsets and records. These requests succeed even without an active controller.
     let reader: Admin
     let topology: Cached<Topology>
     let quorum: Cached<QuorumDescription>

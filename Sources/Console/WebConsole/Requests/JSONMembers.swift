@@ -4,7 +4,7 @@ internal import TextFormats
 /// The members of a JSON object, in order.
 typealias JSONMembers = KeyValuePairs<String, any JSONConvertible>
 
-/// Returns a JSON object with these members, in the representation for browsers.
+/// Returns a JSON object with these members. Each member is converted to its representation for browsers.
 func object(_ members: JSONMembers) -> JSONValue {
     .object(members.map { JSONValue.Member(name: $0, value: $1.browserValue) })
 }
@@ -15,7 +15,6 @@ func object(entries: [(String, some JSONConvertible)]) -> JSONValue {
 }
 
 extension JSONValue {
-    /// Returns a copy of this JSON object with the members `more` appended.
     func adding(_ more: JSONMembers) -> JSONValue {
         .object((members ?? []) + more.map { Member(name: $0, value: $1.browserValue) })
     }

@@ -1,12 +1,12 @@
 internal import Telemetry
 internal import TextFormats
 
-/// The description of a request in the audit log.
+/// The methods that describe a request in the audit log.
 ///
 /// A user must not be able to disguise an action. The log therefore contains only the parameters that the route has
-/// read, each in a field of its own, because the logger truncates long fields.
+/// read. Each parameter has its own log field, because the logger truncates long fields.
 extension Parameters {
-    /// The parameters that contain secrets or record data.
+    /// The parameters that the audit log omits, because they contain secrets or record data.
     private static let unlogged: Set = ["password", "key", "value", "headers", "confirm", "schema"]
     /// The parameters that name a resource, in order of precedence.
     private static let targets = ["name", "id", "topic", "principal", "subject"]

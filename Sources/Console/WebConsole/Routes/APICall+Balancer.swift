@@ -5,9 +5,9 @@ internal import TextFormats
 internal import Wire
 internal import WireMessages
 
-/// The route about the controller's balancer, whose requests and state are cluster-wide broker configs.
+/// The API route for the controller's partition balancer, which stores its requests and state in broker configs.
 extension APICall {
-    /// A config that every Martlet broker reports, and no Apache Kafka broker does.
+    /// A config that identifies a Martlet broker, because Apache Kafka brokers do not report this config.
     private static let balancerEnableKey = "balancer.enable"
     /// The maximum number of brokers that a request tries in order to find a Martlet broker, which has the balancer's
     /// configs.

@@ -8,13 +8,13 @@ internal import TextFormats
 internal import Wire
 internal import WireMessages
 
-/// The routes about the cluster and its brokers.
+/// The API routes that describe the cluster and its brokers.
 extension APICall {
     private static let catchUpMax = 200
 
     func describeCluster() async throws -> HTTPResponse {
         let (topology, observed) = try await view.observedTopology()
-        // DescribeQuorum stalls while no controller is active, which is when this route matters most.
+        // Limit the wait for DescribeQuorum, so that this route still responds while no controller is active.
         let quorum =
             topology.allowsOnCluster(.describe)
             ? await view.quorum.value(waitingAtMost: .milliseconds(300), staleMax: .seconds(2))
@@ -69,7 +69,7 @@ extension APICall {
         ])
     }
 
-    /// Returns the `min.insync.replicas` of the under-replicated topics, as far as they are known without delay.
+    /// Returns the `min.insync.replicas` of the under-replicated topics, waiting at most 100 ms for the values.
     private func minInSyncReplicasJSON(of topology: Topology) async -> [JSONValue] {
         let topics = topology.topics.filter { $0.problemCounts.underReplicated > 0 }
         guard !topics.isEmpty,
@@ -125,7 +125,7 @@ extension APICall {
         } else {
             log = await view.changes.log
         }
-        // The node's log covers all topics. Only a broker can determine whether the user may describe a deleted topic.
+        // The node's change log includes all topics, so ask a broker which deleted topics the user may describe.
         let describable = try await view.deletedTopics.describableDeletedTopics(in: log)
         var timeline = Timeline(limit: limit) { name in
             name == topic ?? name && (describable.contains(name) || topology[name] != nil)

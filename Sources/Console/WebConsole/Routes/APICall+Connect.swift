@@ -16,7 +16,7 @@ extension APICall {
                     "GET", ["connectors"], query: "expand=status&expand=info")
                 for member in (listed.members ?? []).sorted(by: { $0.name < $1.name }) {
                     let config = ConnectWorker.config(in: member.value["info"]?["config"])
-                    // The list of connectors does not load the plug-ins' definitions, so any setting may be a secret.
+                    // The plug-ins' definitions are not loaded here, so treat every setting as a possible secret.
                     let secrets = ConnectorSecrets.withUnknownTypes(of: config)
                     connectors.append(
                         Self.connectorJSON(
@@ -110,7 +110,7 @@ extension APICall {
     func requireClusterPermission(_ operation: AclOperation, in topology: Topology) throws(APIError)
     {
         guard !topology.allowsOnCluster(operation) else { return }
-        // A broker reports the allowed operations only to a user with Describe, which Alter implies.
+        // Name Describe too, because brokers report authorized operations only to users with Describe (or Alter).
         let names =
             operation == .alter ? "Alter permission" : "Describe and DescribeConfigs permissions"
         throw APIError(.forbidden, "The request requires the \(names) on the cluster.")
@@ -124,7 +124,7 @@ extension APICall {
                 "No Connect worker is configured. Set console.connect.urls, or pass --connect-url to "
                     + "martlet console.")
         }
-        // No broker authorizes the request itself, so a change must not rely on cached permissions.
+        // Reload the permissions before a change, because the console, not a broker, authorizes this request.
         if operation == .alter { await view.topology.invalidate() }
         try requireClusterPermission(operation, in: try await view.topology.value())
         return settings.connectURLs.map {

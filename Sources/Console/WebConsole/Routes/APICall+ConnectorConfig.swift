@@ -18,7 +18,7 @@ extension APICall {
 
         var body: JSONValue { object(entries: after.sorted { $0.key < $1.key }.map { ($0, $1) }) }
 
-        /// The settings that differ, without their secrets.
+        /// The settings that the request changes, with their secret values masked.
         var differences: [JSONValue] {
             Set(before.keys).union(after.keys).filter { before[$0] != after[$0] }.sorted().map {
                 name in
@@ -108,7 +108,7 @@ extension APICall {
         if change.after["connector.class"] == nil {
             change.errors.append(("connector.class", "The setting connector.class is missing."))
         } else if !isNew, change.after["connector.class"] != before["connector.class"] {
-            // Another class may not declare the same settings as passwords, and the console would then show them.
+            // Reject a class change, because the new class might not declare the stored secrets as passwords.
             let message =
                 "The connector.class of a connector cannot be changed here. Create a new connector."
             change.errors.append(("connector.class", message))

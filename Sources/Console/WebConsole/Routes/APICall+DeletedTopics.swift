@@ -2,9 +2,9 @@ internal import ClientRuntime
 internal import Model
 internal import TextFormats
 
-/// The routes about deleted topics. The controller checks the user's ACLs.
+/// The API routes for deleted topics. The controller checks the user's ACLs.
 extension APICall {
-    /// How long a request waits for an undeletion. The undeletion continues in the cluster after that.
+    /// The maximum time that a request waits for a topic to be restored. The restore continues after a timeout.
     private static let undeletionWaitMax = Duration.seconds(25)
 
     func listDeletedTopics() async throws -> JSONValue {

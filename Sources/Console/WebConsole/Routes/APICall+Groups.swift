@@ -8,7 +8,7 @@ internal import WireMessages
 
 /// The routes that describe groups.
 extension APICall {
-    /// The parts of a description that all types of groups have.
+    /// The fields of a group description that are common to all group types.
     struct GroupState {
         var state: String
         var assignor = ""
@@ -39,7 +39,7 @@ extension APICall {
         listing.type.isEmpty ? "Classic" : listing.type
     }
 
-    /// Returns the group's type. An unlisted group is described, so that the broker's error reaches the user.
+    /// Returns the group's type. If the group is not listed, this method describes it and throws any broker error.
     func type(ofGroup id: Identifier) async throws -> String {
         if let found = try await view.groups.value().first(where: { $0.listing.id == id }) {
             return Self.groupType(of: found.listing)
@@ -67,7 +67,7 @@ extension APICall {
         let rebalances = try await recentRebalances(of: id, type: type, at: group.coordinator)
         let committed = try await committedOffsets(by: id, type: type)
         let topology = try await view.topology.value()
-        // A classic group's leader can assign any number of partitions that do not exist.
+        // Ignore partitions that do not exist, because a classic group's leader can assign arbitrary partitions.
         var owners: [TopicPartition: Identifier] = [:]
         for member in group.members {
             for partition in member.partitions where topology[partition] != nil {
@@ -94,7 +94,7 @@ extension APICall {
                 "committed": positions[partition], "endOffset": ends[partition],
                 "lag": lags[partition],
                 "lagSeconds": lags[partition] == 0 ? 0 : ages[partition],
-                // The members of a share group share its partitions.
+                // A partition of a share group has no single owner, because the members share the partitions.
                 "member": type == "Share" ? nil : owners[partition],
             ])
         }

@@ -29,7 +29,7 @@ extension APICall {
         let topics = Set(partitions.map(\.topic)).compactMap { topology[$0] }
         let starts = await PartitionValues.offsets(.earliest, of: topics, using: view.reader)
         let ends = await PartitionValues.offsets(.latest, of: topics, using: view.reader)
-        // `listOffsets` distinguishes a failed look-up from a time after the last record.
+        // Use `Admin.listOffsets`, because it distinguishes a failed look-up from a timestamp after the last record.
         let byTime = try await admin.listOffsets(
             target == .time ? partitions.map { ($0, .timestamp(Timestamp(value))) } : [])
         let offsets = try partitions.enumerated().map { index, partition in

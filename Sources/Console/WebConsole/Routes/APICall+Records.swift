@@ -11,7 +11,7 @@ internal import TextFormats
 /// The routes that read and write records.
 extension APICall {
     private static let patternBytesMax = 1_000
-    /// The pause before each read while a page follows a topic. The pause bounds the cost of following a busy topic.
+    /// The pause before each read while a page tails a topic. The pause limits the cost of tailing a busy topic.
     private static let followInterval = Duration.milliseconds(250)
     private static let followRounds = 4
 
@@ -171,7 +171,7 @@ extension APICall {
                 "Partition \(partition) has no record at offset \(offset). Retention or compaction may have removed it."
             )
         }
-        // Within its topic, the copy stays in the partition of the original, whichever partitioner the producer used.
+        // A copy in the same topic goes to the original record's partition, regardless of the producer's partitioner.
         let samePartition = target.name == source.name ? partition : nil
         return try await sendWithTemporaryProducer(
             ProducerRecord(

@@ -56,7 +56,7 @@ extension APICall {
 
     /// Requires the Write permission on the subject's topic, or the Alter permission on the cluster.
     private func requireWritePermission(on subject: String) async throws {
-        // No broker authorizes the request itself, so a change must not rely on cached permissions.
+        // Reload the permissions before a change, because the console, not a broker, authorizes this request.
         await view.topology.invalidate()
         if try await view.topology.value().allowsOnCluster(.alter) { return }
         if let name = Self.topicName(of: subject) {

@@ -33,7 +33,7 @@ extension APICall {
     /// Returns the parameter `subject`, if the user may see that subject.
     func visibleSubject(in parameters: Parameters) async throws -> String {
         let subject = try parameters.text("subject")
-        // A URL cannot contain these names as a path segment.
+        // Reject the empty name, `.` and `..`, because they cannot be a segment of a URL path.
         guard !["", ".", ".."].contains(subject) else {
             throw parameters.invalidValueError("subject", "a subject's name")
         }

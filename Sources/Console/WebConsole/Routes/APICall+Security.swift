@@ -4,7 +4,7 @@ internal import Model
 internal import Ports
 internal import TextFormats
 
-/// The routes about ACLs, SCRAM users and quotas.
+/// The API routes that manage ACLs, SCRAM users and quotas.
 extension APICall {
     private static var resourceTypes: KeyValuePairs<String, AclResourceType> {
         [
@@ -120,7 +120,7 @@ extension APICall {
     // MARK: Quotas
 
     func listQuotas() async throws -> JSONValue {
-        // Without components, a filter that is not strict matches every entity.
+        // A non-strict filter without components matches every quota entity.
         let quotas = try await admin.describeQuotas([], isStrict: false).map { entity, limits in
             object([
                 "entity": object(entries: entity.map { ($0.kind.rawValue, $0.name) }),

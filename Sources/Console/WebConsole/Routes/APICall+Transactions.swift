@@ -3,7 +3,7 @@ internal import ClientRuntime
 internal import Model
 internal import TextFormats
 
-/// The routes about transactions and partition reassignments.
+/// The API routes for transactions and partition reassignments.
 extension APICall {
     private static let describedTransactionsMax = 200
 

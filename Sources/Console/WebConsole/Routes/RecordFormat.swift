@@ -12,7 +12,7 @@ enum RecordFormat {
 
     private static let shownBytesMax = 64 << 10
     private static let shownHeadersMax = 100
-    /// The limit on the shown names and values of all headers of one record.
+    /// The maximum total size in bytes of the header names and values that the console shows for one record.
     private static let shownHeaderBytesMax = 1 << 20
 
     @RecordScanActor static func summaries(of records: [FoundRecord]) -> [JSONValue] {

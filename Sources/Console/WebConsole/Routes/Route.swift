@@ -34,9 +34,9 @@ struct APICall: Sendable {
 struct Route: Sendable {
     enum Effect: Sendable {
         case read
-        /// A read of records, which has a low concurrency limit.
+        /// A route that reads records. Only a few such requests may run at the same time.
         case scan
-        /// A read of many records, which has the lowest concurrency limit.
+        /// A route that exports many records. Exports have the lowest concurrency limit.
         case export
         /// A change to the cluster. A read-only console rejects the request, and the audit log records each change.
         case write
@@ -44,7 +44,7 @@ struct Route: Sendable {
         /// confirmation is needed.
         case destructive(@Sendable (Parameters) throws(APIError) -> String?)
 
-        /// A destructive change that is confirmed by repeating one of its parameters.
+        /// Returns a destructive effect that the user confirms by typing the value of the parameter `name`.
         static func confirming(_ name: String) -> Effect {
             .destructive { parameters throws(APIError) in try parameters.text(name) }
         }
@@ -140,7 +140,7 @@ struct Route: Sendable {
         addPostRoute("reassignments/cancel", .confirming("topic")) {
             try await $0.cancelReassignment()
         }
-        // A validation makes the worker connect to the systems that the configuration names, so it counts as a change.
+        // Validation counts as a write, because the worker connects to the systems that the configuration names.
         router.addJSONRoute("POST", "connectors/validate", .write) {
             try await $0.validateConnector()
         }

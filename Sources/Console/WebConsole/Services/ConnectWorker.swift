@@ -4,7 +4,7 @@ internal import Model
 internal import Ports
 internal import TextFormats
 
-/// One identity's client of a Connect worker's REST API.
+/// A client of a Connect worker's REST API that acts on behalf of one console user.
 struct ConnectWorker: Sendable {
     let url: String
     let http: any HTTPTransport
@@ -19,7 +19,7 @@ struct ConnectWorker: Sendable {
     func request(
         _ method: String, _ path: [String], query: String? = nil, body: JSONValue? = nil
     ) async throws(APIError) -> JSONValue {
-        // A URL cannot contain these names as a path segment.
+        // Reject the empty name, `.` and `..`, because they cannot be a segment of a URL path.
         if let segment = path.first(where: ["", ".", ".."].contains) {
             throw APIError(.invalidRequest, "\"\(segment)\" is not a valid name.")
         }

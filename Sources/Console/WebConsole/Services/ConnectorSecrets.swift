@@ -24,7 +24,7 @@ struct ConnectorSecrets {
         ConnectorSecrets(passwords: Set(config.keys).subtracting(frameworkSettings))
     }
 
-    /// Returns the value of a setting as the console shows it.
+    /// Returns the value of a setting with any secret in it masked.
     func maskedValue(_ name: String, _ value: String) -> String {
         let isSecret =
             passwords.contains(name)
@@ -32,9 +32,9 @@ struct ConnectorSecrets {
         return isSecret ? Self.mask : Self.withoutCredentials(value)
     }
 
-    /// Returns a worker's message without the secrets of `config` that it quotes.
+    /// Returns a worker's message in which every secret value of `config` is masked.
     func maskingSecrets(in message: String, config: [String: String]) -> String {
-        // One secret may contain another, so the longest is replaced first.
+        // Replace the longest secret first, because one secret may contain another secret.
         config.filter { $0.value.utf8.count >= Self.quotedLengthMin }
             .sorted { $0.value.utf8.count > $1.value.utf8.count }
             .reduce(message) { $0.replacing($1.value, with: maskedValue($1.key, $1.value)) }

@@ -7,7 +7,7 @@ internal import SchemaFormats
 internal import Synchronization
 internal import TextFormats
 
-/// One identity's client of the schema registry. The client blocks, so its calls run on worker threads.
+/// A schema registry client that acts on behalf of one console user. Its blocking calls run on worker threads.
 final class RegistryConnection: Sendable {
     private static let workers = BoundedWorkerPool(
         name: "console-schemas", threadsMax: 2, pendingMax: 64)

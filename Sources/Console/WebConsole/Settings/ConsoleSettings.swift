@@ -13,7 +13,7 @@ public struct ConsoleSettings: Sendable {
         let recentChanges: @Sendable () async -> ClusterChangeLog
         /// Returns the principal that the brokers assign to a credential, or nil if they assign no principal.
         let principal: @Sendable (LoginCredential) async -> Identifier?
-        /// The addresses on which the node listens, by the advertised addresses that lead to them.
+        /// A map from each advertised address of the node to the local address on which the node listens.
         let localAddresses: [ServerAddress: ServerAddress]
     }
 
@@ -100,7 +100,7 @@ public enum ClusterAccess: Sendable {
         }
     }
 
-    /// The reason why no user can reach the cluster, or nil.
+    /// The reason why no user can reach the cluster, or nil if users can reach it.
     var unavailableReason: String? {
         switch self {
         case .loginUnavailable(let cause), .unavailable(let cause): cause

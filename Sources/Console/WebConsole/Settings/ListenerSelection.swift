@@ -101,7 +101,7 @@ struct ListenerSelection {
         }
     }
 
-    /// Returns the reason why no user can log in through a listener that authenticates, and what to do.
+    /// Returns a message that explains why users cannot log in through this listener, and how to enable logins.
     private func loginUnavailableMessage(for endpoint: Endpoint) -> String {
         let (name, address) = (
             endpoint.listener, HostAndPort(host: endpoint.host, port: endpoint.port)
@@ -124,7 +124,7 @@ struct ListenerSelection {
 
     private func clientTLS(of endpoint: Endpoint) throws(ConfigError) -> TLSSettings {
         var tls = try node.tlsSettings(of: endpoint.listener)
-        // On a SASL listener, the certificate does not determine the principal.
+        // Keep the key store only for a SASL listener that requires certificates, where SASL determines the principal.
         if !endpoint.securityProtocol.usesSASL || tls.clientCertificate != .required {
             (tls.keyStore, tls.keyPassword) = (nil, nil)
         }

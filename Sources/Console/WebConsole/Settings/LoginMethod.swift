@@ -29,7 +29,7 @@ public enum LoginMethod: Sendable {
     }
 }
 
-/// A credential that does not contain its principal's name. Only a node can determine that name.
+/// A credential, such as a certificate, that only a node can map to a principal name.
 public enum LoginCredential: Sendable {
     case delegationToken(id: Identifier)
     case certificate(subject: String, listener: String)

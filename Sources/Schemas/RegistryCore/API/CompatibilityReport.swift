@@ -11,7 +11,7 @@ struct CompatibilityReport {
         /// True if the new schema is the reader, and false if the existing version is the reader.
         let isBackward: Bool
 
-        /// The finding in the format of Confluent's messages. Tools parse the first three members of the text.
+        /// The finding in Confluent's message format. Tools parse the first three fields of the message.
         var message: String {
             let example = difference.example.map { ", example:'\($0)'" } ?? ""
             let reader = isBackward ? "the new schema" : "version \(version)"
@@ -103,10 +103,10 @@ struct CompatibilityReport {
 
     var isCompatible: Bool { !findings.contains { $0.difference.severity == .error } }
 
-    /// The differences that the format's rules allow although they change the meaning of data.
+    /// The warnings about schema changes that are compatible but that change the meaning of data.
     var warnings: [String] { findings.filter { $0.difference.severity == .warning }.map(\.message) }
 
-    /// The `messages` of a verbose response.
+    /// The texts for the `messages` member of a verbose compatibility response.
     var messages: [String] {
         guard !isCompatible else { return warnings }
         var messages =
@@ -124,7 +124,7 @@ struct CompatibilityReport {
         ]
     }
 
-    /// The findings as objects, for `martlet schemas` and the console.
+    /// The findings as JSON objects, for `martlet schemas` and the console.
     var json: JSONValue { .array(findings.map(\.json)) }
 
     func rejectionError(subject: Subject) -> RegistryError {

@@ -76,7 +76,7 @@ public struct RegistryRequest: Sendable {
     /// True if the response depends neither on the registry's state nor on the client.
     public var isProbe: Bool { route.cost == .probe }
 
-    /// True if a successful response cannot be outdated, so that the store need not be up to date.
+    /// True if a successful response never changes, so that the store need not catch up before the request runs.
     public var isImmutable: Bool {
         route.cost == .immutable && !isExpensive && !isParameterTrue("fetchMaxId")
     }
@@ -96,7 +96,7 @@ public struct RegistryRequest: Sendable {
     /// True if the request may run again after an attempt with an unknown outcome.
     public var isIdempotent: Bool { http.method != "DELETE" }
 
-    /// Returns the content type of the response to `http`. The default applies if the client accepts no supported type.
+    /// Returns the response's content type, or the default type if the client accepts no supported type.
     public static func responseType(for http: HTTPRequest) -> String {
         acceptedType(of: http) ?? contentTypes[0]
     }

@@ -233,7 +233,7 @@ extension RequestHandler {
         throws(RegistryError)
         -> SchemaContent
     {
-        // `/schemas` ignores the format, because each listed schema could expand to the size of all its references.
+        // `GET /schemas` ignores `format`, because inlining the references of every schema could make the list huge.
         let isList = request.parameters.isEmpty
         guard !isList, let format = request.queryParameter("format"), !format.isEmpty else {
             return schema.content

@@ -131,7 +131,7 @@ extension RequestHandler {
         var records: [RegistryRecord] =
             store.contexts.contains(context) ? [] : [.context(context, exists: true)]
         records.append(.schema(place, RegistryRecord.Schema(id: id, content: content)))
-        // As in Confluent's registry, the new version replaces earlier soft-deleted versions with its ID.
+        // As in Confluent's registry, remove the earlier soft-deleted versions that have the same schema ID.
         records += store.versions(in: place.subject)
             .filter {
                 $0.isDeleted && $0.schema.id == id && $0.version < place.version
@@ -292,7 +292,7 @@ extension RequestHandler {
 }
 
 extension [SchemaReference] {
-    /// The distinct references in a fixed order.
+    /// The references without duplicates, in a deterministic order.
     fileprivate var normalized: [SchemaReference] {
         Set(self).sorted { ($0.subject, $0.version, $0.name) < ($1.subject, $1.version, $1.name) }
     }

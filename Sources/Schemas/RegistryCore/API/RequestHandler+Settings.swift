@@ -26,7 +26,7 @@ extension RequestHandler {
         try config.update(from: body, levelName: "compatibility")
         for rules in [sent.defaultRuleSet, sent.overrideRuleSet] { try rules?.validate() }
         if let alias = sent.alias, !alias.isEmpty {
-            // An alias redirects the registrations of all clients to its target.
+            // Check the permission on the alias's target too, because the alias redirects all registrations to it.
             let target = Subject(alias, in: scope.context)
             if aclTopic(of: target) != aclTopic(of: scope) {
                 try authorize(.write, on: target)

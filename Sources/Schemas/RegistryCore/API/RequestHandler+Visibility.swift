@@ -15,12 +15,12 @@ extension RequestHandler {
         var level = content.references.map { SubjectVersion($0, in: context) }
         while !level.isEmpty {
             try checkCancellation()
-            // All subjects of a level are tested first, so that the service loads their permissions in one request.
+            // Check all subjects at this depth before throwing, so that the service loads their ACLs in one request.
             if let denied = level.filter({ !isAllowed(.describe, on: $0.subject) }).first {
                 try authorize(.describe, on: denied.subject)
             }
             level = level.filter { visited.insert($0).inserted }.flatMap { place in
-                // The latest version depends on whether soft-deleted versions count, so both versions are followed.
+                // For a reference to `latest`, follow both the latest live version and the latest version overall.
                 [true, false].prefix(place.version == SchemaStore.latest ? 2 : 1).flatMap {
                     store.version(place.version, of: place.subject, includingDeleted: $0)?
                         .referencedVersions ?? []

@@ -23,7 +23,7 @@ public struct RegistrySettings: Hashable, Sendable {
     public var searchLimitDefault = 1_000
     /// The maximum number of entries that `GET /schemas` returns (`schema.search.max.limit`).
     public var searchLimitMax = 1_000
-    /// The size limit in bytes of a list in a response.
+    /// The maximum size in bytes of a JSON array in a response.
     var listBytesMax = 32 << 20
     /// The ID of the Kafka cluster, which `RegistryService` sets for each request.
     public var kafkaClusterID = ""
@@ -174,7 +174,7 @@ final class RequestHandler {
 
     var context: Identifier { request.context ?? Subject.defaultContext }
 
-    /// The subject in the path, or the context if the path has none. Aliases do not apply.
+    /// The subject in the request path, or the context if the path names no subject. Aliases are not resolved.
     var scope: Subject { Subject(request.parameters.first ?? "", in: context) }
 
     /// Returns the subject in the path, or the target of its alias, if the client may perform `operation` on it.
@@ -183,7 +183,7 @@ final class RequestHandler {
         if checksPermissions, aclTopic(of: subject) != aclTopic(of: scope) {
             // Responses reveal the alias's target, so the client needs permission to describe the alias.
             try authorize(.describe, on: scope)
-            // The owner of the alias must not be able to redirect a deletion by a user who has more permissions.
+            // A deletion ignores the alias. Otherwise the alias's owner could redirect a privileged user's deletion.
             if operation == .delete { subject = scope }
         }
         try authorize(operation, on: subject)
@@ -208,7 +208,7 @@ final class RequestHandler {
         return number
     }
 
-    /// Returns true if the parameters `deleted` and `deletedOnly` select an item in this state.
+    /// Returns true if the query parameters `deleted` and `deletedOnly` select an item with this deletion state.
     func matchesDeletedFilter(isDeleted: Bool) -> Bool {
         request.isParameterTrue("deletedOnly")
             ? isDeleted : !isDeleted || request.isParameterTrue("deleted")

@@ -74,7 +74,7 @@ struct RuleSet: Hashable, Sendable {
         return JSONValue.object(members).adding(["enableAt": enableAt])
     }
 
-    /// The bytes that contribute to the GUID.
+    /// The bytes of the rule set that are hashed into the schema's GUID.
     var digestInput: [UInt8] {
         rules.joined().flatMap { $0.members ?? [] }.flatMap { member -> [UInt8] in
             if let flag = member.value.bool { return [flag ? 1 : 0] }

@@ -5,7 +5,7 @@ struct SchemaMetadata: Hashable, Sendable {
     /// The property in which a client asks the registry to record the version number.
     static let versionProperty = "confluent:version"
 
-    /// The tags by field path.
+    /// The tags of each field, keyed by the field's path.
     var tags: [String: Set<String>] = [:]
     var properties: [String: String] = [:]
     /// The names of the properties that hold secrets.
@@ -53,7 +53,7 @@ struct SchemaMetadata: Hashable, Sendable {
         ])
     }
 
-    /// The bytes that contribute to the GUID.
+    /// The bytes of the metadata that are hashed into the schema's GUID.
     var digestInput: [UInt8] {
         let texts =
             tags.sorted { $0.key < $1.key }.flatMap { [$0.key] + $0.value.sorted() }

@@ -55,7 +55,7 @@ public struct Subject: Hashable, Comparable, Sendable, CustomStringConvertible {
         let hasControls = name.text.unicodeScalars.contains {
             $0.properties.generalCategory == .control
         }
-        // Records contain the qualified name, so `:.::.a:b` would be replayed as the subject `:.a:b`.
+        // Reject a name that starts with `:.`, because replaying its record would parse that prefix as a context.
         let isAmbiguous = context == Self.defaultContext && name.utf8.starts(with: ":.".utf8)
         guard !hasControls, !isAmbiguous, name != "__GLOBAL", name != "__EMPTY", name != "*",
             context.utf8.count <= 255, context.utf8.allSatisfy(Self.isNameByte)
@@ -83,7 +83,6 @@ public struct Subject: Hashable, Comparable, Sendable, CustomStringConvertible {
     }
 }
 
-/// A subject together with a version number.
 struct SubjectVersion: Hashable, Comparable, Sendable {
     let subject: Subject
     let version: Int32

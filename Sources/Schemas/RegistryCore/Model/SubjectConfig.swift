@@ -11,11 +11,11 @@ public enum CompatibilityLevel: String, CaseIterable, Sendable {
     case forwardTransitive = "FORWARD_TRANSITIVE"
     case fullTransitive = "FULL_TRANSITIVE"
 
-    /// Whether the new schema must read old data.
+    /// Whether the new schema must be able to read data that was written with the old schemas.
     var checksBackward: Bool {
         [.backward, .backwardTransitive, .full, .fullTransitive].contains(self)
     }
-    /// Whether old schemas must read new data.
+    /// Whether the old schemas must be able to read data that is written with the new schema.
     var checksForward: Bool {
         [.forward, .forwardTransitive, .full, .fullTransitive].contains(self)
     }

@@ -84,7 +84,7 @@ final class ClusterUserAuthenticator {
         let loop = runtime.loop
         loop.scheduleTimer(at: loop.now + Self.sessionLifetime) { [self] in
             if sessions[credentials] === session { sessions[credentials] = nil }
-            // Requests that have started may still need the connection.
+            // Close the connection later, because requests in progress may still use it.
             loop.scheduleTimer(at: loop.now + Self.sessionLifetime) { session.close() }
         }
         completeLogin(credentials, .accepted(session))

@@ -21,7 +21,7 @@ final class PendingRequest {
     var session: UserSession?
     /// The client's permissions as far as they are known, or nil if authentication is off.
     var permissions: TopicPermissions?
-    /// The error to return if the deadline passes. Each step that waits replaces this error with a more specific error.
+    /// The error to return if the deadline passes. Each stage of the request sets an error that names what it awaits.
     var timeoutError = RegistryError(
         .timeout,
         "The request timed out. Check that the brokers are reachable, and retry the request.")
@@ -36,7 +36,7 @@ final class PendingRequest {
         (self.request, deadline, self.loop, self.respond) = (
             request, loop.now + timeout, loop, respond
         )
-        // This timer fires slightly after the deadline, so that a step's own, more precise timeout error comes first.
+        // This timer fires 10 ms after the deadline, so that a more specific timeout error can be returned first.
         timer = loop.scheduleTimer(at: deadline + .milliseconds(10)) { [self] in fail(timeoutError)
         }
     }

@@ -52,7 +52,7 @@ extension RegistryService {
                 HTTPHeaderField("Content-Type", "application/json"),
                 HTTPHeaderField(PendingRequest.forwardedHeader, "true"),
             ], body: original.body)
-        // By the end of this timeout, the group has replaced a writer that has stopped responding.
+        // The timeout exceeds the session timeout, so the group has time to replace an unresponsive writer.
         request.timeout = configuration.election.sessionTimeout * 3 / 2
         (request.connectTimeout, request.tls) = (
             configuration.election.sessionTimeout / 2, configuration.forwardingTLS
@@ -131,7 +131,7 @@ extension RegistryService {
         completion()
     }
 
-    /// Appends a claim that fences all earlier writers, and reads the topic up to that claim.
+    /// Appends a claim record that fences all earlier writers, and reads the schemas topic up to that record.
     private func claimWriterFence(for pending: PendingRequest) {
         topicReader.createsTopic = true
         topicReader.catchUp(until: pending.deadline) { [self] error in
@@ -168,7 +168,7 @@ extension RegistryService {
             guard let error else {
                 return appendInBatches(records.dropFirst(next.count), of: change, for: pending)
             }
-            // After the next claim, the log shows whether the batch was written, and the request is evaluated again.
+            // Retry an idempotent request after a fencing error. The next claim reveals whether the batch was written.
             guard error.isFencing, pending.request.isIdempotent else {
                 return finishCurrentWrite { pending.fail(writeFailure(error)) }
             }

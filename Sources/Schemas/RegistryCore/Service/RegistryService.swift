@@ -140,7 +140,7 @@ public final class RegistryService {
         }
     }
 
-    /// Starts the timeout of a request. A change and a denied request are written to the audit log when they end.
+    /// Creates a pending request and starts its timeout. Changes and denied requests are audited when they finish.
     private func makePendingRequest(
         _ request: RegistryRequest, of user: Identifier?, _ send: @escaping (HTTPResponse) -> Void
     ) -> PendingRequest {

@@ -180,7 +180,7 @@ final class SchemasTopicReader {
         guard waiters.values.contains(where: { $0.offset.map { $0 <= offset } == true }) else {
             return
         }
-        // The completion runs after the rest of the fetched records have been applied.
+        // Complete the waiters in a later step, after the remaining fetched records have been applied.
         loop.scheduleTimer(at: loop.now) { [self] in
             completeWaiters(nil) { $1.offset.map { $0 <= offset } == true }
         }

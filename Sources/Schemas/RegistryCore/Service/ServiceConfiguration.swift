@@ -18,11 +18,11 @@ public struct ServiceConfiguration: Sendable {
     public var client: ClientConfiguration
     public var election: WriterElection.Configuration
     public var settings = RegistrySettings()
-    /// The replication factor of a new schemas topic. If fewer brokers are live, their number is used.
+    /// The replication factor of a new schemas topic. It is reduced to the number of live brokers if necessary.
     public var replicationFactor: Int16 = 3
     /// Whether `replicationFactor` applies even if fewer brokers are live. The registry then waits for enough brokers.
     public var requiresReplicationFactor = false
-    /// Further settings of a new schemas topic.
+    /// Additional topic configs for a newly created schemas topic.
     public var topicSettings: [String: String] = [:]
     /// The listeners and mechanisms with which a user's password is verified, in order. If the list is empty,
     /// authentication is off and all requests are allowed.

@@ -128,7 +128,7 @@ extension RegistryRecord {
             guard key["subject"]?.string?.isEmpty == false else {
                 return json.flatMap(decodeClaim(in:))
             }
-            // Compaction lets any record with this key replace the highest ID, so a tombstone is read as the ID 0.
+            // Read a tombstone as the highest ID 0, because compaction lets the tombstone replace the earlier record.
             return subject.name.isEmpty
                 ? .highestID(context: subject.context, json?["maxId"]?.int32 ?? 0) : nil
         }

@@ -4,7 +4,7 @@ internal import TextFormats
 
 /// A record of the schemas topic that is ready to be replayed. Decoding is a separate step, so that it needs no lock.
 public struct ReplayableRecord: Sendable {
-    /// The highest ID that a corrupt record reserves. A higher ID would leave its context too few IDs.
+    /// The highest schema ID that is reserved when it is found in a corrupt record. Higher IDs would exhaust the range.
     private static let salvagedIDMax: Int32 = 1 << 30
 
     /// The record, which is nil if it has no effect, or the reason why it is corrupt.

@@ -29,12 +29,12 @@ extension SchemaStore {
         do {
             let parsed = try parse(schema.content, in: version.place.subject.context, isNew: false)
             let printed = Identifier(parsed.comparisonText(isNormalized: isNormalized))
-            // Keep the stored text if it is equal, so that both strings share their storage.
+            // If both texts are equal, keep the stored text, so that the cache does not hold a second copy.
             if printed != text { text = printed }
         } catch {
             return text
         }
-        // The text of a cancelled operation is incomplete.
+        // Do not cache the text if the operation was cancelled, because the text may be incomplete.
         guard !SchemaCancellation.isCancelled else { return schema.content.text }
         schema.comparisonTexts.withLock { $0[isNormalized] = text }
         return text

@@ -4,8 +4,8 @@ extension SchemaStore {
     /// The version number that selects the latest version.
     static let latest: Int32 = -1
 
-    /// Calls `visit` for each pair of a schema and a subject that has it, including soft-deleted versions, in no
-    /// particular order. The subject name is passed without its context.
+    /// Calls `visit` once for each schema ID and each subject that uses the ID, in no particular order. Soft-deleted
+    /// versions are included. The subject name is passed without its context.
     public func forEachRegistration(_ visit: (_ id: Int32, _ guid: UUID?, Identifier) -> Void) {
         for (id, uses) in registrations.entries {
             for use in uses {
@@ -18,7 +18,7 @@ extension SchemaStore {
         registrations[id]?.first { $0.context == context }
     }
 
-    /// Returns the index at which a version is in its subject's list, or would be inserted.
+    /// Returns the index of a version in its subject's version list, or the index at which it would be inserted.
     func position(of place: SubjectVersion) -> Int {
         let versions = subjects[place.subject] ?? []
         var (low, high) = (0, versions.count)

@@ -44,7 +44,7 @@ public struct SchemaStore: Sendable {
     /// value remain for registration, whatever a forged record or an import contains (decision 0163).
     static let counterJumpMax = Int32.max - (1 << 27)
 
-    /// The number of records that have been applied, except for claims. Equal revisions mean equal states.
+    /// The number of applied records, excluding writer claims. The state is unchanged while the revision is unchanged.
     public private(set) var revision = 0
     /// The versions of each subject in ascending order, including soft-deleted versions. No list is empty.
     private(set) var subjects = ShardedDictionary<Subject, [StoredVersion]>()
@@ -56,7 +56,7 @@ public struct SchemaStore: Sendable {
     private(set) var configs: [Subject: SubjectConfig] = [:]
     private(set) var modes: [Subject: SubjectMode] = [:]
     private(set) var contexts: Set<Identifier> = [Subject.defaultContext]
-    /// The highest ID that each context has ever used, without the IDs that `reserveID` ignores.
+    /// The highest schema ID that each context has ever used, excluding the IDs that `reserveID` rejected.
     private(set) var highestIDs: [Identifier: Int32] = [:]
     /// The contexts whose highest schema ID would be lost by compaction, because no retained record contains the ID.
     /// The next write adds a record for each of these contexts.
@@ -74,8 +74,8 @@ public struct SchemaStore: Sendable {
 
     /// Applies a record of the schemas topic.
     ///
-    /// - Throws: If the record is corrupt or gives a known ID another schema. The record is then ignored, except that
-    ///   its ID will not be assigned.
+    /// - Throws: If the record is corrupt, or assigns a different schema to an existing ID. The store then ignores the
+    ///   record, but never assigns the record's ID to a new schema.
     public mutating func replay(_ decoded: ReplayableRecord) throws(RegistryError) {
         if let (id, context) = decoded.salvagedID {
             reserveID(id, in: context)
@@ -127,8 +127,8 @@ public struct SchemaStore: Sendable {
         return true
     }
 
-    /// Applies a record of the highest ID. Compaction retains only the last such record, so the next change must write
-    /// the record again if this record is wrong.
+    /// Applies a record that stores a context's highest schema ID. Compaction retains only the last such record, so if
+    /// the stored ID is wrong, the next change writes a corrected record.
     private mutating func recordHighestID(_ id: Int32, of context: Identifier) throws(RegistryError)
     {
         let isAccepted = id <= 0 || reserveID(id, in: context)

@@ -21,7 +21,7 @@ public struct FencedBatch: Hashable, Sendable {
 /// The last claim in the log is only a hint for the next token, because it may be forged or lost to compaction. If it
 /// is wrong, the broker's responses lead to a usable token after a few claims per producer ID that has been used.
 public struct WriterFence: Sendable {
-    /// The first producer ID. Controllers allocate IDs from 0 upwards and never reach it.
+    /// The first producer ID that writers use. Controllers allocate IDs from 0 upwards and never reach this ID.
     private static let firstProducerID: Int64 = 0x7352 << 48
 
     /// This instance's last claim, or nil if it has none or may have lost it.

@@ -12,7 +12,7 @@ struct AvroCompatibilityChecker {
     private static let comparisonsMax = 2_000_000
     /// The maximum number of pairs of types that one check keeps in memory.
     private static let pairsMax = 500_000
-    /// The maximum number of steps in the path of a finding. Two cycles of types can lead to a pair in a million steps.
+    /// The maximum number of steps in the path of a finding. Recursive types can produce paths of a million steps.
     private static let pathStepsMax = 256
 
     /// The step that leads from a pair of types to a nested pair.
@@ -165,7 +165,7 @@ struct AvroCompatibilityChecker {
         }
     }
 
-    /// Returns a complete value of the writer's schema that contains a value of the first pair of `chain`.
+    /// Returns an example record of the writer's schema, built by nesting `value` in each enclosing type of `chain`.
     private func exampleJSON(along chain: [VisitedTypePair], value: AvroValue?) -> String? {
         guard chain.count <= AvroLimits.valueDepthMax else { return nil }
         var generator = AvroSampleGenerator(types: rules.writer)

@@ -143,7 +143,7 @@ struct AvroJSONDecoder {
 }
 
 extension AvroField {
-    /// Returns the default for a record that lacks this field.
+    /// Returns this field's default value, for a record that lacks the field, and charges its cost to `budget`.
     func takeDefault(from budget: inout AvroValueBudget) throws(PayloadError) -> AvroValue {
         guard let defaultValue else {
             throw PayloadError("The field is missing and has no default.")

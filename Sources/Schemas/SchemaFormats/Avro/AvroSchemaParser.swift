@@ -31,7 +31,6 @@ struct AvroSchemaParser {
         return try parseType(try JSONValue(schemaText: text), namespace: nil)
     }
 
-    /// Throws if the schema has become too large, or if the operation is cancelled.
     private func checkSizeAndCancellation() throws(SchemaError) {
         try SchemaCancellation.throwIfCancelled()
         guard types.count + indexedAliases <= AvroLimits.typesMax else {
@@ -149,7 +148,7 @@ struct AvroSchemaParser {
         let name = try parseName(in: json, namespace: namespace)
         try charge(name: name.fullName)
         if let earlier = definitions[name.fullName] {
-            // Schemas that are generated separately often repeat a shared type.
+            // Allow an identical copy of an imported type, because generated schemas often repeat shared types.
             if types[earlier.id.index].isImported, earlier.json == json { return earlier.id }
             throw SchemaError(
                 "The type \(name.fullName) is defined twice. Define the type once, and then use its name."

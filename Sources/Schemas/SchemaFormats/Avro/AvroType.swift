@@ -62,7 +62,7 @@ public struct AvroType: Sendable {
     /// The positions of a union's named branches, by `BranchKey`.
     var namedBranches: [BranchKey: Int] = [:]
 
-    /// A name other than its full name under which a branch of a reader's union matches a writer's type.
+    /// An alternative name (unqualified or an alias) by which a branch of the reader's union can match a writer's type.
     enum BranchKey: Hashable {
         case unqualified(keyword: String, name: String)
         case alias(keyword: String, name: AvroName)
@@ -123,6 +123,6 @@ public struct AvroField: Sendable {
     var defaultJSON: JSONValue?
     /// The amount that each use of `defaultValue` takes from an `AvroValueBudget`.
     var defaultCost = 0
-    /// The sort order, unless it is `ascending`.
+    /// The field's sort order, or nil for the default order `ascending`.
     var order: String?
 }

@@ -4,7 +4,7 @@ struct AvroValueResolver {
     /// Whether to reject a conversion that the specification allows but that changes the meaning of the value.
     private let rejectsMisreading: Bool
     private var budget: AvroValueBudget
-    /// For each pair of records, the writer's position of each of the reader's fields.
+    /// For each pair of record types, the position in the writer's record of each field of the reader's record.
     private var sources: [AvroTypePair: [Int?]] = [:]
 
     init(_ rules: AvroResolutionRules, inputBytes: Int, rejectsMisreading: Bool) {

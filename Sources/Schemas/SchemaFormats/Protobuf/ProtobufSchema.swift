@@ -19,7 +19,7 @@ public struct ProtobufSchema: ParsedSchema {
     {
         let compiler = ProtobufCompiler()
         for reference in references { try compiler.addReference(reference) }
-        // Clients that build a descriptor pool expect this file name from the registry.
+        // Use the file name `default`, because clients that build a descriptor pool expect this name.
         let name = references.contains { $0.name == "default" } ? "default.proto" : "default"
         (file, descriptor) = try compiler.compile(text, name: name)
         types = compiler.types

@@ -87,8 +87,8 @@ actor BrokerMonitor {
                     && $0.metadataDigest != first.metadataDigest
             }
         }
-        // A topology is reused while the metadata does not change, so the latest health report of the broker that
-        // supplied it still applies.
+        // The console reuses an unchanged topology, so take the metadata age from the latest health report of the
+        // broker that supplied the topology.
         if let source = topology.source {
             let latest = reports.first { $0.brokerID == source.report.brokerID }
             let elapsed = latest == nil ? SystemClock.monotonic() - source.receivedAt : .zero
@@ -116,7 +116,7 @@ actor BrokerMonitor {
         }.map { ($0.key, $1) }
     }
 
-    /// Returns the broker's recent DescribeCluster response within 50 ms, or else waits for a new response.
+    /// Returns the broker's DescribeCluster response. A recent cached response is used if a refresh exceeds 50 ms.
     private static func recentResponse(_ cached: Cached<Result<ClusterDescription, ClientError>>)
         async throws(ClientError) -> ClusterDescription
     {

@@ -12,8 +12,8 @@ actor Cached<Value: Sendable> {
     private var loading: Task<Result<Value, ClientError>, Never>?
     private var generation = 0
 
-    /// Creates a cache. For a value that is older than `maxAge`, `value()` passes the value and its load time to
-    /// `isCurrent`, and reuses the value if the result is true.
+    /// Creates a cache. When the cached value is older than `maxAge`, `value()` calls `isCurrent` with the value and
+    /// its load time, and reuses the value if `isCurrent` returns true.
     init(
         maxAge: Duration, isCurrent: (@Sendable (Value, Instant) async -> Bool)? = nil,
         load: @escaping @Sendable () async throws(ClientError) -> Value
@@ -21,7 +21,7 @@ actor Cached<Value: Sendable> {
         (self.maxAge, self.isCurrent, self.load) = (maxAge, isCurrent, load)
     }
 
-    /// Returns the value, or throws the error, of a load that completed within `maxAge`.
+    /// Returns the value, or throws the error of its load. A result older than `maxAge` is revalidated or reloaded.
     func value() async throws(ClientError) -> Value {
         if let latest, SystemClock.monotonic() - latest.at < maxAge {
             return try latest.result.get()

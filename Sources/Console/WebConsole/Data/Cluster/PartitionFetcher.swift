@@ -67,7 +67,7 @@ struct PartitionFetcher: Sendable {
         async throws(ClientError) -> Timestamp?
     {
         var position = offset
-        // Each round skips the transaction markers in one response.
+        // Fetch up to four times, because a response may contain only transaction markers.
         for _ in 0..<4 {
             let fetched = await fetch([(partition, position)], atMost: 1 << 10)[partition]
             var batches = RecordBatchSequence(try fetched?.get().records ?? .empty)

@@ -40,7 +40,7 @@ struct PartitionValues: Sendable {
         return known.isEmpty ? nil : known.reduce(0) { $0.addingSaturating($1) }
     }
 
-    /// Returns the sum of the increases of a topic's values since `earlier`, or nil if no partition is known in both.
+    /// Returns how much a topic's values have grown in total since `earlier`, or nil if no partition has both values.
     func increase(of topic: Identifier, since earlier: PartitionValues) -> Int64? {
         var sum: Int64?
         for (new, old) in zip(values[topic] ?? [], earlier.values[topic] ?? [])

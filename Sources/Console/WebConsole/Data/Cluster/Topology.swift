@@ -70,7 +70,7 @@ struct Topology: Sendable {
 }
 
 extension Topology {
-    /// Loads the topology with one DescribeCluster and one Metadata request.
+    /// Loads the topology with one DescribeCluster request and one Metadata request.
     static func load(_ admin: Admin) async throws(ClientError) -> Topology {
         let cluster = try await describeCluster(admin)
         try cluster.errorCode.check(cluster.errorMessage)
@@ -203,7 +203,7 @@ extension Topology {
 }
 
 extension Topology.Topic {
-    /// Returns nil for a topic that the broker could not describe completely.
+    /// Converts a topic of a Metadata response. Returns nil if the broker could not describe the topic completely.
     fileprivate init?(_ topic: MetadataResponse.MetadataResponseTopic) {
         let sorted = topic.partitions.sorted { $0.partitionIndex < $1.partitionIndex }
         guard let name = topic.name, topic.errorCode == .none,
@@ -218,7 +218,6 @@ extension Topology.Topic {
             })
     }
 
-    /// The numbers of under-replicated partitions and of partitions without a leader.
     var problemCounts: (underReplicated: Int, offline: Int) {
         (partitions.count(where: \.isUnderReplicated), partitions.count { $0.leader < 0 })
     }

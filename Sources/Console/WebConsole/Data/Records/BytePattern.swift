@@ -21,7 +21,7 @@ struct BytePattern: Sendable {
         return matched == bytes.count
     }
 
-    /// Returns the length of the matched prefix after one more byte.
+    /// Returns the length of the pattern prefix that matches after `byte` has been read.
     private func matchedLength(_ matched: Int, by byte: UInt8) -> Int {
         var length = matched
         while length > 0, bytes[length] != byte { length = borders[length - 1] }

@@ -53,7 +53,7 @@ struct KeyValueDecoder: Sendable {
     /// The function that decodes data with registered schemas, or nil if no registry is configured.
     let schemas: SchemaDecoding?
 
-    /// False if `decode` returns nil for every record.
+    /// True if the query needs this decoder. If false, `decode` would return nil for every record.
     var isNeeded: Bool {
         [query.keyDecoder, query.valueDecoder].contains {
             $0 == .automatic ? schemas != nil || internalTopic != nil : $0 != .raw

@@ -70,7 +70,7 @@ struct FieldFilter: Sendable {
         }
     }
 
-    /// Appends the values at `path`. The path continues in every element of an array, unless it names one element.
+    /// Appends the values at `path`. The search enters every element of an array unless the path gives an index.
     private static func collectFieldValues(
         _ value: JSONValue, at path: ArraySlice<String>, _ hasUnionLabels: Bool,
         into fields: inout [JSONValue]

@@ -28,7 +28,7 @@ struct RecordQuery: Sendable {
     var valueDecoder = DataDecoder.automatic
     /// The maximum number of records to return.
     var limit = 50
-    /// The size in bytes of the returned records at which the read ends. The decoded forms may be twice as large.
+    /// The read ends when the returned records reach this size in bytes. Their decoded forms may be twice as large.
     var returnedBytesMax: Int
     /// The number of decompressed or decoded bytes after which the scan ends.
     var scannedBytesMax = 16 << 20
@@ -92,7 +92,7 @@ struct FoundRecord: Sendable {
     var memorySize: Int { size + MemoryLayout<Self>.stride }
 }
 
-/// The result of one bounded read.
+/// The result of one `RecordQuery`: the matching records, and the cursor at which the next read continues.
 struct RecordPage: Sendable {
     /// The matching records. Each partition's records are in offset order, and the partitions are merged by timestamp.
     var records: [FoundRecord] = []

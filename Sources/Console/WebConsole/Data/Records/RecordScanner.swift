@@ -12,7 +12,7 @@ internal import WireMessages
 
 /// The executor of one `RecordQuery`. Each round of the scan sends one Fetch request to each leader.
 @RecordScanActor final class RecordScanner {
-    /// The number of most recent offsets, summed over all partitions, that a search for the newest matches scans.
+    /// The number of offsets that a search for the newest matches scans, in total over all partitions.
     private static let recentOffsets = 20_000
     private static let warningsMax = 10
     /// The maximum number of headers of a record. A compressed record of 32 KiB can contain 16 million headers, which
@@ -133,7 +133,7 @@ internal import WireMessages
             for (index, position) in zip(requested.indices, saved) { requested[index] = position }
         case .newest:
             let filled = max(1, zip(starts, ends).count { $0 != $1 })
-            // Transaction markers occupy offsets, so the window is larger than the limit.
+            // Read more offsets than the record limit, because transaction markers also occupy offsets.
             let window =
                 query.isSearch
                 ? Self.recentOffsets / filled : min(2 * query.limit, 40 * query.limit / filled)
@@ -231,7 +231,8 @@ internal import WireMessages
                 found.next = record.offset.rawValue.addingSaturating(1)
                 let isEnough =
                     !keepsNewest && page.records.count + found.records.count >= query.limit
-                // Reading the clock costs more than scanning a record, unless the search decodes the record.
+                // Check the time limit only every 64 records unless records are decoded or filtered, because reading
+                // the clock costs more than scanning a record.
                 let readsClock =
                     page.scannedCount % 64 == 0 || (decoder != nil && query.isSearch)
                     || query.filter != nil
@@ -291,7 +292,7 @@ internal import WireMessages
             containsPattern(query.key, record.key, found.decodedKey)
             && containsPattern(query.value, record.value, found.decodedValue)
         guard isMatch, passesFilter(found) else { return nil }
-        // The copy keeps a small match from retaining a large decompressed batch.
+        // Copy the key and the value, so that a small record does not keep a large decompressed batch in memory.
         found.record = Record(
             offset: record.offset, timestamp: record.timestamp, key: record.key?.detached(),
             value: record.value?.detached(), headers: record.headers)
@@ -323,8 +324,8 @@ internal import WireMessages
         return result
     }
 
-    /// Moves matches to the page in timestamp order, and sets each partition's cursor to its first match that did not
-    /// fit.
+    /// Moves matching records to the page in timestamp order. Each partition's cursor is set to the first matching
+    /// record that did not fit in the page.
     private func mergeIntoPage(_ candidates: [PartitionMatches]) {
         var waiting = candidates.filter { !$0.records.isEmpty }
         for found in candidates { page.cursor[found.index] = found.next }

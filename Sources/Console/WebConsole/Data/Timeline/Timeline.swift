@@ -21,7 +21,7 @@ struct Timeline {
 
     /// The newest `limit` events, newest first.
     var newestEvents: [TimelineEvent] {
-        // The sort is stable, so a consequence stays above its cause.
+        // The sort is stable, so events with equal timestamps keep their order: a consequence precedes its cause.
         Array(events.sorted { $0.time > $1.time }.prefix(limit))
     }
 

@@ -1,7 +1,6 @@
 internal import Model
 internal import Telemetry
 
-/// One entry of the console's timeline.
 struct TimelineEvent: Sendable {
     enum Kind: String, Sendable {
         case controller, broker, election, isr, reassignment, topic, rebalance
@@ -15,8 +14,8 @@ struct TimelineEvent: Sendable {
     var time: Timestamp
     let kind: Kind
     let severity: Severity
-    /// The text of the event. For an event about partitions, `summary` puts the partition or the count in front of this
-    /// text.
+    /// The text that describes what happened. For a partition event, `summary` prefixes this text with the partition's
+    /// name or with the number of partitions.
     let action: String
     let cause: String
     var broker: BrokerID?

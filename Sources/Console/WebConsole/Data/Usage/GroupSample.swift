@@ -51,7 +51,7 @@ struct GroupSample: Sendable {
     var lag: Int64?
     /// False if `lag` is unknown, or omits a partition whose end offset is unknown.
     var isLagComplete = false
-    /// The age of the oldest unconsumed record that was looked up, or nil if it is unknown.
+    /// The age in seconds of the oldest unconsumed record among the sampled partitions, or nil if it is unknown.
     var lagSeconds: Double?
 
     /// Loads the offsets, member counts and rebalances of `groups`. A value that cannot be loaded remains unknown.
@@ -87,7 +87,7 @@ struct GroupSample: Sendable {
                 }
             }
         } catch {
-            // The broker is failing. The next sample queries the new coordinators for the remaining groups.
+            // Skip this broker's remaining groups. The next sample queries their new coordinators.
             return samples
         }
         let shareGroups = groups.filter { $0.type == "Share" }

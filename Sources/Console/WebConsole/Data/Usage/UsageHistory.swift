@@ -24,7 +24,7 @@ struct UsageHistory: Sendable {
     /// The limit on the number of topic and group values in all points. Each value takes about 100 bytes.
     static let valuesMax = 60_000
 
-    /// The points, oldest first.
+    /// The data points of the history, oldest first.
     private(set) var points: [Point] = []
 
     mutating func append(_ sample: UsageSample) {

@@ -15,7 +15,7 @@ struct UsageSample: Sendable {
     /// The maximum number of record look-ups for one group in one sample.
     private static let fetchesPerGroup = 8
     private static let lookUpTime = Duration.milliseconds(250)
-    /// The average rate of record look-ups. The offsets of running consumers move, so the cache cannot serve them.
+    /// The limit on the average rate of record look-ups. Active consumers cause a cache miss at each new offset.
     private static let fetchesPerSecond: Int64 = 20
     private static let firstSampleFetches = 100
 
@@ -33,7 +33,7 @@ struct UsageSample: Sendable {
     private(set) var brokerRates: [Int32: Double] = [:]
     /// The recent rebalances of all groups, newest first.
     private(set) var rebalances: [(group: Identifier, rebalance: GroupHistory.Rebalance)] = []
-    /// The index of the group with which the next sample starts its look-ups, so that every group gets a turn.
+    /// The index of the group whose record timestamps the next sample looks up first. The index rotates for fairness.
     private var nextLookUp = 0
 
     static func load(
@@ -124,7 +124,6 @@ struct UsageSample: Sendable {
     }
 }
 
-/// The lag of one group in records.
 struct GroupLag: Sendable {
     /// The lag in each partition whose end offset is known.
     private(set) var byPartition: [TopicPartition: Int64] = [:]

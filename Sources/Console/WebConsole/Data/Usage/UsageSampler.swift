@@ -9,7 +9,7 @@ internal import Platform
 actor UsageSampler {
     private static let intervalMin = Duration.seconds(2)
     private static let intervalPerEntry = Duration.milliseconds(1)
-    /// The minimum interval while no page is open, and the time after which a page counts as closed.
+    /// The minimum sampling interval while no console page is open. A page counts as closed after this idle time.
     private static let idleInterval = Duration.seconds(20)
     /// How long a request waits if no sample exists yet.
     private static let waitMax = Duration.milliseconds(600)

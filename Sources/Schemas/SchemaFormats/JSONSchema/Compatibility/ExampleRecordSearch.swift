@@ -28,7 +28,7 @@ struct ExampleRecordSearch {
         )
     }
 
-    /// Returns an example record, or nil if no candidate is an example or the search reaches its step limit.
+    /// Returns a record that demonstrates the difference, or nil if none is found within the step limit.
     mutating func example(for difference: JSONSchemaDifference) -> JSONValue? {
         do {
             let limits = schemas[difference.reader].keywords
@@ -61,7 +61,7 @@ struct ExampleRecordSearch {
     {
         let id = id ?? SchemaGraph.anything
         if let known = samples[id] {
-            // Each use adds the sample's size to the record that contains it.
+            // Charge for a cached sample too, because each use makes the example record larger.
             try writer.spendSteps((known?.size ?? 0) / 64)
             return known?.value
         }
@@ -182,7 +182,7 @@ struct ExampleRecordSearch {
     )
         throws(PayloadError) -> [JSONValue]
     {
-        // Each of the candidates below has a copy of the required members.
+        // Charge for the required members, because each candidate object below contains a copy of them.
         try writer.spendSteps(object.required.reduce(0) { $0 + 8 + $1.utf8.count / 64 })
         let extra: [Identifier] =
             (0..<min(max(object.minProperties ?? 0, (limits?.object?.maxProperties ?? 0)), 20) + 1)

@@ -35,7 +35,7 @@ struct JSONSchemaDifference {
     }
 }
 
-/// The differences between two facets.
+/// The differences between a `SchemaFacet` of the writer and a `SchemaFacet` of the reader.
 struct FacetDifferences {
     static let countMax = 20
 

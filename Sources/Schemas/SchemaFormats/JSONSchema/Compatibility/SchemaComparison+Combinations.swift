@@ -41,7 +41,7 @@ extension SchemaComparison {
             || old.criterion == .allOf && isNewSingle
         let keyword = new.criterion.rawValue
         if old.criterion != new.criterion, !isExtension {
-            // An `allOf` may become one branch of a `oneOf`.
+            // The change is compatible if one branch of the reader accepts the writer's whole `allOf`.
             for branch in new.branches where old.criterion == .allOf {
                 if try compare(found.writer, branch).isCompatible { return }
             }
@@ -116,7 +116,7 @@ extension SchemaComparison {
     private struct BranchMatching {
         let old: [SchemaFacet]
         let new: [SchemaFacet]
-        /// The index in `old` for each matched index in `new`.
+        /// The matched branches, as a map from an index in `new` to an index in `old`.
         var partners: [Int: Int] = [:]
         var visited: Set<Int> = []
     }

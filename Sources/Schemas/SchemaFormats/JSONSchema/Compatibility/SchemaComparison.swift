@@ -46,7 +46,7 @@ struct SchemaComparison {
             throw PayloadError("The schemas have too many differences.")
         }
         if !found.isCompatible {
-            // The compatible results since `mark` may rest on the assumption that this pair is compatible.
+            // Discard the results cached since `mark`, because they may have assumed that this pair is compatible.
             for stale in compatibleKeys[mark...] { results[stale] = nil }
             compatibleKeys.removeSubrange(mark...)
         }

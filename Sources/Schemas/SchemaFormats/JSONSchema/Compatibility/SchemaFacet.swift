@@ -48,7 +48,6 @@ struct SchemaFacet: Hashable {
     }
 }
 
-/// The role of a schema in a comparison.
 enum SchemaRole {
     case writer, reader
 }
@@ -65,7 +64,7 @@ struct ComparedSchemas {
     /// Returns the facet for a whole subschema, after following references. An absent subschema accepts anything.
     func facet(_ node: NodeID?, _ side: SchemaRole) -> SchemaFacet {
         var node = node ?? SchemaGraph.anything
-        // A longer chain of references counts as a conjunction, whose comparison has a depth limit.
+        // Follow at most 32 references. A longer chain is compared as a conjunction, which has a depth limit.
         for _ in 0..<32 {
             let keywords = self[side].nodes[node].keywords
             let kinds = Self.facetKinds(of: keywords)
@@ -115,7 +114,7 @@ struct ComparedSchemas {
 }
 
 extension SubschemaKeywords {
-    /// The types that the subschema has keywords for.
+    /// The instance types to which the subschema's keywords apply.
     var impliedTypes: [InstanceType] {
         [
             object.map { _ in .object }, array.map { _ in .array }, number.map { _ in .number },

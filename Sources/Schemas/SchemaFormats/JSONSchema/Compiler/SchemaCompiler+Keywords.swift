@@ -51,7 +51,7 @@ extension SchemaCompiler {
             do {
                 try readKeywords(source, for: type, into: &node)
             } catch {
-                // Keywords for another type have no effect. An example is draft 3's `"required": true` on a string.
+                // Ignore an invalid keyword that applies only to another type, such as `"required": true` on a string.
                 let applies =
                     node.types?.contains { $0 == type || ($0 == .integer && type == .number) }
                     != false

@@ -75,7 +75,7 @@ extension SchemaCompiler {
             }
         }
         guard JSONSchemaDraft(uri: addresses[0]) == nil else { return nil }
-        // The address may be the `$id` of a document that has another name.
+        // Compile the remaining documents, because the address may be a document's `$id` rather than its name.
         for name in documents.keys.sorted() {
             let index = try compileDocument(named: name, draft: draft)
             if let found = resourcesByURI[addresses[0]] { return found }

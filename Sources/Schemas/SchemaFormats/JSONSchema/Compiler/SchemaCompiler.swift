@@ -35,7 +35,7 @@ struct SchemaCompiler {
     /// The texts of the references that have not been compiled, by name.
     var documents: [String: String]
     var hasUnevaluatedKeywords = false
-    /// The size in bytes of the values that were compiled because a pointer leads to them. These values may overlap.
+    /// The total size in bytes of the values that were compiled as JSON pointer targets. The values may overlap.
     var pointerTargetsSize = 0
     private(set) var work = 0
     private var size = 0
@@ -68,8 +68,8 @@ struct SchemaCompiler {
     mutating func spendSteps(_ steps: Int) throws(SchemaError) {
         work += steps
         if SchemaCancellation.isCancelled {
-            // Errors in a stored schema's keywords are ignored unless the work limit is exceeded, so exceeding the
-            // limit makes the cancellation propagate.
+            // Mark the work limit as exceeded. Otherwise the compiler would ignore this error, as it ignores other
+            // errors in the keywords of a stored schema.
             work = Self.workMax + 1
             throw SchemaError(SchemaCancellation.message)
         }
@@ -204,13 +204,13 @@ struct SchemaCompiler {
         -> SchemaPattern
     {
         if let pattern = patterns[Identifier(text)] { return pattern }
-        // A short text such as `\p{L}` stands for hundreds of ranges of characters.
+        // The charge is high because a short pattern such as `\p{L}` expands to hundreds of character ranges.
         try spendSteps(4_000 + 20 * min(text.utf8.count, SearchPattern.lengthMax))
         let pattern: SchemaPattern
         do {
             pattern = SchemaPattern(text: text, compiled: try SearchPattern(text))
         } catch {
-            // A pattern can fail at the memory limit, after as much work as the largest valid pattern needs.
+            // Charge for a failed pattern too, because it may have failed only after reaching the memory limit.
             try spendSteps(40_000)
             throw SchemaError(
                 "\(location): \"\(text.prefix(80))\" is not a valid regular expression: \(error)")

@@ -53,13 +53,13 @@ struct ExactNumber: Hashable, Comparable, Sendable {
         guard sign != 0 else { return true }
         guard exponent >= divisor.exponent else { return false }
         let modulus = divisor.digits.reduce(UInt128(0)) { $0 * 10 + UInt128($1) }
-        // Further zeros only add factors of 2 and 5, and the modulus has fewer than 128 of each.
+        // At most 128 trailing zeros matter: each adds a factor 2 and 5, and the modulus has fewer than 128 of each.
         let scaled = digits + repeatElement(0, count: min(exponent - divisor.exponent, 128))
         return scaled.reduce(UInt128(0)) { ($0 * 10 + UInt128($1)) % modulus } == 0
     }
 }
 
-/// The value of a numeric keyword.
+/// The value of a numeric JSON Schema keyword, such as `minimum`.
 struct NumericBound: Sendable {
     let value: ExactNumber
     let written: JSONNumber

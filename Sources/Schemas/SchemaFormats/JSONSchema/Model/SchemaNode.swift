@@ -44,7 +44,7 @@ struct SubschemaKeywords: Sendable {
     var draft = JSONSchemaDraft.draft7
     /// True for the schema `false`.
     var rejectsEverything = false
-    /// True for the stand-in for a meta-schema, which accepts the valid schemas of `draft`.
+    /// True if this node represents a meta-schema, and therefore accepts every valid schema of `draft`.
     var isMetaSchema = false
 
     var types: [InstanceType]?

@@ -33,8 +33,8 @@ struct JSONSchemaValidator {
     /// The resource of each schema that is being evaluated, outermost first.
     private var dynamicScope: [Int] = []
 
-    /// Creates a validator for records. Records may contain long strings, for which RE2 almost always runs an automaton
-    /// with one step per byte.
+    /// Creates a validator for records. The validator charges patterns less than their worst-case cost, because RE2
+    /// almost always matches a long string in one step per byte.
     init(_ graph: SchemaGraph) {
         (self.graph, remainingSteps, patternDiscount) = (graph, 2_000_000, 16)
     }

@@ -95,7 +95,7 @@ struct ProtobufCompatibility {
         _ writer: ProtobufMessage, _ reader: ProtobufMessage, path: String
     ) {
         matchMessagesByName(writer.messages, reader.messages, path: path)
-        // A oneof continues to exist if the reader has its name, or has one of its members in a oneof.
+        // A writer's oneof counts as kept if the reader has a oneof with the same name or with one of its fields.
         let readerOneofs = Set(reader.oneofs.map(\.name)).union(
             writer.oneofs.filter {
                 $0.fields.contains { reader.field(number: $0.number)?.oneof != nil }
@@ -224,7 +224,6 @@ struct ProtobufCompatibility {
 
     // MARK: Reporting
 
-    /// A field of the writer's schema, and its location.
     private struct FieldLocation {
         let message: ProtobufMessage
         let field: ProtobufField

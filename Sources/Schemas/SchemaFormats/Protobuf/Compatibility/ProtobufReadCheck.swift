@@ -32,7 +32,7 @@ struct ProtobufReadCheck {
         }
     }
 
-    /// Returns a form in which equal values of interchangeable types are equal.
+    /// Normalizes a value, so that values of wire-compatible types (such as `string` and `bytes`) can be compared.
     private static func comparableValue(_ value: ProtobufValue) -> ProtobufValue {
         switch value {
         case .bool(let value): .uint(value ? 1 : 0)

@@ -43,13 +43,13 @@ public final class ProtobufMessage: Sendable {
         name = pair.name
         self.fullName = fullName
         self.fields = fields
-        // The synthetic oneofs of proto3's optional fields have no members here, and come after all declared oneofs.
+        // Skip the synthetic oneofs of proto3's optional fields. They have no members here, and always come last.
         oneofs = pair.childElements(8).enumerated().compactMap { index, oneof in
             members[index].map { Oneof(name: oneof.name, options: oneof.options(2), fields: $0) }
         }
         let options = pair.options(7)
         self.options = options
-        // The linked descriptor lacks `map_entry` if the entry has a name that the linker would reject.
+        // Check the fields too, because the linked descriptor lacks `map_entry` if the entry's name is nonstandard.
         let hasEntryFields =
             fields.map(\.number).sorted() == [1, 2] && !fields.contains { $0.label == .repeated }
         isMapEntry =

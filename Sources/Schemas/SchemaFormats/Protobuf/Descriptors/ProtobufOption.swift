@@ -22,7 +22,7 @@ public struct ProtobufOption: Hashable, Sendable {
             }
         }
 
-        /// The elements of a list. Any other value is its only element.
+        /// The elements of a list. A value that is not a list is returned as the only element.
         var elements: [Value] { if case .list(let elements) = self { elements } else { [self] } }
 
         /// Returns all values of the field `name` of a message. The elements of a list count as separate values.

@@ -231,7 +231,6 @@ struct ProtobufPrinter {
         return [open] + indented(separated) + [close]
     }
 
-    /// Adds `prefix` to the first line and `suffix` to the last line.
     private func addingPrefixAndSuffix(_ prefix: String, _ lines: Lines, _ suffix: String) -> Lines
     {
         lines.enumerated().map {

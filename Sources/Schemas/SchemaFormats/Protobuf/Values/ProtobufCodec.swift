@@ -65,7 +65,7 @@ struct ProtobufCodec {
         while let (number, wire) = try reader.read({ try $0.field() }) {
             try budget.spend(1)
             guard let field = message.field(number: number) else { continue }
-            // Removing the value first keeps its storage uniquely referenced.
+            // Remove the value from the dictionary first, so that changing it does not copy its storage.
             var current = fields.removeValue(forKey: number)
             if field.label == .repeated {
                 var list = current?.elements ?? []

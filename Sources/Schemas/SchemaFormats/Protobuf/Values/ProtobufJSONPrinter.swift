@@ -23,7 +23,7 @@ struct ProtobufJSONPrinter {
         try codec.budget.spend(message.fields.count)
         var members: [JSONValue.Member] = []
         for field in message.fields where fields[field.number] != nil || !field.hasPresence {
-            // A member occupies memory even if its name is short.
+            // Charge 32 bytes in addition to the name, because every JSON member has a fixed memory overhead.
             try codec.budget.spend(field.jsonName.utf8.count + 32)
             members.append(
                 .init(
