@@ -2,7 +2,7 @@ package import ConnectAPI
 internal import Platform
 package import Ports
 
-/// The path in a connector's setting `file`, which must lead into a directory that the worker allows.
+/// The path in a connector's `file` setting. The path must be inside a directory that the worker allows.
 package struct ConfinedPath {
     private static let setting = "file.connector.directories"
 
@@ -13,7 +13,7 @@ package struct ConfinedPath {
 
     package init(_ text: String, context: any PluginContext) {
         self.text = text
-        // In Kafka, an operator enables the file connectors by adding their jar to the plug-in path.
+        // Kafka's operators enable the file connectors by adding the jar to `plugin.path`, so that also works here.
         let hasKafkasJar = context.workerProperties["plugin.path"]?.split { $0 == "/" || $0 == "," }
             .contains { $0.hasPrefix("connect-file") }
         let list = context.workerProperties[Self.setting] ?? (hasKafkasJar == true ? "." : "")
@@ -51,7 +51,7 @@ package struct ConfinedPath {
         return path
     }
 
-    /// Checks for existence twice, because another process may remove the file between the checks.
+    /// Returns true for a regular file or a missing file. The second existence check covers a concurrent deletion.
     private func isRegularOrMissing(_ path: String) -> Bool {
         !fileSystem.exists(path) || fileSystem.isRegularFile(path) || !fileSystem.exists(path)
     }

@@ -3,9 +3,9 @@ internal import Model
 
 /// The retry state of a sink task: the backoff after a retriable error, and the records that `put` already processed.
 ///
-/// The worker does not poll during `put`. A slow server could therefore make the consumer exceed `max.poll.interval.ms`
-/// and lose its partitions before any commit, again after each attempt. A `put` that reaches its `deadline` throws
-/// `deadlineReached` instead, and continues after the worker has polled.
+/// The worker does not poll the consumer during `put`. With a slow destination server, every attempt could exceed
+/// `max.poll.interval.ms`, and the consumer would lose its partitions before any commit. To prevent this, a `put` that
+/// reaches its `deadline` throws `deadlineReached`, and continues after the worker has polled.
 package struct PutRetrier {
     /// The error that ends a `put` at its deadline. This error does not count as a failure.
     package static let deadlineReached = ConnectError(
@@ -40,7 +40,7 @@ package struct PutRetrier {
     /// Returns the uptime after which a `put` that starts now must not send another request.
     package func deadline() -> Duration { context.uptime + putTimeMax }
 
-    /// Whether another retriable error leads to a retry.
+    /// True if the retry limit has not been reached, so that the next retriable error will be retried.
     package var canRetry: Bool { failures < retriesMax }
 
     /// Returns the records that no earlier attempt has processed.

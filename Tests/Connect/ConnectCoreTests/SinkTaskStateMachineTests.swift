@@ -18,17 +18,17 @@ private struct SinkScript: Sendable, CustomTestStringConvertible {
 
     let testDescription: String
     var polls: [Poll] = [.records(10..<12)]
-    /// The errors of the first attempts of steps, by the name of the step. A nil element is a successful attempt.
+    /// The errors that successive attempts of each step return, by step name. A nil element is a successful attempt.
     var errors: [String: [ConnectError.Kind?]] = [:]
     /// The offset that `preCommit` returns, or nil for the current offset.
     var safeOffset: Int64?
     var areRecordsSkipped = false
-    /// A request that the task makes in the first call with this name.
+    /// A request, such as a seek, that the task makes during the first step with the given name.
     var request: (step: String, make: @Sendable (inout SinkTaskStateMachine) -> Void)?
     var isPaused = false
-    /// The signals that apply after the first poll that returns records.
+    /// The stop signals that take effect after the first poll that returns records.
     var signals = TaskStopSignals()
-    /// The steps after the first `open`, without iterations, polls, conversions and calls of `put` without records.
+    /// The expected steps after the first `open`. Iterations, polls, conversions and empty `put` calls are omitted.
     let expected: String
 
     static let partition = SinkPartition(topic: "t", partition: 0)
@@ -166,7 +166,7 @@ private let recordScripts = [
 
 private let commitScripts = [
     SinkScript(
-        testDescription: "only the offset that the task declares safe is committed", safeOffset: 11,
+        testDescription: "only the offset that preCommit returns is committed", safeOffset: 11,
         expected:
             "finishRebalance put(10,11) preCommit(12) flushDeadLetters commit(11) close finish"),
     SinkScript(

@@ -5,18 +5,18 @@ import Testing
 
 /// A scripted run of a source task, and the steps that the state machine must take.
 ///
-/// The task's only poll that succeeds returns records with the offsets 1 to 3. The herder then requests a stop.
+/// The task has one successful poll, which returns records with the offsets 1 to 3. The herder then requests a stop.
 private struct SourceScript: Sendable, CustomTestStringConvertible {
     let testDescription: String
     var boundary: TransactionBoundary?
-    /// The errors of the first attempts of steps, by the name of the step.
+    /// The errors that successive attempts of each step return, by step name.
     var errors: [String: [ConnectError.Kind]] = [:]
-    /// The boundaries that the task requests in its first poll.
+    /// The transaction boundaries that the task requests in its first poll.
     var requestedBoundaries: [(index: Int?, commits: Bool)] = []
     var recordsPerConversion = 3
     var areRecordsFiltered = false
     var isCommitRequested = false
-    /// The step after which `signals` apply.
+    /// The name of the step after which the stop signals in `signals` take effect.
     var signalsAfter = "poll"
     var signals = TaskStopSignals(isStopRequested: true)
     /// The steps after the start, without `beginIteration`, `confirmRecords` and `collectCommittableOffsets`.

@@ -8,7 +8,7 @@ import Testing
 struct WorkerDecisionTests {
     private let template = WorkerAssignment(leader: "l", leaderURL: "u", configOffset: 0)
 
-    /// Runs one rebalance over the wire formats, and applies the assignments to the members.
+    /// Runs one rebalance with encoded and decoded messages, and applies the assignments to the members.
     private func rebalance(
         _ assignor: inout CooperativeAssignor, _ jobs: [Job], _ members: inout [WorkerMetadata],
         at now: Instant = .zero

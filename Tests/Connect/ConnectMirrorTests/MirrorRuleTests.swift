@@ -8,7 +8,7 @@ struct MirrorRuleTests {
     @Test func `a replication policy classifies a topic by the aliases and suffix in its name`() {
         let (standard, identity) = (ReplicationPolicy(), ReplicationPolicy(keepsNames: true))
         let custom = ReplicationPolicy(separator: "__", internalSeparator: "__")
-        // The flow is A->B. The flags are: a cycle, a heartbeat topic, an internal topic.
+        // The flow is A->B. The flags state whether the topic forms a cycle, is a heartbeat topic, and is internal.
         let cases: [(ReplicationPolicy, topic: String, remote: String, flags: [Bool])] = [
             (standard, "orders", "A.orders", [false, false, false]),
             (standard, "C.B.orders", "A.C.B.orders", [true, false, false]),
@@ -33,7 +33,7 @@ struct MirrorRuleTests {
     }
 
     @Test(arguments: 0..<3 as Range<UInt64>)
-    func `a translated offset skips no record despite gaps, restarts and lost syncs`(seed: UInt64) {
+    func `offset translation skips no record despite gaps, restarts and lost syncs`(seed: UInt64) {
         var random = PRNG(seed: seed)
         var (selector, history) = (OffsetSyncSelector(), OffsetSyncHistory())
         let source = (0..<1_500 as Range<Int64>).filter { _ in random.next() % 10 != 0 }

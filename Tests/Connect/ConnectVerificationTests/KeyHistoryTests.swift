@@ -37,7 +37,7 @@ struct KeyHistoryTests {
     }
 
     @Test(arguments: [CopyDirection.tableToTopic, .topicToTable])
-    func `a row agrees with the topic only if it equals a state of its key within the window`(
+    func `a table row matches only if the topic had the same value during the table scan`(
         direction: CopyDirection
     ) {
         let cases: [(row: String, records: String, expected: KeyHistory.Verdict)] = [
@@ -57,7 +57,7 @@ struct KeyHistoryTests {
         }
     }
 
-    @Test func `a column that a record lacks is NULL for a source and unchanged for a sink`() {
+    @Test func `a missing field is compared as NULL for a source and as unchanged for a sink`() {
         let differs = KeyHistory.Verdict.different(columns: [1])
         let cases:
             [(row: String, records: String, source: KeyHistory.Verdict, sink: KeyHistory.Verdict)] =

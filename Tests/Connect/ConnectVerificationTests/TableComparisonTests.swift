@@ -10,7 +10,7 @@ struct TableComparisonTests {
         DigestedRow(key: RowKey(.int64(id)), columns: [("version", ValueDigest(.int64(version)))])
     }
 
-    /// Compares 3,000 keys. By the last digit of its key, a row is missing (1), deleted (2) or outdated (3).
+    /// Compares 3,000 keys. A row is missing if its key ends in 1, deleted if it ends in 2, and outdated for 3.
     private func compareFaultyCopy(
         limits: ComparisonLimits, makeFile: @escaping TemporaryFileFactory
     ) throws -> (result: TableResult, partCount: Int) {
@@ -68,7 +68,7 @@ struct TableComparisonTests {
         #expect(error?.description.contains("TMPDIR") == true)
     }
 
-    @Test func `a table is not equal if two rows share a key or if a record was skipped`() throws {
+    @Test func `verification does not pass if rows share a key or a record was skipped`() throws {
         let comparison = TableComparison(.topicToTable) {
             try MemoryFileSystem().open("/rows", .create)
         }

@@ -5,7 +5,7 @@
 public protocol Connector: AnyObject, SendableMetatype {
     /// The connector's name and settings.
     static var descriptor: PluginDescriptor { get }
-    /// The `task.class` that the worker adds to the task configurations, so that a Java worker can take the tasks over.
+    /// The task's Java class name. The worker stores the name as `task.class`, so that a Java worker can run the tasks.
     static var taskClassName: String { get }
 
     /// Stores the configuration. The initializer must not perform I/O.
@@ -51,8 +51,8 @@ public struct PluginDescriptor: Sendable {
     /// One sentence that describes the plug-in.
     public var summary: String
     public var config: ConfigDefinition
-    /// The declaration from which the worker warns of settings that have no effect. If it is nil, the plug-in may read
-    /// any setting, and the worker does not warn.
+    /// The declaration of the settings that the plug-in reads. The worker warns about all other settings. If the
+    /// declaration is nil, the plug-in may read any setting, and the worker does not warn.
     public var usage: SettingUsage?
 
     public init(

@@ -1,19 +1,19 @@
-/// A declaration of the settings that affect a plug-in, from which the worker derives warnings about all other settings
+/// A declaration of the settings that a plug-in reads. The worker warns that all other settings have no effect
 /// (decision 0188). A name that ends with a dot stands for all names with that prefix.
 public struct SettingUsage: Sendable {
     /// A condition under which some settings have no effect.
     public struct Rule: Sendable {
         let names: [String]
         let reason: String
-        /// True if the plug-in lacks the settings. A prefix in such a rule omits the settings that the plug-in reads.
+        /// True if the settings are not implemented. A prefix then does not match settings that the plug-in reads.
         var isUnsupported = false
-        /// The value that requests the behaviour that the plug-in has anyway.
+        /// The value that causes no warning, because the plug-in always behaves as this value requests.
         var harmlessValue: String?
         let applies: @Sendable (Config) -> Bool
 
         /// Returns a rule for settings that have no effect unless `isMet` returns true.
         ///
-        /// - Parameter condition: The words that complete "It applies only if".
+        /// - Parameter condition: The end of the warning's sentence "It applies only if ...".
         public static func requires(
             _ names: String..., if condition: String, _ isMet: @escaping @Sendable (Config) -> Bool
         ) -> Rule {
@@ -35,14 +35,14 @@ public struct SettingUsage: Sendable {
     /// The settings that the plug-in reads although its `ConfigDefinition` does not list them.
     public var unlisted: [String]
     public var rules: [Rule]
-    /// Returns further settings that the plug-in reads, and whose names depend on the values of other settings.
+    /// A function that returns the names of further settings that the plug-in reads, given the configured values.
     public var derivedNames: @Sendable ([String: String]) -> [String] = { _ in [] }
 
     public init(unlisted: [String] = [], rules: [Rule] = []) {
         (self.unlisted, self.rules) = (unlisted, rules)
     }
 
-    /// Returns true if `name` is one of `patterns`, or starts with a pattern that ends with a dot.
+    /// Returns true if `name` equals a pattern, or if `name` starts with a pattern that ends with a dot.
     package static func matches(_ name: String, _ patterns: [String]) -> Bool {
         patterns.contains { $0.hasSuffix(".") ? name.hasPrefix($0) : name == $0 }
     }

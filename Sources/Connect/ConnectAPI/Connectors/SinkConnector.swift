@@ -60,7 +60,7 @@ public protocol SinkTaskContext: TaskContext {
     /// logging is configured (KIP-610).
     var errantRecordReporter: (any ErrantRecordReporter)? { get }
 
-    /// Returns the offset after the last record that a partition has now. The call blocks until a broker responds.
+    /// Returns the partition's current end offset. The call blocks until a broker responds.
     func endOffset(of partition: SinkPartition) throws(ConnectError) -> Int64
 
     /// Moves the consumer to these offsets. A sink that stores offsets with its data calls this method in `open`.

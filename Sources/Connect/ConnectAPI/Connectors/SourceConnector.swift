@@ -4,9 +4,9 @@ public protocol SourceConnector: Connector {
     static func makeTask(config: Config, context: any SourceTaskContext) throws(ConnectError)
         -> any SourceTask
 
-    /// Whether tasks resume exactly after a stored offset, which `exactly.once.support=required` needs (KIP-618).
+    /// True if tasks resume exactly after a stored offset. `exactly.once.support=required` requires this (KIP-618).
     var supportsExactlyOnce: Bool { get }
-    /// Whether tasks use `SourceTaskContext.transactions`, which `transaction.boundary=connector` needs.
+    /// True if tasks end their own transactions, which the setting `transaction.boundary=connector` requires.
     var canDefineTransactionBoundaries: Bool { get }
 
     /// Checks the offsets that a user is about to store for a stopped connector (KIP-875). A nil offset is a reset.

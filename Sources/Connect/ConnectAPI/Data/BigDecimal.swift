@@ -3,8 +3,8 @@
 /// As in Java, 1.0 and 1.00 are different values. Numbers of up to 18 digits need no allocation. The type converts
 /// between representations and has no arithmetic.
 public struct BigDecimal: Hashable, Sendable {
-    /// The limit on the digit count and on the magnitude of the scale. It exceeds the range of PostgreSQL's `numeric`,
-    /// and it bounds the quadratic running time of conversions.
+    /// The maximum number of digits, and the maximum magnitude of the scale. The limit is large enough for PostgreSQL's
+    /// `numeric` type, and it bounds the quadratic running time of conversions.
     public static let digitsMax = 150_000
 
     private enum Unscaled: Hashable {

@@ -16,7 +16,6 @@ struct BigUnsignedInteger: Hashable, Sendable {
         trim()
     }
 
-    /// Parses ASCII decimal digits.
     init(digits: some Collection<UInt8>) {
         var (chunk, factor): (UInt32, UInt32) = (0, 1)
         for digit in digits {
@@ -28,10 +27,9 @@ struct BigUnsignedInteger: Hashable, Sendable {
         multiply(by: factor, adding: chunk)
     }
 
-    /// The least significant 64 bits.
     var low64: UInt64 { limbs.prefix(2).reversed().reduce(0) { $0 << 32 | UInt64($1) } }
 
-    /// The bytes, most significant first, padded to whole limbs.
+    /// The big-endian bytes of the number. Leading zeros pad the length to a multiple of four.
     var bigEndian: [UInt8] {
         limbs.reversed().flatMap { limb in
             [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: limb >> $0) }

@@ -159,16 +159,16 @@ public struct Field: Hashable, Sendable {
 
 /// One of Kafka's four logical types. Other named schemas, such as Debezium's, use values of their physical type.
 public enum LogicalType: Hashable, Sendable {
-    /// `Value.decimal`, encoded as bytes.
+    /// A decimal number. Its values are `Value.decimal`, and its physical type is bytes.
     case decimal(scale: Int32)
-    /// `Value.date`, encoded as int32.
+    /// A calendar date. Its values are `Value.date`, and its physical type is int32.
     case date
-    /// `Value.time`, encoded as int32.
+    /// A time of day. Its values are `Value.time`, and its physical type is int32.
     case time
-    /// `Value.timestamp`, encoded as int64.
+    /// A point in time. Its values are `Value.timestamp`, and its physical type is int64.
     case timestamp
 
-    /// The name of the schemas of this type.
+    /// The schema name that identifies this logical type, such as `org.apache.kafka.connect.data.Date`.
     public var schemaName: String {
         switch self {
         case .decimal: "org.apache.kafka.connect.data.Decimal"
@@ -178,7 +178,7 @@ public enum LogicalType: Hashable, Sendable {
         }
     }
 
-    /// The physical type.
+    /// The physical type in which values of this logical type are encoded.
     public var kind: Schema.Kind {
         switch self {
         case .decimal: .bytes

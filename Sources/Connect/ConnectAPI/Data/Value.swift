@@ -11,7 +11,7 @@ public enum Value: Hashable, Sendable {
     case string(String)
     case bytes([UInt8])
     case array([Value])
-    /// The entries in insertion order, with distinct keys. A JSON object without a schema is a map with string keys.
+    /// A map, as entries with distinct keys in insertion order. A schemaless JSON object is a map with string keys.
     case map([MapEntry])
     case `struct`(Struct)
     case decimal(BigDecimal)
@@ -46,7 +46,7 @@ public enum Value: Hashable, Sendable {
         }
     }
 
-    /// The physical type, or nil for null.
+    /// The physical type of the value, or nil if the value is null.
     public var kind: Schema.Kind? {
         switch self {
         case .null: nil
@@ -131,7 +131,7 @@ public struct Struct: Hashable, Sendable {
         self.init(schema, values: Array(repeating: .null, count: schema.fields.count))
     }
 
-    /// The value of a field without its default, or nil if the schema has no such field.
+    /// Returns a field's value without applying the field's default, or nil if the schema has no such field.
     public subscript(name: String) -> Value? { schema.field(name).map { values[$0.index] } }
 
     /// Returns the value of one of the schema's fields, or the field's default if the value is null.

@@ -20,9 +20,9 @@ public struct ConnectError: Error, Hashable, Sendable, CustomStringConvertible {
     }
 
     public var kind: Kind
-    /// What happened and why, as complete sentences.
+    /// The description of what happened and why, written as complete sentences.
     public var message: String
-    /// What the operator should do, as a complete sentence.
+    /// The action that the operator should take, written as a complete sentence.
     public var remedy: String?
 
     public init(_ kind: Kind, _ message: String, remedy: String? = nil) {

@@ -32,7 +32,7 @@ public enum GroupProtocol: String, CaseIterable, Sendable {
 
 /// The assignment that the leader sends to one worker (KIP-415). It corresponds to Kafka's `ExtendedAssignment`.
 public struct WorkerAssignment: Hashable, Sendable {
-    /// True if a member had read the config topic further than the leader could. All workers must then rejoin.
+    /// True if a member has read more of the config topic than the leader has. All workers must then rejoin.
     public var hasConfigMismatch = false
     /// The leader's member ID.
     public var leader: String

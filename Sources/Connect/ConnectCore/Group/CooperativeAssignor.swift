@@ -8,7 +8,7 @@ public import Model
 public struct CooperativeAssignor: Sendable {
     /// How long the connectors and tasks of a lost worker stay unassigned, in case that worker returns.
     private let lostWorkerDelay: Duration
-    /// The URL of each job's worker after the last assignment that this worker computed.
+    /// The URL of the worker that owned each job in the last assignment that this assignor computed.
     private var previousOwners: [Job: String] = [:]
     private var delayEndsAt: Instant?
 
@@ -54,7 +54,7 @@ public struct CooperativeAssignor: Sendable {
         return results
     }
 
-    /// Removes the jobs that wait for a lost worker from `free`, and returns them with that worker's URL.
+    /// Removes the jobs that are reserved for a lost worker from `free`, and returns each job with that worker's URL.
     private mutating func holdBackLostJobs(
         _ free: inout [Job], _ members: [WorkerMetadata], now: Instant
     ) -> [Job: String] {
@@ -67,8 +67,8 @@ public struct CooperativeAssignor: Sendable {
         return lost
     }
 
-    /// Assigns the free jobs of one kind to the least loaded members. The method then revokes jobs until the loads will
-    /// differ by at most one after the next rebalance.
+    /// Assigns the unassigned connectors or tasks (see `isTask`) to the least loaded members. If `rebalances` is true,
+    /// the method then revokes jobs so that the members' loads will differ by at most one after the next rebalance.
     private static func distributeJobs(
         _ free: [Job], isTask: Bool, _ kept: inout [[Job]], _ results: inout [WorkerAssignment],
         rebalances: Bool

@@ -10,13 +10,13 @@ public struct WorkerMembership: Sendable {
     public struct Configuration: Hashable, Sendable {
         /// The URL at which other workers reach this worker.
         public var url: String
-        /// [`session.timeout.ms`]
+        /// The time without a heartbeat after which the coordinator removes the worker. [`session.timeout.ms`]
         public var sessionTimeout = Duration.seconds(10)
-        /// [`heartbeat.interval.ms`]
+        /// The interval between the worker's heartbeats to the coordinator. [`heartbeat.interval.ms`]
         public var heartbeatInterval = Duration.seconds(3)
-        /// [`rebalance.timeout.ms`]
+        /// How long the coordinator waits for the worker to rejoin during a rebalance. [`rebalance.timeout.ms`]
         public var rebalanceTimeout = Duration.seconds(60)
-        /// [`scheduled.rebalance.max.delay.ms`]
+        /// How long a lost worker's connectors and tasks stay unassigned. [`scheduled.rebalance.max.delay.ms`]
         public var lostWorkerDelay = Duration.zero
         /// The newest protocol that the worker offers. [`connect.protocol`]
         public var groupProtocol = GroupProtocol.sessioned
@@ -168,7 +168,7 @@ public struct WorkerMembership: Sendable {
 
     // MARK: Decisions
 
-    /// Returns the effects that are due.
+    /// Advances the state machine to the time `now`, and returns the effects that the driver must perform.
     ///
     /// - Parameter hasReleasedJobs: Whether all jobs that are not in `jobs` have stopped. The worker rejoins only after
     ///   they have stopped, because the next rebalance gives these jobs to other workers.

@@ -31,11 +31,10 @@ public struct ConnectorAndTaskSupervisor: Sendable {
 
     private struct SupervisedJob {
         var phase = Phase.idle
-        /// The `ConnectorOrTaskSpec.version` of the last run.
+        /// The settings version (`ConnectorOrTaskSpec.version`) with which the connector or task was last started.
         var version: Int64?
-        /// Whether a pause was requested.
         var isPaused = false
-        /// The state that the run has confirmed, or nil while it is starting.
+        /// The state that the connector or task has confirmed, or nil while it is starting.
         var runState: ConnectorOrTaskStatus.State?
         var isRestartRequested = false
         var failures = 0
@@ -69,7 +68,7 @@ public struct ConnectorAndTaskSupervisor: Sendable {
 
     // MARK: Events
 
-    /// Records that a run has started, paused or resumed.
+    /// Records that a connector or task has started, paused or resumed.
     public mutating func stateChanged(_ run: RunID, isPaused: Bool) {
         if isActive(run) { entries[run.job]?.runState = isPaused ? .paused : .running }
     }
@@ -82,7 +81,7 @@ public struct ConnectorAndTaskSupervisor: Sendable {
         entries[Job(connector)]?.publishAt = succeeded ? now : now + Self.publishBackoff
     }
 
-    /// Records the end of a run. A run that ends without a failure, and was not stopped, starts again at once.
+    /// Records that a connector or task has ended. If it neither failed nor was stopped, it restarts immediately.
     public mutating func ended(_ run: RunID, _ failure: ConnectorOrTaskFailure?, now: Instant) {
         guard var entry = entries[run.job] else { return }
         switch entry.phase {
@@ -209,8 +208,8 @@ public struct ConnectorAndTaskSupervisor: Sendable {
         effects.append(.report(job, state, trace: trace))
     }
 
-    /// Sends a connector's task configurations to the leader if they have changed. A change of only the connector's
-    /// settings also requires this, because tasks take their converters and transforms from those settings.
+    /// Sends a connector's task configurations to the leader if they have changed. They are also sent if only the
+    /// connector's settings have changed, because tasks take their converters and transforms from those settings.
     private mutating func publishTasks(
         _ entry: inout SupervisedJob, _ name: String, _ connector: ClusterConfigState.Connector,
         _ target: TargetState, now: Instant

@@ -24,7 +24,7 @@ public struct ClusterConfigState: Sendable {
     /// The task count of each connector's last fencing record. The count is kept after a connector is deleted, because
     /// the connector's tasks may still be running.
     public private(set) var fencedTaskCounts: [String: Int] = [:]
-    /// A target state may precede its connector in the topic (KIP-980).
+    /// The target state of each connector. A target state may be written before its connector exists (KIP-980).
     private var targetStates: [String: TargetState] = [:]
     private var uncommittedTasks: [String: [Int: JobSettings]] = [:]
 

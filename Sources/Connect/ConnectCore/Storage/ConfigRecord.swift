@@ -43,7 +43,7 @@ public enum ConfigRecord: Hashable, Sendable {
         case .commit(let name, let count):
             return ("commit-\(name)", JSONValue(fields: ["tasks": .integer(count)]))
         case .targetState(let name, let state):
-            // Workers before Kafka 3.5 read only `state`, and do not know STOPPED.
+            // Workers older than Kafka 3.5 read only the field `state` and do not support STOPPED, so they get PAUSED.
             let value = state.map {
                 JSONValue(fields: [
                     "state": .string($0 == .stopped ? "PAUSED" : $0.rawValue),

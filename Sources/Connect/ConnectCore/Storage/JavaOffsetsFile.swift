@@ -2,8 +2,8 @@ public import Bytes
 
 /// The format of a standalone worker's offsets file: a `HashMap<byte[], byte[]>` in Java's object serialization.
 ///
-/// The decoder accepts only a stream that contains exactly such a map, so it never interprets a class that the file
-/// names.
+/// The decoder accepts only a stream that contains exactly such a map. It never loads or instantiates a class that is
+/// named in the file.
 public enum JavaOffsetsFile {
     private static let mapHeader: [UInt8] =
         [0xAC, 0xED, 0, 5, 0x73, 0x72] + javaString("java.util.HashMap")

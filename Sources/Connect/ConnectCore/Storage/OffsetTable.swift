@@ -4,8 +4,8 @@ internal import TextFormats
 
 /// The source offsets of all connectors, built from the records of an offsets topic or file.
 ///
-/// A Java worker looks up a partition by the bytes of its key, whose member order depends on the connector's map type.
-/// This table compares parsed keys, and writes updates under the same key bytes that it has read.
+/// A Java worker looks up a source partition by the exact bytes of its JSON key, and the order of the JSON members
+/// varies between connectors. This table compares parsed keys, and writes updates under the key bytes that it has read.
 public struct OffsetTable: Sendable {
     private struct StoredOffset {
         var keys: [SharedBytes] = []
@@ -51,8 +51,8 @@ public struct OffsetTable: Sendable {
         return entries.sorted { $0.key.array.lexicographicallyPrecedes($1.key.array) }
     }
 
-    /// Encodes a key with its members in the iteration order of a small `java.util.HashMap`, which most Java connectors
-    /// use, so that a Java worker can take the offset over.
+    /// Encodes an offset key so that a Java worker can find the offset. The JSON members are in the iteration order of
+    /// a small `java.util.HashMap`, because most Java connectors use that class for their source partitions.
     private static func encodeKey(_ connector: String, _ partition: SourcePartition)
         throws(ConnectError) -> SharedBytes
     {

@@ -7,7 +7,7 @@ public import Model
 public struct SessionKey: Hashable, Sendable {
     public static let signatureHeader = "X-Connect-Authorization"
     public static let algorithmHeader = "X-Connect-Request-Signature-Algorithm"
-    /// Java's name of the only algorithm that Martlet signs and verifies with.
+    /// The Java name of the signature algorithm. Martlet supports no other algorithm.
     public static let signatureAlgorithm = "HmacSHA256"
 
     let secret: SharedBytes

@@ -3,8 +3,8 @@ public import ConnectAPI
 public import Model
 package import TextFormats
 
-/// The details of a running task that Kafka's status lacks. Kafka's workers ignore these additional fields in the
-/// status topic.
+/// The additional status fields of a running task, which Kafka Connect does not have. Kafka's workers ignore these
+/// fields when they read the status topic.
 public struct TaskActivity: Hashable, Sendable {
     /// The progress of a long operation, such as a snapshot.
     public var progress: TaskProgress?

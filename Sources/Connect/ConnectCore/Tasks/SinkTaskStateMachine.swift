@@ -6,13 +6,13 @@ public import Model
 /// retry, rewind and commit, and how to release partitions.
 ///
 /// The driver calls `nextStep`, performs the step, and calls `stepEnded`, until the step is `finish`. An offset is
-/// committed only after the task has declared it safe, and after the dead-letter topic has all earlier skipped records.
+/// committed only after `preCommit` has returned it and all earlier skipped records are in the dead-letter topic.
 public struct SinkTaskStateMachine: Sendable {
     /// The offset of the next record to consume, by partition.
     public typealias Offsets = [SinkPartition: Int64]
 
     public enum Step: Hashable, Sendable {
-        /// Calls `iterationBegan`.
+        /// Starts an iteration of the task's loop. The driver must call `iterationBegan`.
         case beginIteration
         /// Polls the consumer, and passes the result to `fetched` or `rebalanced`. If `takesRecords` is false, the poll
         /// only keeps the consumer in its group.
@@ -30,7 +30,7 @@ public struct SinkTaskStateMachine: Sendable {
         case put([SinkRecord])
         /// Calls the task's `preCommit`, and passes the result to `preCommitted`.
         case preCommit(Offsets)
-        /// Waits until the dead-letter topic has all skipped records. A timeout is a retriable error.
+        /// Waits until all skipped records have been written to the dead-letter topic. A timeout is a retriable error.
         case flushDeadLetters
         /// Commits offsets to the consumer group. The driver logs a failure, and the step itself succeeds.
         case commit(Offsets, waitsForResponse: Bool)
@@ -53,7 +53,6 @@ public struct SinkTaskStateMachine: Sendable {
         case releaseAllPartitions
     }
 
-    /// The position of the task in one partition.
     private struct PartitionPosition {
         /// The offset after the last record that the task has accepted or that was skipped.
         var consumed: Int64
@@ -81,7 +80,7 @@ public struct SinkTaskStateMachine: Sendable {
     private var fetchedRecords: ArraySlice<ConsumerRecord> = []
     /// The converted records of `batch`, which the task has not accepted yet.
     private var convertedRecords: [SinkRecord] = []
-    /// The offsets of the commit in progress, which the task has declared safe.
+    /// The offsets that the task's `preCommit` has returned for the commit that is in progress.
     private var safeOffsets: Offsets = [:]
     /// True if a poll for records has ended. The task then receives a `put`, even if the poll returned no records.
     private var isPutDue = false
@@ -96,7 +95,7 @@ public struct SinkTaskStateMachine: Sendable {
         (self.batchSize, self.commitInterval, lastCommit) = (batchSize, commitInterval, now)
     }
 
-    /// The number of offsets that the task has consumed but not declared safe.
+    /// The number of offsets that the task has consumed but has not yet returned from `preCommit` as safe to commit.
     public var uncommittedCount: Int64 {
         positions.values.reduce(0) { $0 &+ ($1.consumed &- $1.safe) }
     }
@@ -235,7 +234,7 @@ public struct SinkTaskStateMachine: Sendable {
         }
     }
 
-    /// The consumer is also polled while records are pending or the task is paused, so that it stays in its group.
+    /// Schedules a poll or a `put`. The consumer is polled even while the task is paused, to keep it in its group.
     private mutating func pollOrPut(isPaused: Bool, now: Instant) {
         let mayPut = !isPaused && now >= retryAt
         let hasRecords = !fetchedRecords.isEmpty || !batch.isEmpty
@@ -255,7 +254,6 @@ public struct SinkTaskStateMachine: Sendable {
         doNext([.convert(batch)])
     }
 
-    /// Performs the seeks and pauses that the task has requested.
     private mutating func applyTaskRequests() {
         var seeks = exchange(&requestedSeeks, with: [:]).filter {
             $0.value >= 0 && assignment.contains($0.key)
@@ -293,7 +291,7 @@ public struct SinkTaskStateMachine: Sendable {
         agenda.first { if case .step(.close) = $0 { true } else { false } }
     }
 
-    /// Replaces the agenda with the final commit. Partitions whose commit has just failed are closed without a retry.
+    /// Replaces the pending work with the final commit. Partitions whose commit just failed are closed without a retry.
     private mutating func shutDown(_ error: ConnectError?) {
         isShuttingDown = true
         agenda = (pendingClose.map { [$0] } ?? []) + [.releaseAllPartitions, .step(.finish(error))]

@@ -23,9 +23,9 @@ public struct SourceTaskStateMachine: Sendable {
         case checkTaskIsCurrent
         /// Reads the stored offsets and creates the connector's task.
         case startTask
-        /// Calls `iterationBegan`.
+        /// Starts an iteration of the task's loop. The driver must call `iterationBegan`.
         case beginIteration
-        /// Polls the task and calls `polled`. The driver skips the poll if the producer stays full for about a second.
+        /// Polls the task and calls `polled`. The poll is skipped if the producer's buffer stays full for a second.
         case poll
         /// Calls the task's `keepAlive`, and waits for at most this long for the task to be resumed or stopped.
         case waitWhilePaused(Duration)
@@ -33,7 +33,7 @@ public struct SourceTaskStateMachine: Sendable {
         case sleep(Duration)
         /// Transforms and serializes at least one of these records, starting with the first, and calls `converted`.
         case convert(ArraySlice<SourceRecord>)
-        /// Passes the converted records to the producer, with the offsets that they make committable.
+        /// Passes the converted records to the producer. The offsets become committable when Kafka has the records.
         case submit(Offsets)
         /// Waits until the producer can accept more records, or until a stop is requested.
         case waitForCapacity
@@ -46,7 +46,7 @@ public struct SourceTaskStateMachine: Sendable {
         /// Passes durably stored offsets to the task's `commit`.
         case confirmOffsets(Offsets)
         case beginTransaction
-        /// Passes the records that store these offsets to the transactional producer.
+        /// Writes the source offsets to the offsets topic as part of the open transaction.
         case submitOffsets(Offsets)
         /// Waits until Kafka has acknowledged all submitted records, or fails when the task is abandoned.
         case flush
@@ -84,9 +84,9 @@ public struct SourceTaskStateMachine: Sendable {
     private var currentStep = Step.beginIteration
     private var currentStepStart = Instant.zero
     private var hasStarted = false
-    /// The number of consecutive failures of fencing or of `poll`.
+    /// The number of consecutive failed attempts to fence earlier tasks or to poll the task.
     private var failures = 0
-    /// The boundaries that the task has requested during the current poll.
+    /// The transaction boundaries that the task has requested during the current poll.
     private var requestedBoundaries: [(index: Int?, commits: Bool)] = []
     /// The offsets of the open transaction, or the committable offsets that are not stored yet.
     private var unstoredOffsets: Offsets = [:]
@@ -173,7 +173,7 @@ public struct SourceTaskStateMachine: Sendable {
     }
 
     private mutating func stepFailed(_ error: ConnectError) {
-        // The requested boundaries refer to records that the failed poll has not returned.
+        // Discard the requested transaction boundaries, because they refer to records of a poll that has failed.
         requestedBoundaries = []
         let isInterruption = error.kind == .interrupted
         switch currentStep {
@@ -223,7 +223,7 @@ public struct SourceTaskStateMachine: Sendable {
         }
     }
 
-    /// A task that is stopping still sends the rest of its poll, because the poll's offset may be on the last record.
+    /// Schedules the sending of records. A stopping task still sends them, because the last record may hold the offset.
     private mutating func scheduleSend(
         _ records: ArraySlice<SourceRecord>, _ signals: TaskStopSignals
     ) {

@@ -7,7 +7,7 @@ public import ConnectAPI
 /// batches. Records are identified by tokens, which count up from zero in the order of submission.
 public struct SubmittedBatches: Sendable {
     private struct Batch {
-        /// The exclusive upper bound of the tokens of the batch's records.
+        /// The token that follows the token of the batch's last record.
         let end: UInt64
         var unacknowledged: Int
         var offsets: [SourcePartition: SourceOffset]
@@ -15,7 +15,7 @@ public struct SubmittedBatches: Sendable {
 
     private var batches: ArraySlice<Batch> = []
     private var committable: [SourcePartition: SourceOffset] = [:]
-    /// The token of the next record.
+    /// The token (sequence number) that the next submitted record will receive.
     public private(set) var nextToken: UInt64 = 0
 
     public init() {}

@@ -11,9 +11,9 @@ final class MirrorCheckpointConnector: SourceConnector {
         summary: "Translates the offsets of consumer groups to the mirrored topics.",
         config: MirrorSetting.checkpoint, usage: ClusterClientSettings.usage)
 
-    /// The task setting that lists the task's groups.
+    /// The name of the task setting that lists the consumer groups that are assigned to the task.
     private static let groupsSetting = "task.assigned.groups"
-    /// The task setting with Base64 group IDs, for IDs that contain a comma, white space or a config provider variable.
+    /// The task setting that lists Base64-encoded group IDs. It holds the IDs that contain a comma, white space or `$`.
     private static let encodedGroupsSetting = "task.assigned.groups.base64"
 
     private let flow: ReplicationFlow
@@ -35,7 +35,7 @@ final class MirrorCheckpointConnector: SourceConnector {
         }
     }
 
-    /// Finds the groups. The start fails if a cluster is unavailable, so that the tasks keep their current groups.
+    /// Finds the consumer groups. If a cluster is unavailable, the start fails and the tasks keep their current groups.
     func start() throws(ConnectError) {
         let config = flow.config
         guard config[MirrorSetting.isEnabled], config[MirrorSetting.emitsOffsetSyncs],
@@ -59,7 +59,7 @@ final class MirrorCheckpointConnector: SourceConnector {
         return PeriodicTimer.delay(until: timer, now: context.uptime)
     }
 
-    /// Returns the selected groups that have an offset in a selected topic.
+    /// Returns the consumer groups that pass the group filter and have a committed offset in a mirrored topic.
     private func findGroups() throws(ConnectError) -> Set<Identifier> {
         let source = try MirrorCluster(.source, of: flow, context: context)
         let topicFilter = flow.makeTopicFilter()
@@ -81,8 +81,8 @@ final class MirrorCheckpointConnector: SourceConnector {
                 for topic in topics where try topicFilter.accepts(topic.text) {
                     found.insert(group)
                 }
-            // A group whose offsets cannot be read may use a mirrored topic. The task that receives the group reports a
-            // persistent error.
+            // Keep a group whose offsets cannot be read, because it may consume a mirrored topic. If the error
+            // persists, the task that is assigned the group reports the error.
             case .failure: found.insert(group)
             }
         }

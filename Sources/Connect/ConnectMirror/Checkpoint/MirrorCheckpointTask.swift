@@ -17,7 +17,7 @@ final class MirrorCheckpointTask: SourceTask {
     private var histories: [TopicPartition: OffsetSyncHistory] = [:]
     /// The last checkpoint of each of the task's groups, by target partition.
     private var checkpoints: [Identifier: [TopicPartition: MirrorCheckpoint]]
-    /// The end offsets of target partitions. The task reads them after the syncs and checkpoints that they validate.
+    /// The end offsets of the target partitions. They are read after the offset syncs, to detect outdated syncs.
     private var targetEnds: [TopicPartition: Offset] = [:]
     private var latencies: [SourcePartition: PluginMetric] = [:]
     private var hasNewLatencies = false
@@ -42,7 +42,7 @@ final class MirrorCheckpointTask: SourceTask {
         try loadCheckpoints()
     }
 
-    /// Loads the stored checkpoints, so that new checkpoints are no less exact after compaction has removed old syncs.
+    /// Loads the stored checkpoints, which keep translations precise after compaction has removed old offset syncs.
     private func loadCheckpoints() throws(ConnectError) {
         let reader = try InternalTopicReader<MirrorCheckpoint>(
             flow.checkpointsTopic, in: target, context: context)
@@ -62,7 +62,7 @@ final class MirrorCheckpointTask: SourceTask {
         try emission.runIfDue(context) { () throws(ConnectError) in
             try emitCheckpoints(into: &records)
         }
-        // Records must reach the worker at once, because `checkpoints` already contains them.
+        // Return the records now. `checkpoints` already contains them, so a later error would lose them.
         guard records.isEmpty else { return records }
         try groupSync.runIfDue(context, commitOffsetsInTarget)
         try syncReader.poll(for: flow.pollTimeout, addOffsetSync)
@@ -74,7 +74,7 @@ final class MirrorCheckpointTask: SourceTask {
             .add(upstream: sync.upstream, downstream: sync.downstream)
     }
 
-    /// Returns true if the target partition lost records after the checkpoint, so that the checkpoint skips records.
+    /// Returns true if the target partition has lost records since the checkpoint, which would now skip records.
     private func isOutdated(_ checkpoint: MirrorCheckpoint) -> Bool {
         if let end = targetEnds[checkpoint.partition], checkpoint.downstream > end.rawValue {
             return true
@@ -83,8 +83,8 @@ final class MirrorCheckpointTask: SourceTask {
             .contradicts(upstream: checkpoint.upstream, downstream: checkpoint.downstream) ?? false
     }
 
-    /// Updates `targetEnds`, and discards the syncs beyond those offsets. The end offset is the only sign that a target
-    /// partition was recreated until the partition receives a record and a new sync.
+    /// Updates `targetEnds`, and discards the offset syncs beyond the end offsets. Until a recreated target partition
+    /// receives a record and a new offset sync, its end offset is the only sign that it was recreated.
     private func readTargetEndOffsets(of partitions: Set<TopicPartition>) throws(ConnectError) {
         targetEnds = partitions.isEmpty ? [:] : try target.endOffsets(of: partitions.sorted())
         for (partition, end) in targetEnds {
@@ -161,7 +161,7 @@ final class MirrorCheckpointTask: SourceTask {
     /// because the group may have made progress there (KIP-545).
     private func commitOffsetsInTarget() throws(ConnectError) -> [String] {
         try readTargetEndOffsets(of: Set(checkpoints.values.flatMap(\.keys)))
-        // If a recreated partition has already grown beyond a checkpoint, only its new syncs reveal the loss.
+        // Read new offset syncs. They alone reveal a recreated partition that has already grown past a checkpoint.
         try syncReader.readToEnd(addOffsetSync)
         let valid = checkpoints.mapValues {
             $0.filter { targetEnds[$0.key] != nil && !isOutdated($0.value) }

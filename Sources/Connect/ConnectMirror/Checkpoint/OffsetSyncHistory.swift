@@ -48,8 +48,8 @@ struct OffsetSyncHistory {
 
     /// Returns the target offset for a group whose next source offset is `upstream`, or nil if all syncs are later.
     ///
-    /// The distance from the sync does not carry over to the target, because the source partition may have gaps
-    /// and transforms may drop records. The result therefore skips only the sync's own record.
+    /// The result is at most one offset after the nearest earlier sync. Adding the full distance from that sync could
+    /// skip records, because the source partition may have gaps and transforms may drop records.
     func translate(_ upstream: Int64) -> Int64? {
         syncs.last { $0.upstream <= upstream }
             .map { $0.downstream + ($0.upstream == upstream ? 0 : 1) }

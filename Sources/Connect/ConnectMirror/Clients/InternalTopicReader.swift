@@ -84,8 +84,8 @@ extension TaskConsumer {
 
     /// Returns fetched data, which is empty after `timeout` or an interruption.
     ///
-    /// - Parameter tolerates: Returns true for an error that must not keep the data of other partitions waiting. The
-    ///   consumer returns errors before data, and keeps retrying the partitions that have failed.
+    /// - Parameter tolerates: Returns true for an error that this method skips, so that other partitions still deliver
+    ///   data. The consumer returns errors before data, and keeps retrying the partitions that have failed.
     func pollChunks(
         from cluster: MirrorCluster, for timeout: Duration, _ context: any PluginContext,
         onNotice: (ConsumerNotice) -> Void, tolerates: (ClientError) -> Bool = { _ in false }

@@ -3,7 +3,7 @@ internal import ConnectWorker
 
 /// The timer of work that a connector or task repeats, such as looking for new topics.
 struct PeriodicTimer {
-    /// The delay after a failure, unless the interval is shorter.
+    /// The delay before failed work is retried. If the regular interval is shorter, that interval is used instead.
     private static let retryBackoff = Duration.seconds(10)
 
     private let name: String
@@ -34,7 +34,7 @@ struct PeriodicTimer {
         self.due = context.uptime + (warnings.isEmpty ? interval : min(interval, Self.retryBackoff))
     }
 
-    /// Replaces this work's warnings in the status of the connector or task.
+    /// Replaces the warnings about this timer's work in the status of the connector or task.
     func show(_ warnings: [String], _ context: any PluginContext) throws(ConnectError) {
         try context.workerServices().setWarnings(warnings.sorted(), about: name)
     }

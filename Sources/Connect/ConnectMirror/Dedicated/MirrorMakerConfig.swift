@@ -1,12 +1,11 @@
 internal import ConnectAPI
 internal import ConnectWorker
 
-/// The properties file of a dedicated MirrorMaker, from which the settings of each flow's worker and connectors derive.
-/// Kafka's class has the same name. The derivation follows Kafka's, so that both use the same group and topics.
+/// The parsed properties file of a dedicated MirrorMaker, like Kafka's class of the same name. The settings of each
+/// flow's worker and connectors are derived as in Kafka, so that both programs use the same group and topics.
 struct MirrorMakerConfig {
     typealias Settings = [String: String]
 
-    /// A replication flow from one cluster to another.
     struct Flow: Hashable, CustomStringConvertible {
         let (source, target): (String, String)
 
@@ -66,7 +65,7 @@ struct MirrorMakerConfig {
         }
     }
 
-    /// The flows that need a worker. A disabled flow also needs a worker, to write the opposite flow's heartbeats.
+    /// The flows that need a worker. A disabled flow still needs a worker if it emits heartbeats, which is the default.
     var flows: [Flow] {
         let heartbeats = MirrorSetting.emitHeartbeats.isEnabled.name
         return allFlows.filter {
@@ -164,7 +163,7 @@ struct MirrorMakerConfig {
         return warnings
     }
 
-    /// Returns the policy that hides the origin of an enabled flow's topics, or nil if the topic names show the origin.
+    /// Returns a description of the replication policy if it cannot detect cycles in an enabled flow, or nil otherwise.
     private func causeOfCycles(in flow: Flow) -> String? {
         func flowSetting(_ name: String) -> String? { raw["\(flow).\(name)"] ?? raw[name] }
         guard isEnabled(flow) else { return nil }

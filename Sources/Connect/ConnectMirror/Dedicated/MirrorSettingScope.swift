@@ -11,7 +11,7 @@ struct MirrorSettingScope {
     let names: Set<String>
     /// The prefixes under which any setting name is accepted, for example because a plug-in defines the names.
     let prefixes: [String]
-    /// The advice that ends the warning about a setting whose name resembles no known name.
+    /// The advice that is appended to the warning about an unknown setting if no known setting has a similar name.
     let advice: String
 
     /// Returns a warning if a setting has no effect. `name` includes `prefix`, which selects this scope.
@@ -20,7 +20,7 @@ struct MirrorSettingScope {
         if names.contains(own) || prefixes.contains(where: own.hasPrefix) { return nil }
         let start = "The setting \(name) has no effect."
         if let security = Self.securitySettingName(in: own) {
-            // The table lacks some client security settings, so only a probable misspelling causes a warning.
+            // `securityNames` is incomplete, so warn about a security setting only if it looks misspelled.
             guard !Self.securityNames.contains(security),
                 let near = EditDistance.optimalStringAlignment.nearest(
                     to: security, among: Self.securityNames, limit: 2)
@@ -39,7 +39,7 @@ struct MirrorSettingScope {
         return "\(start) \(near.map { "Did you mean \(prefix)\($0)?" } ?? advice)"
     }
 
-    /// Returns the end of a name that starts with `ssl.` or `sasl.`, if only the name of a client precedes it.
+    /// Returns the `ssl.` or `sasl.` setting that follows client prefixes such as `source.consumer.`, or nil.
     private static func securitySettingName(in name: String) -> String? {
         let qualifiers: Set<Substring> = [
             "source", "target", "cluster", "consumer", "producer", "admin", "override",
@@ -92,7 +92,7 @@ extension MirrorSettingScope {
         ]
         var names = Set(tables.flatMap(\.entries).map(\.name))
         names.formUnion(clientSettingNames() + clientSettingNames(after: "override."))
-        // These settings affect only the offset-syncs producer, although users intend them for mirrored records.
+        // Warn about `producer.` settings. Users intend them for mirrored records, but they affect only offset syncs.
         names.subtract(producerNames.map { "producer.\($0)" })
         for side in MirrorSetting.Side.allCases {
             names.formUnion(clientSettingNames(before: "\(side)."))

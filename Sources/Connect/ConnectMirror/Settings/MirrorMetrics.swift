@@ -12,7 +12,8 @@ extension PluginMetric.Family {
         source + "record_age_ms", "The age of the last record when the task read it.")
     static let replicationLatency = Self(
         source + "replication_latency_ms",
-        "The age of the last record when the target cluster had stored it.")
+        "The time from the last record's timestamp until the target cluster acknowledged the record."
+    )
     static let checkpointLatency = Self(
         "mirror_mirrorcheckpointconnector_checkpoint_latency_ms",
         "The time that it took to write the last checkpoint.")

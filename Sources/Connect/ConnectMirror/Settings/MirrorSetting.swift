@@ -2,7 +2,6 @@ internal import ConnectAPI
 
 /// The settings of the MirrorMaker connectors, with Kafka's names and defaults.
 enum MirrorSetting {
-    /// One of the two clusters of a replication flow.
     enum Side: String, CaseIterable {
         case source, target
     }
@@ -17,7 +16,7 @@ enum MirrorSetting {
             isEnabled = .boolean(name + ".enabled", default: enabled, "Whether to \(work).")
             seconds = .long(
                 name + ".interval.seconds", default: interval,
-                "How often to \(work). A negative value disables it.")
+                "How often to \(work), in seconds. A negative value means never.")
         }
 
         var definition: ConfigDefinition { [isEnabled, seconds] }
@@ -71,38 +70,46 @@ enum MirrorSetting {
     static let isEnabled = ConfigKey.boolean(
         "enabled", default: true, "Whether the source and checkpoint connectors do any work.")
     static let sourceAlias = aliasKey(
-        "source.cluster.alias", default: nil, "The name of the cluster that is mirrored.")
+        "source.cluster.alias", default: nil,
+        "The alias of the cluster from which topics are copied.")
     static let targetAlias = aliasKey(
-        "target.cluster.alias", default: "target", "The name of the cluster that has the copies.")
+        "target.cluster.alias", default: "target",
+        "The alias of the cluster to which topics are copied.")
     static let adminTimeout = ConfigKey.int(
         "admin.timeout.ms", default: 60_000, in: 1...Int(Int32.max),
-        "The timeout of an admin operation.")
+        "The timeout of an admin operation, such as creating a topic, in either cluster.")
     static let policy = builtInClassKey(
         "replication.policy.class", "DefaultReplicationPolicy", "IdentityReplicationPolicy",
-        role: "The rules that name mirrored topics.")
+        role: "The class that determines the names of mirrored topics in the target cluster.")
     static let separator = ConfigKey.string(
-        "replication.policy.separator", default: ".", "The text between an alias and a topic name.")
+        "replication.policy.separator", default: ".",
+        "The separator between the source cluster's alias and the original name in the name of a mirrored topic."
+    )
     static let separatesInternalTopics = ConfigKey.boolean(
         "replication.policy.internal.topic.separator.enabled", default: true,
         "Whether the names of the offset-syncs and checkpoints topics use the separator (KIP-949).")
     private static let adminClass = builtInClassKey(
         "forwarding.admin.class", "ForwardingAdmin", in: "org.apache.kafka.clients.admin.",
-        role: "The admin client.")
+        role: "The class of the admin client. Only the built-in class is supported.")
 
     static let topics = patternListKey(
-        "topics", [".*"], "The topics to mirror, as names or expressions.")
+        "topics", [".*"], "The topics to mirror, as names or regular expressions.")
     static let excludedTopics = patternListKey(
-        "topics.exclude", [#"mm2.*\.internal"#, #".*\.replica"#, "__.*"], "The topics to leave out."
+        "topics.exclude", [#"mm2.*\.internal"#, #".*\.replica"#, "__.*"],
+        "The topics that are not mirrored, even if they match the setting topics."
     )
     private static let topicFilterClass = builtInClassKey(
-        "topic.filter.class", "DefaultTopicFilter", role: "The filter for topics.")
+        "topic.filter.class", "DefaultTopicFilter",
+        role: "The class that selects the topics to mirror.")
     static let pollTimeout = ConfigKey.milliseconds(
-        "consumer.poll.timeout.ms", default: 1_000, "How long a task waits for records.")
+        "consumer.poll.timeout.ms", default: 1_000, "How long a task waits for records in one poll."
+    )
     static let emitsOffsetSyncs = ConfigKey.boolean(
         "emit.offset-syncs.enabled", default: true,
         "Whether to write the offset syncs that checkpoints need.")
     static let offsetSyncsLocation = ConfigKey<Side>.choice(
-        "offset-syncs.topic.location", default: .source, "The cluster of the offset-syncs topic.")
+        "offset-syncs.topic.location", default: .source,
+        "The cluster that stores the offset-syncs topic.")
 
     static let replicationFactor = replicationFactorKey(
         "replication.factor", 2, of: "new mirrored topics")
@@ -121,22 +128,27 @@ enum MirrorSetting {
             "message.timestamp.difference.max.ms", "log.message.timestamp.before.max.ms",
             "log.message.timestamp.after.max.ms", "message.timestamp.type",
             "unclean.leader.election.enable", "min.insync.replicas",
-        ], "The topic settings that are not copied.")
+        ], "The topic settings that are not copied to the target cluster.")
     static let defaultsOrigin = ConfigKey<Side>.choice(
-        "use.defaults.from", default: .target, "The cluster whose default topic settings apply.")
+        "use.defaults.from", default: .target,
+        "The cluster whose defaults apply to the settings that a source topic does not override.")
     private static let configFilterClass = builtInClassKey(
         "config.property.filter.class", "DefaultConfigPropertyFilter",
-        role: "The filter for topic settings.")
+        role: "The class that selects the topic settings to copy.")
     static let refreshTopics = Schedule(
         "refresh.topics", seconds: 600, "look for new topics and partitions")
     static let syncConfigs = Schedule("sync.topic.configs", seconds: 600, "copy topic settings")
     static let syncAcls = Schedule("sync.topic.acls", seconds: 600, "copy the ACLs of topics")
 
-    static let groups = patternListKey("groups", [".*"], "The groups whose offsets are translated.")
+    static let groups = patternListKey(
+        "groups", [".*"], "The consumer groups whose offsets are translated to the target cluster.")
     static let excludedGroups = patternListKey(
-        "groups.exclude", ["console-consumer-.*", "connect-.*", "__.*"], "The groups to leave out.")
+        "groups.exclude", ["console-consumer-.*", "connect-.*", "__.*"],
+        "The consumer groups whose offsets are not translated, even if they match the setting groups."
+    )
     private static let groupFilterClass = builtInClassKey(
-        "group.filter.class", "DefaultGroupFilter", role: "The filter for groups.")
+        "group.filter.class", "DefaultGroupFilter",
+        role: "The class that selects the consumer groups.")
     static let checkpointsReplicas = replicationFactorKey(
         "checkpoints.topic.replication.factor", 3, of: "the checkpoints topic")
     static let refreshGroups = Schedule("refresh.groups", seconds: 600, "look for new groups")

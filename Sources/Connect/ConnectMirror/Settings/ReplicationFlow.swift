@@ -39,7 +39,7 @@ struct ReplicationFlow: Sendable {
 
     var offsetSyncsSide: MirrorSetting.Side { config[MirrorSetting.offsetSyncsLocation] }
 
-    /// The name of the offset-syncs topic. The name contains the alias of the flow's other cluster.
+    /// The name of the offset-syncs topic. The name contains the alias of the cluster that does not host the topic.
     var offsetSyncsTopic: Identifier {
         Identifier(
             policy.offsetSyncsTopic(peer: offsetSyncsSide == .source ? targetAlias : sourceAlias))
@@ -48,7 +48,6 @@ struct ReplicationFlow: Sendable {
     /// How long a task blocks in one poll. The worker commits and pauses only between polls.
     var pollTimeout: Duration { min(config[MirrorSetting.pollTimeout], .milliseconds(500)) }
 
-    /// Returns the filter that the settings `topics` and `topics.exclude` define.
     func makeTopicFilter() -> NameFilter {
         NameFilter(
             include: config[MirrorSetting.topics], exclude: config[MirrorSetting.excludedTopics])

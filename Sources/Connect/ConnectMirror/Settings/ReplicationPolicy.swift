@@ -34,7 +34,7 @@ struct ReplicationPolicy: Sendable {
         splitAliases(of: topic).original == Self.heartbeatsTopic
     }
 
-    /// Returns true if the topic's records came from the cluster `alias`, so that mirroring them there forms a cycle.
+    /// Returns true if the topic was mirrored from the cluster `alias`, so that mirroring it back would form a cycle.
     func wasMirrored(from alias: String, _ topic: String) -> Bool {
         let aliases = splitAliases(of: topic).aliases
         guard !aliases.isEmpty else { return false }

@@ -1,12 +1,12 @@
 internal import ConnectAPI
 
-/// The shape of a connector's source partitions and offsets, which the offsets API must preserve (KIP-875).
+/// The required format of a connector's source partitions and offsets, for validating altered offsets (KIP-875).
 struct StoredOffsetFormat {
     /// The keys of a source partition whose values are strings.
     let textKeys: [String]
     /// Whether a source partition has the key `partition`.
     let hasPartitionNumber: Bool
-    /// The valid values of `offset`.
+    /// The range of valid values for the `offset` entry of a source offset.
     let offsets: ClosedRange<Int64>
 
     func check(_ changes: [SourcePartition: SourceOffset?]) throws(ConnectError) {

@@ -13,7 +13,7 @@ final class MirrorSourceConnector: SourceConnector {
     /// The task setting that lists the task's source partitions, such as `orders-0,orders-1`.
     static let assignmentSetting = "task.assigned.partitions"
 
-    /// The delay before the first periodic work, which lets the tasks start first.
+    /// The delay before the first periodic synchronization of topics, settings and ACLs, so that the tasks start first.
     private static let firstSyncDelay = Duration.seconds(1)
 
     private struct TopicSyncTimers {
@@ -25,14 +25,14 @@ final class MirrorSourceConnector: SourceConnector {
 
     private let flow: ReplicationFlow
     private let context: any ConnectorContext
-    /// The periodic work. The value is nil before the connector starts, and if the connector is disabled.
+    /// The timers of the periodic synchronization, or nil if the connector has not started or is disabled.
     private var work: TopicSyncTimers?
 
     init(config: Config, context: any ConnectorContext) {
         (flow, self.context) = (ReplicationFlow(config), context)
     }
 
-    /// Exactly-once delivery needs `read_committed`. Otherwise, aborted records would be committed in the target.
+    /// True if the source consumer uses `read_committed`. Otherwise, aborted records would be committed in the target.
     var supportsExactlyOnce: Bool {
         ClusterClientSettings(flow: flow, side: .source).mergedSettings(.consumer)[
             "isolation.level"] == "read_committed"
@@ -53,7 +53,7 @@ final class MirrorSourceConnector: SourceConnector {
         return problems
     }
 
-    /// Finds the topics. The start fails if a cluster is unavailable, so that the tasks keep their current partitions.
+    /// Finds the topics to mirror. If a cluster is unavailable, the start fails and the tasks keep their partitions.
     func start() throws(ConnectError) {
         let config = flow.config
         guard config[MirrorSetting.isEnabled] else { return }

@@ -11,7 +11,7 @@ internal import Records
 /// As in Kafka, the stored offset of a partition is the offset of the last mirrored record. The topic ID is stored too,
 /// because the offsets of a deleted topic do not apply to a new topic with the same name (decision 0135).
 final class MirrorSourceTask: SourceTask {
-    /// The interval at which the last record of each partition gets an offset sync, in addition to each commit.
+    /// The interval at which the task writes an offset sync for each partition's last record. Commits also write syncs.
     private static let syncInterval = Duration.seconds(10)
     private static let metricsInterval = Duration.seconds(1)
     /// The longest time without fetched data after which the task checks that the source cluster responds.
@@ -73,7 +73,7 @@ final class MirrorSourceTask: SourceTask {
             try ClusterClientSettings(flow: flow, side: .source).consumerConfiguration().offsetReset
             == .none
         consumer = try source.makeConsumer("replication-consumer")
-        // With auto.offset.reset=none, a partition that has never been mirrored still needs a start.
+        // Even with auto.offset.reset=none, a partition that was never mirrored starts at its earliest offset.
         let start: StartPosition = isStrict ? .reset(.earliest) : .current
         consumer.assign(
             states.map { ($0.upstream, Self.startPosition(after: stored[$0.key]) ?? start) })

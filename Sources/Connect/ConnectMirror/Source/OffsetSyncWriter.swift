@@ -4,12 +4,12 @@ internal import ConnectWorker
 internal import InternalRecords
 internal import Model
 
-/// The rule that selects the mirrored records of one partition that get an offset sync.
+/// The state of one partition that decides for which mirrored records the task writes an offset sync.
 struct OffsetSyncSelector {
     private var previous: (upstream: Int64, downstream: Int64)?
     private var lastSyncedDownstream: Int64 = 0
 
-    /// The offsets of the last record, if it has no offset sync.
+    /// The source and target offsets of the last mirrored record, or nil if that record already has an offset sync.
     private(set) var unsynced: (upstream: Int64, downstream: Int64)?
 
     /// Registers a mirrored record, and returns true if the record needs an offset sync. A sync is needed for the first

@@ -6,7 +6,7 @@ internal import Model
 /// other partitions, and shows these errors as warnings in its status.
 struct SourcePartitionErrors {
     private static let countMax = 20
-    /// The time after which an error counts as resolved. The consumer reports a persistent error far more often.
+    /// An error counts as resolved if it has not recurred for this long. A persistent error recurs far more often.
     private static let lifetime = Duration.seconds(15)
 
     private let context: any TaskContext
@@ -18,7 +18,7 @@ struct SourcePartitionErrors {
         (self.cluster, self.context) = (cluster, context)
     }
 
-    /// Records an error and returns true if it concerns only some partitions.
+    /// Records an error that affects only some partitions, and returns true. Returns false for all other errors.
     mutating func record(_ error: ClientError) -> Bool {
         switch error {
         case .rejected, .corruptBatch: break

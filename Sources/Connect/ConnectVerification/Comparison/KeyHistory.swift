@@ -1,14 +1,14 @@
 /// The direction in which a connector copies rows. The direction determines which columns are compared.
 package enum CopyDirection {
-    /// Each column of a table row must be in the topic. A record that lacks the column stands for NULL.
+    /// From a table to a topic. Each column of a row must be in the record. A missing field counts as NULL.
     case tableToTopic
-    /// Each column that a record of the key has written must be in the table. Other columns may have any value.
+    /// From a topic to a table. Each column that a record has written must match. Other columns may have any value.
     case topicToTable
 }
 
-/// The truncate events of one group of topics, which apply to all its keys.
+/// The truncate events in the topics of one comparison group. A truncate event deletes the rows of all keys.
 struct Truncations {
-    /// The latest truncate event before the window.
+    /// The latest truncate event that precedes the window of records that were written during the table scan.
     private(set) var latest: TopicRecordOrigin?
     private(set) var isInWindow = false
 
@@ -23,16 +23,16 @@ struct Truncations {
 
 /// The state machine that decides whether the table row of one key agrees with the key's records.
 ///
-/// The table was read at an unknown time within the window. The row therefore agrees with the topic if it equals the
-/// state at the start of the window, or the state after any record in the window. Rows and states are arrays of digests
-/// that are indexed by column number, and nil means that the row does not exist.
+/// The *window* consists of the records that were written around the time of the table scan. The row agrees with the
+/// topic if it equals the key's state at the start of the window, or after any record in the window. Rows and states
+/// are arrays of digests that are indexed by column number, and nil means that the row does not exist.
 struct KeyHistory {
     enum Verdict: Equatable {
         case equal
         case onlyInTable
         case onlyInTopic
         case different(columns: [Int])
-        /// The row equals none of the states, but the key has changed within the window. Compaction may have removed
+        /// The row matches no state of the key, but the key changed during the table scan. Compaction may have removed
         /// the matching record, or the change may have corrected a difference.
         case undecided
     }
@@ -58,7 +58,7 @@ struct KeyHistory {
             hasChangedInWindow = true
             hasMatched = hasMatched || compareWithState() == .equal
         }
-        // A key moves to another partition when partitions are added, and partitions are read in any order.
+        // Ignore an older record. A key can be in several partitions, and the partitions are read in any order.
         if let latestRecord, record.precedes(latestRecord) { return }
         latestRecord = record
         state = columns.map(merged)
@@ -67,7 +67,7 @@ struct KeyHistory {
     func verdict(truncations: Truncations) -> Verdict {
         let current = compareWithState()
         guard !hasMatched, current != .equal else { return .equal }
-        // A record in another partition with the timestamp of a truncate event may be older than that event.
+        // If a record in another partition has the same timestamp as the truncate event, their order is unknown.
         let mayBeTruncated = truncations.latest.map { truncate in
             latestRecord.map { !truncate.precedes($0) } ?? false
         }
@@ -75,7 +75,7 @@ struct KeyHistory {
         return hasChangedInWindow || truncations.isInWindow ? .undecided : current
     }
 
-    /// Returns the state after a write. A placeholder keeps the earlier value, and so does a column that a sink omits.
+    /// Returns the row after a write. A column keeps its value if the record has a placeholder, or if a sink omits it.
     private func merged(_ columns: [ValueDigest]) -> [ValueDigest] {
         guard let state else { return columns }
         return (0..<max(columns.count, state.count)).map { index in
@@ -100,7 +100,7 @@ struct KeyHistory {
         switch direction {
         case .tableToTopic: return stored == (recorded == .absent ? .null : recorded)
         case .topicToTable:
-            // If the topic no longer has the value, the only detectable fault is a stored placeholder.
+            // If the record has only a placeholder, any stored value is accepted except the placeholder itself.
             return recorded == .unavailable
                 ? stored != .unavailable : recorded == .absent || stored == recorded
         }

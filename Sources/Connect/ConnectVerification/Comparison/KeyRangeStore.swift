@@ -4,11 +4,11 @@ package import Ports
 
 /// The limits on the memory of a comparison.
 package struct ComparisonLimits {
-    /// The number of ranges into which the hashes of the keys are divided.
+    /// The number of key ranges. Each key is assigned to a range by its hash.
     var rangeCount = 256
-    /// The size at which the buffer of a range is moved to the temporary file.
+    /// The size in bytes at which the buffer of a key range is written to the temporary file.
     var bufferBytes = 32 << 10
-    /// The approximate size of the keys that are compared at once. A larger range is compared in parts.
+    /// The approximate memory in bytes for the keys that are compared at once. A larger key range is split into parts.
     var comparisonBytes = 16 << 20
 
     package init() {}
@@ -23,7 +23,7 @@ package typealias TemporaryFileFactory = () throws -> any File
 /// keeps the order of the versions within a range, and creates its temporary file only if a buffer becomes full.
 final class KeyRangeStore {
     private struct KeyRange {
-        /// The parts of the file that hold the range's older versions.
+        /// The byte ranges of the temporary file that hold the row versions that were flushed from `buffer`.
         var extents: [Range<Int64>] = []
         var buffer: [UInt8] = []
     }

@@ -6,7 +6,7 @@ internal import ConnectAPI
 /// the topic. The group of a sink is a table with all topics that are written to the table.
 package final class TableComparison {
     private struct Group {
-        /// The names and the counters of the group. The findings are added to a copy.
+        /// The group's table names, topic names and counters. `compare` adds its findings to a copy of this value.
         var result = TableResult()
         var columnNames: [String] = []
         var columnNumbers: [String: Int] = [:]
@@ -24,7 +24,7 @@ package final class TableComparison {
 
     private static let groupsMax = 10_000
     private static let columnsMax = 4_096
-    /// The approximate memory of a key in the dictionary of a range, without its text and its digests.
+    /// The approximate memory overhead in bytes of each key during a comparison, excluding the key's text and digests.
     private static let keyOverheadBytes = 512
 
     private let direction: CopyDirection
@@ -99,7 +99,7 @@ package final class TableComparison {
     {
         var results = groups.map(\.result)
         for range in 0..<store.rangeCount {
-            // A part holds the keys whose hash, without the bits that select the range, has this remainder.
+            // A range that is too large is split into parts. Each part holds the keys whose hash has a given remainder.
             var parts: [(divisor: UInt, remainder: UInt)] = [(1, 0)]
             while let (divisor, remainder) = parts.popLast() {
                 try onProgress(range, store.rangeCount)
@@ -118,7 +118,6 @@ package final class TableComparison {
         return results
     }
 
-    /// Returns the digests of a row by column number.
     private func digests(of row: DigestedRow, in group: Int) throws -> [ValueDigest] {
         var digests = [ValueDigest](repeating: .absent, count: groups[group].columnNames.count)
         for (name, digest) in row.columns {
@@ -140,7 +139,7 @@ package final class TableComparison {
         return digests
     }
 
-    /// Returns the state of the selected keys of a range after all their records. The first pass reads the table rows.
+    /// Replays a range's table rows and then its records, and returns the final state of each selected key.
     private func replayKeys(inRange range: Int, where isSelected: (RowVersion.QualifiedKey) -> Bool)
         throws -> [RowVersion.QualifiedKey: KeyState]
     {

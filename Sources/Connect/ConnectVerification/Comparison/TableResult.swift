@@ -7,14 +7,13 @@ package struct TableResult {
         case onlyInTable, onlyInTopic, different
         /// Several rows of the table have the key, and a topic can represent only one row for each key.
         case duplicateKey
-        /// The key has changed during the verification, and its row equals none of its records.
+        /// The key changed during the verification, and the table row matches none of the key's records.
         case undecided
     }
 
     package struct Example: Equatable {
         let key: RowKey
         let finding: Finding
-        /// The names of the columns that differ.
         let columns: [String]
     }
 
@@ -22,14 +21,13 @@ package struct TableResult {
 
     package internal(set) var tables: [String] = []
     package internal(set) var topics: [String] = []
-    /// The number of rows that were read from the tables.
     var rowCount: Int64 = 0
     /// The number of rows and records that could not be compared.
     var skippedCount: Int64 = 0
     /// The reason why the first row or record was skipped, or why the whole table was skipped.
     var skipCause: String?
     private(set) var counts: [Finding: Int64] = [:]
-    /// The findings with the lowest keys.
+    /// The example findings that the result shows, which are the findings with the lowest keys.
     private(set) var examples: [Example] = []
     /// The rows that a snapshot would correct, by the index of their table in `tables`.
     package internal(set) var repairableRows: [Int: RowSelection] = [:]
@@ -73,7 +71,7 @@ package struct TableResult {
     }
 }
 
-/// The conclusion of a verification, or of its part for one table.
+/// The outcome of a whole verification, or of the comparison of one table.
 package enum VerificationOutcome: String {
     /// Every row was compared, and no difference was found.
     case equal

@@ -1,11 +1,11 @@
 package import ConnectAPI
 
-/// The interpretation of a capture connector's records as a consumer decodes them. A value is either Debezium's
-/// envelope, or a row that a transform such as `ExtractNewRecordState` has extracted.
+/// Functions that extract the row from a decoded record of a change data capture connector. The record's value is
+/// either Debezium's envelope, or a row that a transform such as `ExtractNewRecordState` has extracted.
 package enum ChangeEventContents {
     /// The fields of an event's `source` that are the same in all events of a table.
     private static let constantSourceFields = ["connector", "name", "db", "schema", "table"]
-    /// A number that changes a timestamp in every unit, even if a transform keeps only the date.
+    /// An increment that is large enough to change a timestamp of any unit, even if a transform keeps only the date.
     private static let largeIncrement: Int64 = 100_000_000_000_001
 
     /// Returns the effect of a record, or nil if the record has no key and is not a truncate event.
@@ -32,7 +32,7 @@ package enum ChangeEventContents {
         return .write(DigestedRow(key: key, columns: columns))
     }
 
-    /// Returns an update event with the same row as a snapshot event, and with other values in all its metadata.
+    /// Converts a snapshot event into an update event that has the same row but different metadata values.
     ///
     /// Transforms can copy metadata into the row under any name. The fields that differ between the two events after
     /// the transforms are therefore the fields that a verification must not compare.

@@ -6,8 +6,8 @@ package protocol VerifiableSink: SinkConnector {
     func openWrittenTables() throws(ConnectError) -> any WrittenTableReader
 }
 
-/// The access of a verification to the database of a sink. The reader changes no table. All methods block, and the
-/// interruption of the connector's context cancels them.
+/// The interface through which a verification reads the tables of a sink connector. The reader changes no table. All
+/// methods block, and the interruption of the connector's context cancels them.
 package protocol WrittenTableReader: AnyObject {
     /// Returns the changes that the sink makes for these records, in the records' order. The digests describe the
     /// values as the database stores them. The result omits the records that the sink's settings ignore.

@@ -8,7 +8,7 @@ package protocol VerifiableSource: SourceConnector {
 
 /// A captured table, as a `CapturedTableReader` describes it.
 package struct CapturedTableDescription {
-    /// The name under which the connector's filters and signals know the table, such as `public.orders`.
+    /// The table's name as it appears in the connector's filters and signals, such as `public.orders`.
     package let name: String
     /// The estimated number of rows, or 0 if the database has no estimate.
     package let estimatedRows: Int64
@@ -18,8 +18,8 @@ package struct CapturedTableDescription {
     }
 }
 
-/// The access of a verification to the database of a capture connector. All methods block, and the interruption of the
-/// connector's context cancels them.
+/// The interface through which a verification reads the tables of a change data capture connector. All methods block,
+/// and the interruption of the connector's context cancels them.
 package protocol CapturedTableReader: AnyObject {
     /// Returns the tables that the connector captures.
     func tables() throws(ConnectError) -> [CapturedTableDescription]
@@ -38,7 +38,7 @@ package protocol CapturedTableReader: AnyObject {
     /// Returns true if a value is the placeholder for a value that an update did not change.
     func isPlaceholder(_ value: Value) -> Bool
 
-    /// Remembers a position in the database's log that follows every change that `readRows` has seen.
+    /// Marks a position in the database's change log that is later than every change that `readRows` has seen.
     func markLogPosition() throws(ConnectError)
 
     /// Returns true if the connector's stored offsets have reached the marked position, and no snapshot is running.

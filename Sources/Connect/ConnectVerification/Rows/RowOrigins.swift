@@ -1,4 +1,4 @@
-/// The place of a row in the scan of a table.
+/// The position of a row in the scan of a table.
 package struct TableRowOrigin: Equatable {
     /// The index of the table among the tables that share a topic.
     let table: Int
@@ -12,13 +12,13 @@ package struct TableRowOrigin: Equatable {
     }
 }
 
-/// The place of a record in the topics.
+/// The partition, offset and timestamp of a record that is compared with a table.
 package struct TopicRecordOrigin: Equatable {
     /// A number that identifies the partition among the partitions of all topics.
     let partition: Int
     let offset: Int64
     let timestamp: Int64
-    /// True if the record is in the window, so that the table may have been read before or after the record's change.
+    /// True if the record was written around the time of the table scan, so that the scan may not have seen its change.
     let isInWindow: Bool
 
     package init(partition: Int, offset: Int64, timestamp: Int64, isInWindow: Bool) {

@@ -1,11 +1,11 @@
 package import ConnectAPI
 
-/// A 64-bit hash of a column's value, or one of three markers. A digest is valid only within the process that made it.
+/// A 64-bit hash of a column's value, or a marker (absent, null or unavailable). Digests differ between processes.
 package struct ValueDigest: Equatable {
     /// The marker for a column that a row or a record does not have.
     static let absent = ValueDigest(rawValue: 0)
     static let null = ValueDigest(rawValue: 1)
-    /// The marker for a placeholder, with which a change event omits a large value that an update did not change.
+    /// The marker for a placeholder. A change event has a placeholder for a large value that an update did not change.
     package static let unavailable = ValueDigest(rawValue: 2)
 
     let rawValue: UInt64
@@ -29,7 +29,7 @@ package struct ValueDigest: Equatable {
         case .int8, .int16, .int32, .int64: combine(2, value.integer)
         case .float32(let number): combine(3, number.isNaN ? .nan : number)
         case .float64(let number): combine(4, number.isNaN ? .nan : number)
-        // The hash of a `String` would be the same for different Unicode forms of a text.
+        // Hash the bytes, because `String` gives different Unicode forms of a text the same hash.
         case .string(let text): combine(5, Array(text.utf8))
         case .bytes(let bytes): combine(6, bytes)
         case .decimal(let number): combine(7, number.description)

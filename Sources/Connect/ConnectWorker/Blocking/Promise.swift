@@ -31,7 +31,7 @@ final class Promise<Value: Sendable>: Sendable {
 
     /// Blocks until there is a result. Throws after `timeout` or an interruption.
     ///
-    /// - Parameter operation: The words that complete "The worker could not".
+    /// - Parameter operation: A verb phrase that follows "The worker could not" in the timeout error's message.
     func value(
         _ operation: String, within timeout: Duration = .seconds(90), _ interruption: Interruption?
     ) throws(ConnectError) -> Value {
@@ -42,7 +42,7 @@ final class Promise<Value: Sendable>: Sendable {
             remedy: "Check that Kafka is available.")
     }
 
-    /// Like `value`, for an operation whose result is an optional error.
+    /// Blocks until the operation has completed. Throws if the operation fails, times out or is interrupted.
     func check<Failure: Error>(
         _ operation: String, within timeout: Duration = .seconds(90), _ interruption: Interruption?
     ) throws(ConnectError) where Value == Failure? {
@@ -53,7 +53,6 @@ final class Promise<Value: Sendable>: Sendable {
 }
 
 extension Interruption {
-    /// Blocks for `duration`, or until the interruption is requested.
     func wait(for duration: Duration) { _ = Promise<Bool>().wait(for: max(duration, .zero), self) }
 }
 
@@ -70,7 +69,6 @@ extension LoopBound {
 }
 
 extension ConnectError {
-    /// Returns the error for an operation on Kafka that failed.
     package static func failed(_ operation: String, _ cause: any Error) -> ConnectError {
         var error = ConnectError(.failed, "The worker could not \(operation): \(cause)")
         if case .rejected(.invalidReplicationFactor, _)? = cause as? ClientError {

@@ -8,18 +8,18 @@ internal import Platform
 package struct OfflineWorker {
     /// The result of checking one connector's settings.
     package struct Assessment {
-        /// The plug-ins that the worker lacks, each with the setting that names the plug-in.
+        /// The plug-ins that are not available in the worker. Each entry includes the setting that names the plug-in.
         package var missingPlugins: [(setting: String, className: String)] = []
         /// The errors for which the worker would reject the connector, apart from missing plug-ins.
         package var problems: [ConfigProblem] = []
         package var warnings: [SettingWarning] = []
-        /// The settings with a variable whose config provider is not defined. If there is such a setting, the
-        /// connector's own validation has not run, because it could try to log in with the variable as the password.
+        /// The settings that refer to an undefined config provider. If this list is not empty, the connector's own
+        /// validation was skipped, because the connector could try to log in with the variable as its password.
         package var unresolvedSettings: [String] = []
     }
 
-    /// The properties that stand in for a worker's file. They enable exactly-once support, so that the check does not
-    /// reject a connector because of a setting that it does not know.
+    /// The worker properties that are assumed if the user supplies no worker file. They enable exactly-once support, so
+    /// that the check does not reject a connector that requires this support.
     private static let assumedProperties = [
         "bootstrap.servers": "localhost:9092", "group.id": "martlet.connect.check",
         "config.storage.topic": "connect-configs", "offset.storage.topic": "connect-offsets",
@@ -62,7 +62,7 @@ package struct OfflineWorker {
                 settings, worker: host, interruption: Interruption(),
                 createsConnector: assessment.unresolvedSettings.isEmpty)
             let explained = assessment.missingPlugins.map(\.setting) + assessment.unresolvedSettings
-            // The errors of a converter's settings are reported under the converter's own name.
+            // A converter's errors are reported under its class setting, such as `value.converter`.
             assessment.problems = validation.problems.filter { problem in
                 !explained.contains(problem.name)
                     && !(problem.name.hasSuffix(".converter")
@@ -108,7 +108,7 @@ package struct OfflineWorker {
             }
         }
         return references.compactMap { setting, className, kinds in
-            // Validation reports a class name that is absent, and resolves a class name that is a variable.
+            // Skip missing class names and config provider variables, because validation handles both cases.
             guard let className, !className.contains("${"),
                 case .failure = Result(catching: {
                     try host.plugins.plugin(named: className, kinds: kinds)
@@ -119,7 +119,7 @@ package struct OfflineWorker {
     }
 }
 
-/// The worker's side of a validation, without threads, offsets or a log.
+/// A `ConnectorHost` that validates connectors without a running worker. It has no threads, offsets or log.
 private struct OfflineHost: ConnectorHost {
     let config: Config
     let plugins: PluginRegistry

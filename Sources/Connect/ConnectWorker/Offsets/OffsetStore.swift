@@ -8,7 +8,7 @@ internal import Ports
 private import Synchronization
 internal import Telemetry
 
-/// The source offsets in one file or topic. The methods are thread-safe, and they block the calling thread.
+/// A store that keeps source offsets in a file or a topic. Its methods are thread-safe and block the calling thread.
 final class OffsetStore: Sendable {
     private enum Backing {
         case file(path: String)

@@ -127,7 +127,6 @@ struct ConnectorValidation {
         }
     }
 
-    /// Checks the settings of one entry of `transforms` or `predicates`.
     private mutating func checkAlias(_ alias: String, in list: String, predicates: [String]) {
         let type = ConfigKey.className("type", "The plug-in's class name.")
         let condition: ConfigDefinition = [
@@ -256,7 +255,6 @@ struct ConnectorValidation {
 
     // MARK: JSON
 
-    /// The response of the validation endpoint.
     var json: JSONValue {
         var all = entries
         for problem in problems where !all.contains(where: { $0.name == problem.name }) {

@@ -10,7 +10,7 @@ extension RESTAPI {
         try createConnector(try call.jsonBody())
     }
 
-    /// Creates a connector from `{name, config, initial_state}`.
+    /// Creates a connector from a JSON request body with the members `name`, `config` and `initial_state`.
     func createConnector(_ body: JSONValue) throws -> HTTPResponse {
         let name = body["name"]?.string?.trimmedAsInJava ?? ""
         let settings = try Self.addingName(name, (body["config"] ?? .null).requireSettings())

@@ -6,7 +6,7 @@ internal import Model
 internal import Platform
 internal import TextFormats
 
-/// The metrics of a worker and its tasks, under the Prometheus form of Kafka's JMX names (KIP-196).
+/// The Prometheus metrics of a worker and its tasks. The metric names are derived from Kafka's JMX names (KIP-196).
 extension RESTAPI {
     func metricsPage() throws -> HTTPResponse {
         let (current, now) = (try snapshot(), SystemClock.monotonic())
@@ -16,7 +16,9 @@ extension RESTAPI {
         page.addWorkerMetrics(jobs, startups: worker.metrics.startupCounts)
         page.addRebalanceMetrics(current, now: now)
         page.addStatusMetrics(jobs, current)
-        page.begin("connector_metrics_info", .gauge, "1 for each connector on this worker.")
+        page.begin(
+            "connector_metrics_info", .gauge,
+            "Always 1. The labels describe each connector on this worker.")
         for job in jobs where !job.isTask {
             guard let connector = current.config.connectors[job.connector] else { continue }
             let labels = [
@@ -58,7 +60,8 @@ extension PrometheusWriter {
         for (kind, isTask) in [("connector", false), ("task", true)] {
             let prefix = "connect_worker_metrics_\(kind)_"
             gauge(
-                prefix + "count", "The \(kind)s on this worker.", jobs.count { $0.isTask == isTask }
+                prefix + "count", "The number of \(kind)s on this worker.",
+                jobs.count { $0.isTask == isTask }
             )
             let successes = startups[.init(isTask: isTask, succeeded: true)] ?? 0
             let failures = startups[.init(isTask: isTask, succeeded: false)] ?? 0
@@ -85,7 +88,8 @@ extension PrometheusWriter {
             prefix + "completed_rebalances_total", .counter,
             "Rebalances that this worker completed.")
         add(membership.rebalanceCount)
-        begin(prefix + "leader_name", .gauge, "1 for the URL of the group's leader.")
+        begin(
+            prefix + "leader_name", .gauge, "Always 1. The label is the URL of the group's leader.")
         if let url = membership.assignment?.leaderURL { add(1, labels: [("leader_name", url)]) }
         guard let times = current.rebalanceTimes else { return }
         gauge(
@@ -107,7 +111,7 @@ extension PrometheusWriter {
         for (name, isTask) in [
             ("connector_metrics_status", false), ("connector_task_metrics_status", true),
         ] {
-            begin(name, .gauge, "1 for the current state.")
+            begin(name, .gauge, "Always 1. The status label is the current state.")
             for job in jobs where job.isTask == isTask {
                 add(
                     1,

@@ -75,11 +75,11 @@ extension RESTAPI {
             Job(setup.name), setup, worker: worker, interruption: makeTimeoutInterruption())
     }
 
-    /// Returns a stopped connector after its tasks have made their final commits, which would otherwise overwrite the
-    /// altered offsets.
+    /// Returns a stopped connector after waiting for its tasks to end. Without the wait, the tasks' final commits could
+    /// overwrite the altered offsets.
     private func stoppedConnector(_ name: String) throws -> ClusterConfigState.Connector {
         var current = try leaderSnapshot()
-        // A task's status is deleted when the task has ended. The status of a dead worker's task remains.
+        // A task's status is deleted when the task ends. The wait is limited, because a dead worker deletes no status.
         let deadline =
             SystemClock.monotonic() + worker.config[WorkerSetting.shutdownTimeout] + .seconds(1)
         while true {
@@ -104,7 +104,7 @@ extension RESTAPI {
         guard let elements = body["offsets"]?.array, !elements.isEmpty else {
             throw RequestError(400, "The body must have a non-empty array named offsets.")
         }
-        // A missing offset resets the partition, so a misspelled member must not be ignored.
+        // Reject unknown JSON members, because a misspelled `offset` member would reset the partition's offset.
         let names = elements.flatMap { $0.members ?? [] }.map(\.name)
         if let unknown = names.first(where: { $0 != "partition" && $0 != "offset" }) {
             throw RequestError(

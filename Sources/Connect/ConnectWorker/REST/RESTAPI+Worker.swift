@@ -89,7 +89,7 @@ extension RESTAPI {
             ).json)
     }
 
-    /// Applies the transforms of `config` to `record`. Kafka has no such endpoint.
+    /// Applies the transforms in the request's `config` to the sample `record`. Kafka Connect has no such endpoint.
     func dryRun(_ call: Call) throws -> HTTPResponse {
         // The client may have disconnected while the request waited for a thread.
         guard !call.request.cancellation.isCancelled else { throw ConnectError.interrupted }

@@ -10,16 +10,14 @@ internal import TextFormats
 /// The endpoints of Kafka Connect's REST API. They run on threads that may block, and call the herder on its event
 /// loop.
 final class RESTAPI: Sendable {
-    /// A request and the parameters of its path.
     struct Call {
         let request: HTTPRequest
         let parameters: [String]
 
-        /// The first parameter, which names a connector, a plug-in or a logger.
+        /// The first path parameter, which is the name of a connector, a plug-in or a logger.
         var name: String { parameters[0] }
     }
 
-    /// A copy of the herder's state.
     struct HerderSnapshot: Sendable {
         let config: ClusterConfigState
         let statuses: StatusTable
@@ -157,8 +155,8 @@ final class RESTAPI: Sendable {
 }
 
 extension ClusterConfigState {
-    /// Returns the connector whose name has exactly these bytes. Swift also treats other Unicode forms of a name as
-    /// equal, but their records in the config topic would have different keys.
+    /// Returns the connector whose name matches byte for byte. Swift's string comparison treats different Unicode
+    /// normalization forms as equal, but those forms would have different keys in the config topic.
     func requireConnector(_ name: String) throws(RequestError) -> Connector {
         guard let index = connectors.index(forKey: name),
             connectors[index].key.utf8.elementsEqual(name.utf8)

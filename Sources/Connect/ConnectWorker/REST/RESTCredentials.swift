@@ -21,7 +21,7 @@ struct RESTCredentials: Sendable {
         do { passwords = try Properties(parsing: LinuxFileSystem().text(of: path)).values } catch {
             throw .failed("read the credentials in \(path)", error)
         }
-        // Kafka accepts all requests if the file has no users, which would hide a mistake.
+        // An empty file is an error. Kafka would accept all requests in this case, which would hide the mistake.
         guard !passwords.isEmpty else {
             throw ConnectError(
                 .config, "The credentials file \(path) has no users.",
@@ -30,7 +30,7 @@ struct RESTCredentials: Sendable {
     }
 
     func verify(_ credentials: BasicAuthenticator.Credentials) -> BasicAuthenticator.Verdict<Void> {
-        // Swift treats other Unicode forms of a name as equal, but the login throttle would count each form separately.
+        // Compare the exact bytes of the name, so that other Unicode forms of the name cannot evade the login throttle.
         guard let index = passwords.index(forKey: credentials.user.text),
             Identifier(passwords[index].key) == credentials.user,
             SharedBytes(utf8: passwords[index].value).constantTimeEquals(

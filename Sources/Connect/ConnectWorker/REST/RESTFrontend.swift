@@ -22,7 +22,7 @@ final class RESTFrontend: Sendable {
 
     private let api: RESTAPI
     private let http: CurlHTTPClient
-    /// The users, or nil if the API requires no authentication.
+    /// The users and passwords that the REST API accepts, or nil if the API requires no authentication.
     private let credentials: RESTCredentials?
     private let log: Log
     private let audit: AuditLog
@@ -43,7 +43,7 @@ final class RESTFrontend: Sendable {
     func handle(
         _ request: HTTPRequest, scope: Scope, _ respond: @escaping @Sendable (HTTPResponse) -> Void
     ) {
-        // Internal requests bypass the thread pool, whose threads may be waiting for the worker that sent them.
+        // Internal requests bypass the thread pool, because its threads may be waiting for the sending worker.
         if scope != .admin, Herder.isInternal(request) {
             return api.herder.post { $0.handleInternal(request, respond: respond) }
         }
@@ -145,7 +145,7 @@ final class RESTFrontend: Sendable {
                 500, message + "check that worker's listeners and rest.advertised.host.name."
             ).response
         }
-        // The client's next request to this worker must see the change.
+        // Read the config topic to its end, so that the client's next request to this worker sees the change.
         do {
             if response.isSuccess { try api.performOnHerder { $0.refreshConfig(then: $1) } }
         } catch {

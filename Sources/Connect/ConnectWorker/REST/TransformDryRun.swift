@@ -9,9 +9,9 @@ internal import TextFormats
 
 /// A dry run, which applies a connector's transforms to a sample record without starting the connector.
 ///
-/// A dry run has no side effects. It does not encode the result, because a converter may register a schema. It resolves
-/// config provider variables only in the settings of converters, and not in `schema.content`, because a transform or a
-/// schema's default could copy a secret into the response.
+/// A dry run has no side effects. It does not serialize the result, because a converter may register a schema. Config
+/// provider variables are resolved only in converter settings other than `schema.content`. In any other setting, a
+/// transform or a schema's default value could copy a secret into the response.
 final class TransformDryRun {
     /// The maximum size in bytes of the JSON of all records in a response.
     private static let responseBytesMax = 16 << 20
@@ -54,7 +54,7 @@ final class TransformDryRun {
         defaultTopic = topics.first?.trimmedAsInJava ?? "sample"
     }
 
-    /// Returns the record at the input and after each transform. The list ends where the record is dropped or rejected.
+    /// Returns the input record and the result of each transform. The list ends if the record is dropped or rejected.
     func steps(for sample: JSONValue) throws -> [JSONValue] {
         var record: ConnectRecord
         do { record = try self.parseRecord(from: sample) } catch let failure as RecordFailure {
@@ -150,7 +150,7 @@ final class TransformDryRun {
         func envelopeJSON(_ data: SchemaAndValue) throws(ConnectError) -> JSONValue? {
             guard !cancellation.isCancelled else { throw .interrupted }
             let bytes = try json.enveloped.encode(data, topic: record.topic)
-            // A header without a value also takes space in the response.
+            // Count at least 64 bytes, because even a header without a value takes space in the response.
             responseBytes += max(bytes?.count ?? 0, 64)
             guard responseBytes <= Self.responseBytesMax else {
                 throw ConnectError(

@@ -11,7 +11,7 @@ package struct ClientSettings: Sendable {
     package enum Role: String, CaseIterable {
         case producer, consumer, admin
 
-        /// The settings that select and secure a cluster. A name that ends with a dot is a prefix.
+        /// The names of the settings for a cluster's address and security. A name that ends with a dot is a prefix.
         package static let connectionSettingNames = [
             "bootstrap.servers", "security.protocol", "ssl.", "sasl.",
         ]
@@ -81,15 +81,14 @@ package struct ClientSettings: Sendable {
         return producer
     }
 
-    /// The ID of a sink's consumer group.
     var groupID: Identifier {
         Identifier(mergedProperties(.consumer)["group.id"] ?? "connect-\(connector["name"] ?? "")")
     }
 
     /// Returns the consumer's settings, and the maximum number of records in one call of `put`.
     func consumer() throws(ConnectError) -> (settings: ConsumerConfiguration, batchSize: Int) {
-        // With a short session timeout, the partitions of a dead worker's task are reassigned as soon as the task
-        // itself moves.
+        // The session timeout is short, so that a dead worker's consumer leaves its group by the time that the task
+        // restarts on another worker.
         let properties = mergedProperties(
             .consumer, defaults: ["auto.offset.reset": "earliest", "session.timeout.ms": "10000"])
         var (consumer, group) = (ConsumerConfiguration(), GroupConfiguration(id: groupID))

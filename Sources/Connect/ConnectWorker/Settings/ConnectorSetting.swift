@@ -21,20 +21,22 @@ package enum ConnectorSetting {
         "connector.class", "The connector's class name or alias."
     ).importance(.high).group("Common")
     static let tasksMax = ConfigKey.int(
-        "tasks.max", default: 1, in: 1...ConfigRecord.tasksMax, "The maximum number of tasks."
+        "tasks.max", default: 1, in: 1...ConfigRecord.tasksMax,
+        "The maximum number of tasks that the connector may run."
     ).importance(.high).group("Common")
     static let enforcesTasksMax = ConfigKey.boolean(
         "tasks.max.enforce", default: true,
-        "Whether the connector fails if it generates too many tasks."
+        "Whether the connector fails if it generates more tasks than tasks.max allows."
     ).group("Common")
     static let keyConverter = ConfigKey.className(
-        "key.converter", "The key converter, instead of the worker's."
+        "key.converter", "The converter class for record keys. Overrides the worker's setting."
     ).optional().group("Common")
     static let valueConverter = ConfigKey.className(
-        "value.converter", "The value converter, instead of the worker's."
+        "value.converter", "The converter class for record values. Overrides the worker's setting."
     ).optional().group("Common")
     static let headerConverter = ConfigKey.className(
-        "header.converter", "The header converter, instead of the worker's."
+        "header.converter",
+        "The converter class for record headers. Overrides the worker's setting."
     ).optional().group("Common")
     /// Kafka's settings for loading classes and for expiring secrets. These settings have no effect, but tools expect
     /// them in a validation result.
@@ -55,14 +57,15 @@ package enum ConnectorSetting {
 
     static let retryTimeout = ConfigKey.long(
         "errors.retry.timeout", default: 0, in: -1...Int.max,
-        "The milliseconds for which a retriable error of a converter or transform is retried. -1 means forever."
+        "How long a converter or transform is retried after a retriable error, in milliseconds. -1 means forever."
     ).group("Error Handling")
     static let retryBackoffMax = ConfigKey.milliseconds(
-        "errors.retry.delay.max.ms", default: 60_000, "The maximum delay between retries."
+        "errors.retry.delay.max.ms", default: 60_000,
+        "The maximum delay between retries of a failed converter or transform."
     ).group("Error Handling")
     static let tolerance = ConfigKey<Tolerance>.choice(
         "errors.tolerance", default: Tolerance.none,
-        "Whether a record that cannot be processed is skipped."
+        "Whether a record that cannot be processed fails the task (none) or is skipped (all)."
     ).group("Error Handling")
     static let logsErrors = ConfigKey.boolean(
         "errors.log.enable", default: false,
@@ -73,19 +76,19 @@ package enum ConnectorSetting {
         "Whether the log line for a failed record identifies the record."
     ).group("Error Handling")
 
-    static let topics = ConfigKey.list("topics", default: [], "The topics to consume.")
+    static let topics = ConfigKey.list("topics", default: [], "The topics that the sink reads.")
         .require(TopicName.rule) { $0.allSatisfy { $0.isEmpty || TopicName.isValid($0) } }
         .importance(.high).group("Common")
     static let topicsPattern = ConfigKey.string(
-        "topics.regex", default: "", "A pattern for the topics to consume."
+        "topics.regex", default: "", "A regular expression for the topics that the sink reads."
     ).importance(.high).group("Common")
     static let deadLetterTopic = ConfigKey.string(
         "errors.deadletterqueue.topic.name", default: "",
-        "The topic for records that cannot be processed."
+        "The dead-letter topic, to which a sink writes the records that it cannot process."
     ).require(TopicName.rule) { $0.isEmpty || TopicName.isValid($0) }.group("Error Handling")
     static let deadLetterReplicas = WorkerSetting.countOrBrokerDefault(
         "errors.deadletterqueue.topic.replication.factor", 3,
-        "The replicas of the dead-letter topic, if it is created."
+        "The replication factor with which the worker creates a missing dead-letter topic."
     ).group("Error Handling")
     static let addsDeadLetterHeaders = ConfigKey.boolean(
         "errors.deadletterqueue.context.headers.enable", default: false,
@@ -93,21 +96,24 @@ package enum ConnectorSetting {
     ).group("Error Handling")
 
     static let topicGroups = aliasListKey(
-        "topic.creation.groups", "The groups of rules for new topics."
+        "topic.creation.groups",
+        "The names of the rule groups that configure the topics that the worker creates."
     ).group("Topic Creation")
     static let exactlyOnce = ConfigKey<ExactlyOnce>.choice(
         "exactly.once.support", default: .requested,
-        "Whether the connector is rejected without exactly-once support."
+        "If the value is required, the connector is rejected unless it can deliver records exactly once."
     ).group("Exactly Once Support")
     static let boundary = ConfigKey<TransactionBoundary>.choice(
-        "transaction.boundary", default: .poll, "When an exactly-once task commits its transaction."
+        "transaction.boundary", default: .poll,
+        "When an exactly-once task commits: after each poll, at an interval, or when the connector requests it."
     ).group("Exactly Once Support")
     static let boundaryInterval = ConfigKey.milliseconds(
         "transaction.boundary.interval.ms",
-        "The length of a transaction. The default is offset.flush.interval.ms."
+        "The time between commits if transaction.boundary is interval. The default is offset.flush.interval.ms."
     ).optional().group("Exactly Once Support")
     static let offsetsTopic = ConfigKey.string(
-        "offsets.storage.topic", "The connector's own topic for source offsets."
+        "offsets.storage.topic",
+        "A separate topic that stores the source offsets of this connector."
     ).require(TopicName.rule) { TopicName.isValid($0) }.optional().group("offsets.topic")
 
     package static let common: ConfigDefinition =

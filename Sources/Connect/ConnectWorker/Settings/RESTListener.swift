@@ -3,13 +3,12 @@ internal import Ports
 
 /// An address on which the REST API listens.
 struct RESTListener: Hashable, Sendable {
-    /// `http` or `https`.
+    /// The URL scheme, which is `http` or `https`.
     var scheme: String
     /// The host, without brackets. The empty string means all interfaces.
     var host: String
     var port: UInt16
 
-    /// The host and port, as they appear in a URL.
     var authority: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
 
     var isWildcard: Bool { ["", "0.0.0.0", "::"].contains(host) }

@@ -7,8 +7,8 @@ internal import TextFormats
 struct ResolvedSettings: Sendable {
     /// The minimum length in bytes of a secret that is masked in text. A shorter secret would match unrelated words.
     private static let maskedLengthMin = 4
-    /// The characters at which parsers split lists, URLs and connection strings. An error may quote a single part of a
-    /// secret.
+    /// The characters at which parsers split lists, URLs and connection strings. Secrets are split at these characters
+    /// for masking, because an error message may quote only a part of a secret.
     private static let separators = Set(",;:=/@&?\"' \t\r\n")
 
     let raw: JobSettings
@@ -22,8 +22,8 @@ struct ResolvedSettings: Sendable {
         let isProviderSetting: (String) -> Bool = { $0.hasPrefix("config.providers") }
         let variables = raw.filter { !isProviderSetting($0.key) && $0.value.contains("${") }
         var providers = worker.filter { isProviderSetting($0.key) }
-        // Worker properties that an operator or an image generates may list providers that only exist in Java. Such a
-        // provider fails only when it is used.
+        // Load only the providers that these settings use. Generated worker properties may list providers that exist
+        // only in Java, and such a provider must not cause an error unless it is used.
         providers["config.providers"] = providers["config.providers"]?.split(separator: ",")
             .filter { name in
                 variables.values.contains { $0.contains("${\(name.trimmedAsInJava):") }
@@ -51,8 +51,8 @@ struct ResolvedSettings: Sendable {
         }
     }
 
-    /// Returns the texts that messages must not contain, longest first. The texts are the values of secret settings,
-    /// and the values from config providers together with their parts and their upper-case and lower-case forms.
+    /// Returns the strings to mask in messages, longest first. The list contains the values of secret settings and the
+    /// values from config providers. Provided values are also listed in parts, in upper case and in lower case.
     func secrets(_ definition: ConfigDefinition) -> [String] {
         let whole = values.filter { definition.isSecret($0.key) || raw[$0.key] != $0.value }.values
         let parts = provided.values.flatMap {
@@ -64,7 +64,7 @@ struct ResolvedSettings: Sendable {
             .sorted { ($0.utf8.count, $0) > ($1.utf8.count, $1) }
     }
 
-    /// Puts the variables back into a task's settings, so that the config topic contains no provided value.
+    /// Replaces resolved values in a task's settings with their variables, to keep secrets out of the config topic.
     func restoringVariables(in task: JobSettings) -> JobSettings {
         let provided = values.filter { raw[$0.key] != $0.value }.sorted { $0.key < $1.key }
         var restored = task
@@ -103,6 +103,5 @@ extension JobSettings {
     /// topic.
     static var encodedSizeMax: Int { 1_000_000 }
 
-    /// The size in bytes of the settings as JSON.
     var encodedSize: Int { JSONValue(settings: self).text().utf8.count }
 }

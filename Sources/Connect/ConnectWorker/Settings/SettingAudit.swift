@@ -1,10 +1,10 @@
 internal import ConnectAPI
 internal import ConnectCore
 
-/// The search for connector settings that neither the worker nor a plug-in reads (decision 0188). Kafka ignores such
-/// settings silently. The audit skips plug-ins that do not exist, because validation reports them as errors.
+/// A check that finds the connector settings that neither the worker nor a plug-in reads (decision 0188). Kafka ignores
+/// such settings silently. The check skips plug-ins that do not exist, because validation reports them as errors.
 struct SettingAudit {
-    /// The limit on the settings that are examined. The search for a similar name is slow.
+    /// The maximum number of settings to check. The limit exists because searching for similar names is slow.
     private static let settingsMax = 1_000
     private static let converters: KeyValuePairs<String, Plugin.Kind> = [
         "key.converter": .converter, "value.converter": .converter,
@@ -74,7 +74,7 @@ struct SettingAudit {
     }
 
     private mutating func auditAliases(in list: String, kind: Plugin.Kind, others: [String]) {
-        // An alias may contain dots, so a longer alias takes its settings before an alias that is its prefix.
+        // Longer aliases are checked first, so that the alias `a` does not take the settings of the alias `a.b`.
         let aliases = (settings[list] ?? "").split(separator: ",").map(\.trimmedAsInJava)
         for prefix in aliases.sorted(by: >).map({ "\(list).\($0)." }) {
             audit(settings[prefix + "type"] ?? "", kind: kind, prefix: prefix, others: others)

@@ -13,10 +13,10 @@ struct TopicCreationRules {
     }
 
     private static let partitions = ConfigKey.int(
-        "partitions", in: -1...Int(Int32.max), "The number of partitions."
+        "partitions", in: -1...Int(Int32.max), "The number of partitions of a new topic."
     ).require("The value must be positive, or -1 for the broker's default.") { $0 != 0 }
     private static let replicas = WorkerSetting.countOrBrokerDefault(
-        "replication.factor", nil, "The number of replicas.")
+        "replication.factor", nil, "The replication factor of a new topic.")
     private static let (include, exclude) = (patternListKey("include"), patternListKey("exclude"))
 
     private var groups: [CreationGroup] = []
@@ -62,7 +62,7 @@ struct TopicCreationRules {
         }
     }
 
-    /// Returns the description of a topic from the first group that matches, or nil if the connector has no rules.
+    /// Returns the settings for a new topic from the first matching rule group, or nil if the connector has no rules.
     func newTopic(_ name: String) throws(ConnectError) -> NewTopic? {
         do {
             let group = try groups.first { group in

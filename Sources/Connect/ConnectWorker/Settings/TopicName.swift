@@ -15,7 +15,6 @@ enum TopicName {
             }
     }
 
-    /// Returns the error for a record whose topic is invalid.
     static func error(for name: String) -> ConnectError {
         let shown = name.utf8.count > lengthMax ? "of \(name.utf8.count) bytes" : "'\(name)'"
         return ConnectError(.data, "The topic name \(shown) is invalid. \(rule)")

@@ -9,7 +9,7 @@ package enum WorkerSetting {
 
     private static let jsonConverter = "org.apache.kafka.connect.json.JsonConverter"
 
-    /// Returns a setting for a timeout, which fits the protocol's 32-bit fields.
+    /// Returns a timeout setting. Its value is limited to `Int32.max`, because Kafka's protocol uses 32-bit timeouts.
     private static func timeoutKey(
         _ name: String, _ value: Int, minimum: Int = 0, _ documentation: String
     ) -> ConfigKey<Duration> {
@@ -26,20 +26,20 @@ package enum WorkerSetting {
     }
 
     static let bootstrapServers = ConfigKey.list(
-        "bootstrap.servers", "The brokers to connect to first."
+        "bootstrap.servers", "The brokers that the worker contacts to discover the Kafka cluster."
     ).nonEmpty()
     static let keyConverter = ConfigKey.className(
-        "key.converter", default: jsonConverter, "The default key converter.")
+        "key.converter", default: jsonConverter, "The default converter class for record keys.")
     static let valueConverter = ConfigKey.className(
-        "value.converter", default: jsonConverter, "The default value converter.")
+        "value.converter", default: jsonConverter, "The default converter class for record values.")
     static let headerConverter = ConfigKey.className(
         "header.converter", default: "org.apache.kafka.connect.storage.SimpleHeaderConverter",
-        "The default header converter.")
+        "The default converter class for record headers.")
     static let flushInterval = ConfigKey.milliseconds(
         "offset.flush.interval.ms", default: 60_000, "The interval between a task's offset commits."
     )
     static let flushTimeout = timeoutKey(
-        "offset.flush.timeout.ms", 5_000, "The timeout of an offset commit.")
+        "offset.flush.timeout.ms", 5_000, "How long a task waits for an offset commit to complete.")
     static let shutdownTimeout = timeoutKey(
         "task.shutdown.graceful.timeout.ms", 5_000, "How long the worker waits for a task to stop.")
     static let restartBackoff = timeoutKey(
@@ -47,13 +47,16 @@ package enum WorkerSetting {
         "The delay before a failed connector or task restarts. It doubles with each consecutive failure."
     )
     static let restartBackoffMax = timeoutKey(
-        "task.restart.backoff.max.ms", 60_000, minimum: 1, "The maximum restart delay.")
+        "task.restart.backoff.max.ms", 60_000, minimum: 1,
+        "The maximum delay before a failed connector or task restarts.")
     static let restartAttempts = ConfigKey.int(
         "task.restart.max.attempts", default: -1, in: -1...Int(Int32.max),
-        "The maximum number of consecutive restarts. -1 means no limit, and 0 disables restarts.")
+        "The maximum number of consecutive restarts of a failed connector or task. -1 means no limit, and 0 means none."
+    )
     static let tasksLimit = ConfigKey.int(
         "connector.tasks.limit", default: 500, in: 1...ConfigRecord.tasksMax,
-        "The number of tasks above which a connector fails, whatever its tasks.max.")
+        "The maximum number of tasks per connector. A connector with more tasks fails, regardless of tasks.max."
+    )
     static let tracksTopics = ConfigKey.boolean(
         "topic.tracking.enable", default: true,
         "Whether the worker records the topics that each connector uses.")
@@ -62,7 +65,8 @@ package enum WorkerSetting {
         "Whether users may clear a connector's list of topics.")
     static let createsTopics = ConfigKey.boolean(
         "topic.creation.enable", default: true,
-        "Whether the worker applies a source's topic.creation settings.")
+        "Whether the worker creates missing topics according to a source connector's topic.creation settings."
+    )
     static let overridePolicy = ConfigKey.string(
         "connector.client.config.override.policy", default: "All",
         "The client settings that connectors may override: All, None, Principal or Allowlist."
@@ -78,14 +82,14 @@ package enum WorkerSetting {
     }
     static let overrideAllowlist = ConfigKey.list(
         "connector.client.config.override.allowlist", default: [],
-        "The settings that the Allowlist policy permits.")
+        "The client settings that connectors may override if the override policy is Allowlist.")
 
     static let listeners = ConfigKey.list(
         "listeners", default: ["http://127.0.0.1:8083"], "The URLs on which the REST API listens."
     ).nonEmpty().map(RESTListener.parse)
     static let adminListeners = ConfigKey.list(
         "admin.listeners",
-        "The URLs for /admin. If unset, `listeners` serves it. An empty list disables it."
+        "The URLs that serve the /admin endpoints. The default is `listeners`. An empty list disables the endpoints."
     ).map(RESTListener.parse).optional()
     static let advertisedHost = ConfigKey.string(
         "rest.advertised.host.name", default: "",
@@ -99,7 +103,7 @@ package enum WorkerSetting {
     ).optional()
     static let extensions = ConfigKey.list(
         "rest.extension.classes", default: [],
-        "BasicAuthSecurityRestExtension requires one of the users of the JAAS section KafkaConnect."
+        "The REST extensions. BasicAuthSecurityRestExtension authenticates users with the JAAS section KafkaConnect."
     ).require("Only BasicAuthSecurityRestExtension is available.") {
         $0.allSatisfy { $0.split(separator: ".").last == "BasicAuthSecurityRestExtension" }
     }
@@ -115,26 +119,29 @@ package enum WorkerSetting {
         "The origins that browsers may call the REST API from, or *.")
     static let allowedMethods = ConfigKey.string(
         "access.control.allow.methods", default: "GET,POST,HEAD",
-        "The methods of cross-origin requests.")
+        "The HTTP methods that browsers may use in cross-origin requests to the REST API.")
     static let responseHeaders = ConfigKey.string(
         "response.http.headers.config", default: "",
-        "Headers for all responses, as in `add Name: value, set Name: value`."
+        "The HTTP headers that are added to every REST response, in the form `add Name: value, set Name: value`."
     ).map(ResponseHeaderRules.parse)
 
     static let offsetsFile = ConfigKey.string(
-        "offset.storage.file.filename", "The file for source offsets."
+        "offset.storage.file.filename",
+        "The file in which a standalone worker stores source offsets."
     ).nonEmpty()
 
     static let groupID = ConfigKey.string("group.id", "The name of the Connect cluster.").nonEmpty()
         .require("The value must have at most 1000 bytes.") { $0.utf8.count <= 1_000 }
     static let configTopic = ConfigKey.string(
-        "config.storage.topic", "The topic for configurations."
+        "config.storage.topic", "The topic that stores connector and task configurations."
     ).nonEmpty()
     static let offsetTopic = ConfigKey.string(
-        "offset.storage.topic", "The topic for source offsets."
+        "offset.storage.topic", "The topic that stores the offsets of source connectors."
     ).nonEmpty()
-    static let statusTopic = ConfigKey.string("status.storage.topic", "The topic for statuses.")
-        .nonEmpty()
+    static let statusTopic = ConfigKey.string(
+        "status.storage.topic", "The topic that stores the status of connectors and tasks."
+    )
+    .nonEmpty()
     static let offsetPartitions = countOrBrokerDefault(
         "offset.storage.partitions", 25, "The number of partitions of the offsets topic.")
     static let statusPartitions = countOrBrokerDefault(
@@ -150,20 +157,24 @@ package enum WorkerSetting {
         "Whether the worker creates missing internal topics.")
     static let sessionTimeout = timeoutKey(
         "session.timeout.ms", 10_000, minimum: 100,
-        "The time without a heartbeat after which a worker is lost.")
+        "The time without a heartbeat after which the coordinator removes a worker from the group.")
     static let heartbeatInterval = timeoutKey(
-        "heartbeat.interval.ms", 3_000, minimum: 1, "The interval between heartbeats.")
+        "heartbeat.interval.ms", 3_000, minimum: 1,
+        "The interval between a worker's heartbeats to the group coordinator.")
     static let rebalanceTimeout = timeoutKey(
-        "rebalance.timeout.ms", 60_000, minimum: 1, "How long a rebalance waits for a worker.")
+        "rebalance.timeout.ms", 60_000, minimum: 1,
+        "How long the coordinator waits for each worker to rejoin during a rebalance.")
     static let lostWorkerDelay = timeoutKey(
         "scheduled.rebalance.max.delay.ms", 0,
-        "How long the connectors and tasks of a lost worker wait for its return.")
+        "How long the leader waits for a lost worker to return before it reassigns that worker's connectors and tasks."
+    )
     static let sessionKeyLifetime = timeoutKey(
         "inter.worker.key.ttl.ms", 3_600_000,
-        "The lifetime of the key that signs internal requests. 0 means forever.")
+        "The lifetime of the session key with which workers sign their requests to each other. 0 means forever."
+    )
     static let signatureAlgorithm = ConfigKey.string(
         "inter.worker.signature.algorithm", default: "HmacSHA256",
-        "The algorithm that signs internal requests."
+        "The algorithm with which workers sign their requests to each other."
     ).require("Only HmacSHA256 is available.") { $0 == "HmacSHA256" }
     static let groupProtocol = ConfigKey<GroupProtocol>.choice(
         "connect.protocol", default: .sessioned,
@@ -172,7 +183,7 @@ package enum WorkerSetting {
         "exactly.once.source.support", default: .disabled,
         "Whether source tasks write in transactions (KIP-618).")
 
-    /// The settings of all workers.
+    /// The settings that apply to both standalone and distributed workers.
     package static let common: ConfigDefinition = [
         bootstrapServers, keyConverter, valueConverter, headerConverter, flushInterval,
         flushTimeout, shutdownTimeout, restartBackoff, restartBackoffMax, restartAttempts,

@@ -9,7 +9,7 @@ extension ConnectWorker {
     package static func internalTopics(ofWorkerFile path: String) throws -> (
         client: ClientConfiguration, topics: [NewTopic]
     ) {
-        // The topics do not depend on the group, and Kafka's tool does not require its name.
+        // Supply a placeholder `group.id`. The topics do not depend on it, and Kafka's tool does not require it.
         let settings = try settings(inFile: path).merging(["group.id": "unused"]) { own, _ in own }
         let properties = try WorkerProperties(settings, isDistributed: true)
         let topics = try properties.internalTopics()

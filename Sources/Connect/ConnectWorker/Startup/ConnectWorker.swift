@@ -105,7 +105,6 @@ public enum ConnectWorker {
         return (writer, shutdown)
     }
 
-    /// Reads a properties file.
     package static func settings(inFile path: String) throws -> [String: String] {
         do { return try Properties(parsing: LinuxFileSystem().text(of: path)).values } catch {
             throw ConnectError(.config, "\(path): \(error)")

@@ -17,7 +17,7 @@ internal import Telemetry
 /// cluster.
 package final class DedicatedWorker: Sendable {
     package struct Specification: Sendable {
-        /// The name in log lines and in the worker's ID.
+        /// The name of the replication flow, which appears in log lines and in the worker's ID.
         let name: String
         /// The path segments under which the process serves this worker's requests.
         let restPath: [String]
@@ -78,7 +78,7 @@ package final class DedicatedWorker: Sendable {
             logging.reportSuppressed()
             for worker in workers { worker.api.worker.logging.reportSuppressed() }
         }
-        // Each thread limits the time that its worker takes to stop.
+        // The long wait is safe, because each worker's thread applies its own shutdown timeout.
         if let failure = failures.compactMap({ $0.wait(for: .hours(1)) ?? nil }).first {
             throw failure
         }
@@ -114,7 +114,7 @@ package final class DedicatedWorker: Sendable {
 
     // MARK: The worker's thread
 
-    /// Starts the worker. The promise resolves when it has stopped, with the error that made it stop.
+    /// Starts the worker on a new thread. The promise resolves when the worker has stopped, with the error if any.
     private func startThread(_ shutdown: Interruption) throws -> Promise<ConnectError?> {
         let ended = Promise<ConnectError?>()
         try SystemThread(name: "connect-flow") { [self] in

@@ -11,7 +11,7 @@ internal import Ports
 internal import Synchronization
 internal import Telemetry
 
-/// A worker with its threads, its REST listeners and its herder.
+/// A running Connect worker, which owns the client threads, the REST servers and the herder.
 final class RunningWorker: Sendable {
     /// The timeout of each step of the startup. While a step is retried, the worker logs the cause.
     private static let startTimeout = Duration.minutes(5)

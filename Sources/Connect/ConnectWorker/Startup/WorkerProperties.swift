@@ -10,7 +10,7 @@ internal import TextFormats
 
 /// A worker's validated properties, and the configurations that derive from them.
 struct WorkerProperties {
-    /// The prefixes of settings that other tables define, or that have no meaning without a JVM.
+    /// The prefixes of settings that cause no warning, because they are defined elsewhere or apply only to a JVM.
     private static let otherPrefixes = [
         "key.converter.", "value.converter.", "header.converter.", "producer.", "consumer.",
         "admin.", "config.", "offset.storage.", "status.storage.", "listeners.https.", "ssl.",
@@ -84,7 +84,7 @@ struct WorkerProperties {
         }
     }
 
-    /// Returns the checks of `Host` and `Origin` for a listener. This method may wait for the name server.
+    /// Returns the policy that checks a listener's `Host` and `Origin` headers. This method may block on a DNS lookup.
     func originPolicy(of listener: RESTListener) -> OriginPolicy {
         let advertised = config[WorkerSetting.advertisedHost]
         let ownName =

@@ -5,10 +5,9 @@ internal import Model
 /// The part of a worker that the validation of a connector needs. `martlet connect check` implements this protocol
 /// without a running worker.
 protocol ConnectorHost {
-    /// The worker's settings.
     var config: Config { get }
     var plugins: PluginRegistry { get }
-    /// The group of the workers, or nil for a standalone worker.
+    /// The ID of the Connect cluster's worker group, or nil for a standalone worker.
     var groupID: Identifier? { get }
     /// Whether source tasks write in transactions (KIP-618).
     var isExactlyOnce: Bool { get }

@@ -1,10 +1,10 @@
 internal import ConnectAPI
 internal import ConnectCore
 
-/// The warnings about plug-ins that have replaced NULL with a field's default, although the user has not chosen this
-/// behaviour (decision 0210). Each plug-in causes at most one warning.
+/// The reporter that warns when a plug-in has replaced NULL with a field's default value, unless the user has enabled
+/// this behaviour explicitly (decision 0210). Each plug-in causes at most one warning.
 final class NullReplacementWarnings {
-    /// A plug-in of a task, with the texts of a warning about the plug-in.
+    /// A plug-in that may replace NULL, described by the subject and the remedy of its warning.
     struct Source {
         /// The words that name the plug-in at the start of a sentence, such as "The value converter".
         fileprivate let subject: String
@@ -47,7 +47,7 @@ final class NullReplacementWarnings {
         self.onWarning = onWarning
     }
 
-    /// Creates warnings that appear in the log and in the status of a task.
+    /// Creates a reporter that writes its warnings to the log and to the task's status.
     convenience init(_ services: PluginServices) {
         self.init { subject, warning in
             services.log.warn("nullReplaced", ["warning": warning])
@@ -55,7 +55,7 @@ final class NullReplacementWarnings {
         }
     }
 
-    /// Attributes the replacements since the previous call to `source`. Call this method after each call of a plug-in.
+    /// Warns if `source` has replaced a NULL since the previous check. Call this method after each call to a plug-in.
     func check(after source: Source) {
         guard let field = recorder.takeFieldName(), let remedy = source.remedy,
             reportedSubjects.insert(source.subject).inserted

@@ -5,8 +5,8 @@ internal import Patterns
 
 /// The topics that match a sink's `topics.regex`.
 ///
-/// The task's thread evaluates the pattern, in Java's syntax and with a limit on backtracking. The consumer would
-/// evaluate it without a limit, on an event loop that the clients of other connectors share.
+/// The task's thread evaluates the regular expression, with Java's syntax and a limit on backtracking. The consumer's
+/// own pattern subscription is not used, because it has no such limit and runs on an event loop that connectors share.
 struct PatternSubscription {
     /// The timeout for listing the topics. This value also limits the interval between listings while no topic matches.
     private static let retryInterval = Duration.seconds(10)

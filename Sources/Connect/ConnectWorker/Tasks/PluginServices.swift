@@ -14,7 +14,7 @@ final class PluginServices: ConnectorContext {
     let job: Job
     let log: PluginLog
     let interruption: Interruption
-    /// The values that log lines and traces must not contain.
+    /// The secret values that must be masked in log lines and error traces.
     let secrets: [String]
     var isReconfigurationRequested = false
     var isCommitRequested = false
@@ -68,7 +68,6 @@ final class PluginServices: ConnectorContext {
         return offsets
     }
 
-    /// Creates an instance of the connector, without starting it.
     func makeConnector() throws(ConnectError) -> any Connector {
         try setup.makeConnector(context: self)
     }
@@ -88,7 +87,6 @@ final class PluginServices: ConnectorContext {
 
     func set(_ gauge: TaskGauge, to value: Int) { worker.metrics.set(gauge, to: value, of: job) }
 
-    /// Counts a retry, and shows its cause in the task's status.
     func countRetry(after error: ConnectError) {
         count(.retries)
         showRetryCause(error)

@@ -5,10 +5,9 @@ internal import ConnectCore
 internal import Model
 internal import Records
 
-/// The retries, error tolerance, error log and dead-letter topic of one task (KIP-298). This class corresponds to
-/// Kafka's `RetryWithToleranceOperator` and its reporters.
+/// The handler of a task's record errors, which retries, skips or logs a record, or writes it to the dead-letter topic
+/// (KIP-298). This class corresponds to Kafka's `RetryWithToleranceOperator` and its reporters.
 final class RecordErrorHandler {
-    /// The record that an error belongs to.
     enum Origin {
         case source(topic: String)
         case sink(ConsumerRecord)
@@ -19,7 +18,7 @@ final class RecordErrorHandler {
     private let config: Config
     private var deadLetters: (topic: Identifier, producer: TaskProducer)?
 
-    /// Creates the handler, and a sink's dead-letter topic if it is missing.
+    /// Creates the handler. For a sink, the initializer also creates the dead-letter topic if that topic is missing.
     init(_ services: PluginServices) throws(ConnectError) {
         (self.services, config) = (services, services.setup.config)
         let timeout = config[ConnectorSetting.retryTimeout]
@@ -81,7 +80,7 @@ final class RecordErrorHandler {
         case .source(let topic): place = "a record for topic \(topic)"
         case .sink(let record):
             place = "the record at offset \(record.offset.rawValue) of \(record.partition)"
-            // After a retriable error, the restarted task processes the record again.
+            // A retriable error produces no dead letter, because the restarted task processes the record again.
             if !failure.error.isRetriable { try writeDeadLetter(record, failure) }
         }
         let step = "\(failure.stage.rawValue) (\(failure.className))"
@@ -94,7 +93,7 @@ final class RecordErrorHandler {
         guard policy.tolerates(failure.error) else {
             let remedy =
                 "Correct the record or the configuration, or set errors.tolerance=all to skip such records."
-            // After a data error, a restart would fail on the same record, and write another dead letter.
+            // A data error is fatal, because a restart would fail on the same record and write another dead letter.
             throw ConnectError(
                 failure.error.kind == .data ? .fatal : failure.error.kind,
                 "\(step) failed for \(place): \(failure.error)",

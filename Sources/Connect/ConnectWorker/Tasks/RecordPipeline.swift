@@ -19,7 +19,6 @@ struct RecordFailure: Error {
     }
 
     let stage: Stage
-    /// The class name of the plug-in that failed.
     let className: String
     let error: ConnectError
 }
@@ -27,7 +26,6 @@ struct RecordFailure: Error {
 /// The converters and transforms of one task. This class corresponds to Kafka's `TransformationChain`, and to the
 /// conversion methods of Kafka's task classes.
 final class RecordPipeline {
-    /// A transform and its predicate.
     struct Step {
         let alias: String
         let className: String
@@ -56,7 +54,6 @@ final class RecordPipeline {
     /// The limit on the encoded header values of a record. A transform can copy one large field into many headers.
     private static let headerBytesMax = 128 << 20
 
-    /// The converter of keys or of values.
     private struct ConverterStep {
         let name: String
         let converter: any Converter
@@ -77,7 +74,7 @@ final class RecordPipeline {
         }
     }
 
-    /// The receiver of the NULL replacements of each plug-in, or nil if the owner does not report replacements.
+    /// The reporter that warns when a plug-in replaces NULL with a default value, or nil if such warnings are disabled.
     var nullWarnings: NullReplacementWarnings?
     private let key: ConverterStep
     private let value: ConverterStep

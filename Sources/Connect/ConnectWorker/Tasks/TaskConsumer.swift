@@ -7,15 +7,15 @@ private import Synchronization
 /// A blocking wrapper of `LoopConsumer` for a task's thread. Calls take effect in the order in which they are made.
 package final class TaskConsumer: Sendable {
     package enum Event: Sendable {
-        /// Fetched data, which is empty after a timeout.
+        /// The data that the consumer has fetched. The array is empty if the poll timed out.
         case chunks([FetchedChunk])
         /// A rebalance. After `assigned` and `revoked`, the consumer waits for `finishRebalance`.
         case rebalance(RebalanceEvent)
         case failed(ClientError)
     }
 
-    /// The events that the task has not received. Both lists are short: the group waits for the task, and notices
-    /// arrive only during a poll.
+    /// The rebalance events and notices that the task has not received yet. Both lists stay short, because a rebalance
+    /// waits for the task, and notices arrive only during a poll.
     private final class PendingEvents: Sendable {
         let rebalances = Mutex<[RebalanceEvent]>([])
         let notices = Mutex<[ConsumerNotice]>([])
@@ -47,7 +47,7 @@ package final class TaskConsumer: Sendable {
         }.check("subscribe to the topics", nil)
     }
 
-    /// Reads these partitions without a group.
+    /// Assigns partitions to the consumer manually, without a consumer group.
     package func assign(_ partitions: [(partition: TopicPartition, start: StartPosition)]) {
         base.post { $0.assign(partitions) }
     }
@@ -60,7 +60,7 @@ package final class TaskConsumer: Sendable {
 
     /// Returns the next event. If `takesRecords` is false, the poll only keeps the group membership alive.
     ///
-    /// - Parameter onNotice: Called for each notice, all of which precede the returned event.
+    /// - Parameter onNotice: Called for each consumer notice, such as a deleted topic, before this method returns.
     package func poll(
         for timeout: Duration, takesRecords: Bool, _ interruption: Interruption,
         onNotice: (ConsumerNotice) -> Void

@@ -15,7 +15,7 @@ package final class TaskProducer: Sendable {
     struct Options {
         /// Whether `takeReceipts` returns a receipt for each record.
         var keepsReceipts = false
-        /// If this handler is set, the producer skips each record that Kafka rejects, and passes the error here.
+        /// A handler for records that Kafka rejects. If it is set, the producer skips such records instead of failing.
         var onSkipped: (@Sendable (ClientError) -> Void)?
     }
 
@@ -28,7 +28,7 @@ package final class TaskProducer: Sendable {
         /// The token of the first record of the batch that Kafka rejected.
         var rejectedToken: UInt64?
         var receipts: [Receipt] = []
-        /// The time of the last acknowledgement, or of the submission that ended an idle period.
+        /// The time of the last acknowledgement, or the time at which an idle producer received new records.
         var lastProgress = Instant.zero
     }
 
@@ -44,7 +44,7 @@ package final class TaskProducer: Sendable {
 
     func setOptions(_ options: Options) { state.withLock { $0.options = options } }
 
-    /// The token of the next submitted record. Tokens count up by one.
+    /// The token (sequence number) that the next submitted record will receive.
     var nextToken: UInt64 { state.withLock { $0.batches.nextToken } }
 
     var rejectedToken: UInt64? { state.withLock { $0.rejectedToken } }
@@ -118,7 +118,7 @@ private final class RecordAppender {
 
     init(_ producer: LoopProducer, _ state: ConditionMonitor<TaskProducer.State>) {
         (self.producer, self.state) = (producer, state)
-        // Records wait for buffer space for as long as they may wait for Kafka.
+        // Wait for buffer space without a time limit, because by default the delivery of a record has no limit either.
         producer.queueTimeout = .milliseconds(Int32.max)
         producer.onDelivery = { [weak self] in self?.handleDelivery($0) }
     }
@@ -156,7 +156,7 @@ private final class RecordAppender {
     private func handleFailure(_ tokens: [UInt64], _ error: ClientError) {
         guard !hasFailed else { return }
         state.changeAndWakeAll { state in
-            // An error for a batch of several records does not show which of them is invalid.
+            // Only a single-record batch can be skipped, because the error does not identify the invalid record.
             guard error.rejectsRecord, tokens.count == 1, let onSkipped = state.options.onSkipped
             else {
                 (state.failure, hasFailed) = (state.failure ?? error, true)
@@ -172,7 +172,7 @@ private final class RecordAppender {
 }
 
 extension ClientError {
-    /// True if the record itself is the cause, so that sending it again cannot succeed.
+    /// True if the record itself caused the error, so that sending the record again cannot succeed.
     fileprivate var rejectsRecord: Bool {
         switch self {
         case .recordTooLarge, .rejected(.messageTooLarge, _), .rejected(.invalidRecord, _): true

@@ -55,8 +55,8 @@ final class TaskThreadControl: Sendable {
             isAbandoned: state.withLock { $0.isAbandoned } || session.isPastShutdownTimeout)
     }
 
-    /// Returns whether the run must pause, and confirms any change to the herder. Call this method only between
-    /// batches.
+    /// Returns true if the connector or task must pause, and reports any change of the pause state to the herder. Call
+    /// this method only between batches.
     func confirmPauseState() -> Bool {
         let (isPaused, previous) = state.withLock {
             ($0.isPaused, exchange(&$0.reportedPause, with: $0.isPaused))
@@ -69,14 +69,14 @@ final class TaskThreadControl: Sendable {
         return isPaused
     }
 
-    /// Blocks until the run is resumed or stopped, for at most `timeout`.
+    /// Blocks until the connector or task is resumed or stopped, or until `timeout` has passed.
     func waitWhilePaused(for timeout: Duration) {
         _ = state.wait(before: SystemClock.monotonic() + timeout) {
             $0.isPaused && !$0.isStopping ? nil : true
         }
     }
 
-    /// Blocks a task that was started in the paused state, so that it does not connect to its external system.
+    /// Blocks while a new task is paused, so that the task does not connect to its external system before it resumes.
     func waitUntilStartAllowed() throws(ConnectError) {
         while state.withLock({ $0.isPaused }), confirmPauseState() {
             try interruption.check()

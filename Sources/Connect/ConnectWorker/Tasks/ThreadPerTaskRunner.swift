@@ -14,7 +14,7 @@ final class ThreadPerTaskRunner: ConnectorAndTaskRunner {
     private let worker: Worker
     private let loop: any EventLoop
     private let workerVersion: String
-    /// The herder, which is created after its runner.
+    /// The herder that uses this runner. The property is set later, because the herder is created after the runner.
     weak var herder: Herder?
     private var runs: [RunID: TaskThreadControl] = [:]
     private var isActivityReportDue = false
@@ -24,7 +24,7 @@ final class ThreadPerTaskRunner: ConnectorAndTaskRunner {
     }
 
     func pluginVersion(_ settings: JobSettings) -> String? {
-        // If the class is unknown, the connector fails when it starts, and its status then shows this error.
+        // The error can be ignored here, because a connector with an unknown class fails at its start and reports it.
         do { return try worker.plugin(for: settings).descriptor.version ?? workerVersion } catch {
             return nil
         }

@@ -38,7 +38,6 @@ final class Worker: ConnectorHost, Sendable {
     var groupID: Identifier? { cluster?.groupID }
     var isExactlyOnce: Bool { cluster != nil && config[WorkerSetting.exactlyOnce] == .enabled }
 
-    /// Returns the event loop for a new client.
     func nextRuntime() -> ClientRuntime {
         clientThreads[clientCount.add(1, ordering: .relaxed).newValue % clientThreads.count].runtime
     }
@@ -64,7 +63,6 @@ final class Worker: ConnectorHost, Sendable {
         return BlockingAdmin(client: client, runtime: nextRuntime(), interruption: interruption)
     }
 
-    /// Opens the offsets of a source connector.
     func openOffsets(of setup: ConnectorSetup, _ interruption: Interruption?) throws(ConnectError)
         -> ConnectorOffsets
     {
@@ -72,7 +70,7 @@ final class Worker: ConnectorHost, Sendable {
         if let cluster, let sharedTopic = offsets.topic {
             let client = try setup.clients.client(.producer, id: "connector-offsets-\(setup.name)")
             let name = setup.config[ConnectorSetting.offsetsTopic].map { Identifier($0) }
-            // A transaction cannot span two clusters, so its offsets must be in the cluster that has its records.
+            // A transaction cannot span two clusters, so the offsets must be stored in the same cluster as the records.
             let isRemote =
                 isExactlyOnce && client.bootstrapServers != cluster.client.bootstrapServers
             if isRemote || (name ?? sharedTopic) != sharedTopic {
@@ -86,7 +84,6 @@ final class Worker: ConnectorHost, Sendable {
     }
 }
 
-/// A connector's plug-in and its resolved settings.
 struct ConnectorSetup: Sendable {
     let plugin: Plugin
     let settings: ResolvedSettings
@@ -119,7 +116,7 @@ extension Plugin {
 }
 
 extension InternalTopic {
-    /// Describes an internal topic. The worker settings that start with `prefix` are its topic settings (KIP-605).
+    /// Describes an internal topic. Worker settings that start with `prefix` become topic configurations (KIP-605).
     init(_ name: Identifier, prefix: String, partitions: Int, replicas: Int, _ config: Config) {
         self.init(name, partitionCount: Int32(partitions), replicationFactor: Int16(replicas))
         let reserved = ["topic", "partitions", "replication.factor", "file.filename"]

@@ -3,8 +3,8 @@ internal import ConnectCore
 internal import Model
 internal import Ports
 
-/// The thread body of a connector, which generates the settings of its tasks. It corresponds to Kafka's
-/// `WorkerConnector`.
+/// The driver that runs a connector on the connector's thread and collects its task configurations. This type
+/// corresponds to Kafka's `WorkerConnector`.
 struct WorkerConnector {
     /// The limits on the settings of one task and of all tasks, in bytes. The leader writes the configurations of all
     /// tasks at once, each as one record of the config topic.
@@ -17,7 +17,6 @@ struct WorkerConnector {
         (self.control, self.services) = (control, services)
     }
 
-    /// Runs the connector until it fails or is interrupted.
     func run() throws(ConnectError) {
         let ineffective = services.worker.settingWarnings(
             services.setup.settings.values, of: services.setup.plugin)

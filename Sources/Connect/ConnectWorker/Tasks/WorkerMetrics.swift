@@ -30,14 +30,14 @@ enum TaskCounter: String, CaseIterable {
         case .sent: "Records that the sink task accepted."
         case .commits: "Offset commits that succeeded."
         case .commitFailures: "Offset commits that failed."
-        case .failedAttempts: "Attempts to convert or transform a record that failed."
+        case .failedAttempts: "Failed attempts to convert or transform a record."
         case .errors: "Records that could not be processed."
         case .skipped: "Records that were skipped because of errors.tolerance."
-        case .retries: "Retries of converters, transforms and the task's own calls."
+        case .retries: "Retries of failed conversions, transforms, polls and puts."
         case .logged: "Errors that were logged because of errors.log.enable."
         case .deadLetters: "Records that were sent to the dead-letter topic."
         case .deadLetterFailures: "Writes to the dead-letter topic that failed."
-        case .failures: "Runs of the task that failed."
+        case .failures: "The number of times that the task has failed."
         case .lostOffsets: "Offsets that Kafka deleted before the task had read them."
         }
     }
@@ -47,7 +47,7 @@ enum TaskCounter: String, CaseIterable {
 enum TaskStatistic: CaseIterable {
     case batchSize, commitTime, pollTime, putTime, transactionSize
 
-    /// The metric name before and after the word `avg` or `max`.
+    /// The parts of the metric's name that come before and after the word `avg` or `max`.
     var name: (prefix: String, suffix: String) {
         switch self {
         case .batchSize: ("connector_task_metrics_batch_size_", "")
@@ -79,7 +79,7 @@ enum TaskGauge: String, CaseIterable {
     var help: String {
         switch self {
         case .unacknowledged: "Records that Kafka has not acknowledged yet."
-        case .uncommitted: "Offsets that the sink task has consumed but not declared safe."
+        case .uncommitted: "Offsets that the sink task has consumed but cannot commit yet."
         case .partitions: "Partitions that are assigned to the sink task."
         case .lastError: "The time of the last record error in milliseconds since the Unix epoch."
         }
@@ -94,9 +94,9 @@ final class WorkerMetrics: Sendable {
         var statistics: [TaskStatistic: SampleWindow] = [:]
         var gauges: [TaskGauge: Int] = [:]
         var activity = TaskActivity()
-        /// The reports of records that the task will never read. Unlike other warnings, they outlast a run of the task.
+        /// The warnings about records that the task will never read. Unlike other warnings, they survive a restart.
         fileprivate var losses: [String] = []
-        /// The other warnings, by their subject.
+        /// The warnings that are not about lost records, grouped by their subject.
         fileprivate var warnings: [String: [String]] = [:]
         private var state: (value: ConnectorOrTaskStatus.State, since: Instant)?
         private var timeInState: [ConnectorOrTaskStatus.State: Duration] = [:]
@@ -125,13 +125,12 @@ final class WorkerMetrics: Sendable {
         }
     }
 
-    /// The outcome of an attempt to start a connector or a task.
     struct Startup: Hashable {
         let isTask: Bool
         let succeeded: Bool
     }
 
-    /// The limits on the warnings in one status, and on the reports of lost records among them.
+    /// The maximum number of warnings in a status, and the maximum number of those warnings that report lost records.
     private static let (warningsMax, lossesMax) = (20, 10)
 
     private let tasks = Mutex<[Job: TaskMetrics]>([:])
@@ -172,7 +171,7 @@ final class WorkerMetrics: Sendable {
         }
     }
 
-    /// Adds a report of lost records to a task's status, where it replaces the oldest report if there are too many.
+    /// Adds a warning about lost records to a task's status. Above `lossesMax` such warnings, the oldest is removed.
     func addLoss(_ report: String, of job: Job) {
         updateMetrics(job) {
             $0.losses = ($0.losses.filter { $0 != report } + [report]).suffix(Self.lossesMax)
@@ -188,7 +187,7 @@ final class WorkerMetrics: Sendable {
         startups.withLock { $0[Startup(isTask: job.isTask, succeeded: succeeded), default: 0] += 1 }
     }
 
-    /// Clears the activity and the gauges of a task that has ended. The counters and the reports of losses remain.
+    /// Clears the activity and the gauges of a task that has ended. Counters and warnings about lost records are kept.
     func runEnded(of job: Job) {
         updateMetrics(job) { task in
             task.enterState(.unassigned, now: SystemClock.monotonic())

@@ -8,22 +8,21 @@ private import Synchronization
 package protocol WorkerServices {
     /// Returns the event loop for a new client.
     func nextRuntime() -> ClientRuntime
-    /// Replaces the task's own samples in `/metrics`.
+    /// Replaces the metric samples that this task exposes at the `/metrics` endpoint.
     func publish(_ metrics: [PluginMetric])
     /// Replaces the warnings about one subject in the status of the connector or task.
     func setWarnings(_ warnings: [String], about subject: String)
-    /// Logs a notice of the consumer that reads the task's records. If records may be missing, this method also
-    /// reports that in the task's status and metrics (decision 0189). `role` is "sink" or "source".
+    /// Logs a notice from the task's consumer, such as a recreated topic. If records may have been lost, this method
+    /// also reports the loss in the task's status and metrics (decision 0189). `role` is "sink" or "source".
     func report(_ notice: ConsumerNotice, as role: String)
 }
 
 /// One sample of a metric that a plug-in defines.
 package struct PluginMetric: Sendable {
-    /// A label's name and value.
     package typealias Label = (String, String)
 
     package struct Family: Hashable, Sendable {
-        /// The name after `kafka_connect_`.
+        /// The metric's name without the prefix `kafka_connect_`.
         let name: String
         let isCounter: Bool
         let help: String
@@ -50,7 +49,7 @@ final class PluginMetrics: Sendable {
         tasks.withLock { $0[job] = metrics.isEmpty ? nil : metrics }
     }
 
-    /// The samples of each family, in order of the families' names.
+    /// The published samples, grouped by metric family and sorted by the family's name.
     var families: [(key: PluginMetric.Family, value: [PluginMetric])] {
         Dictionary(grouping: tasks.withLock { $0 }.values.joined(), by: \.family)
             .sorted { $0.key.name < $1.key.name }
@@ -80,7 +79,7 @@ extension PluginServices: WorkerServices {
 }
 
 extension PluginContext {
-    /// Returns the additional services. Throws if the context does not belong to a worker.
+    /// Returns the worker's services for built-in connectors. Throws if the context does not belong to a worker.
     package func workerServices() throws(ConnectError) -> any WorkerServices {
         if let services = (self as? any WorkerTaskContext)?.services ?? self as? PluginServices {
             return services

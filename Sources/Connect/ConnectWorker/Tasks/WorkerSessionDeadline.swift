@@ -4,8 +4,8 @@ private import Synchronization
 
 /// The expiry time of the worker's group session, which task threads check before they write records or offsets.
 ///
-/// The herder stops all tasks when the session ends. After the process was suspended, however, a task can run before
-/// the herder does, although another worker has taken the task over.
+/// The herder stops all tasks when the session ends. If the process was suspended, however, a task's thread can resume
+/// before the herder does. The task could then write records although another worker has already taken the task over.
 final class WorkerSessionDeadline: Sendable {
     /// The time after the end of the session in which a stopping task may still commit its offsets.
     private let shutdownTimeout: Duration
@@ -16,7 +16,7 @@ final class WorkerSessionDeadline: Sendable {
 
     func renew(until time: Instant) { end.withLock { $0 = time } }
 
-    /// True if tasks must process no more records.
+    /// True if the worker's group session has expired, so that tasks must not process any more records.
     var hasEnded: Bool { hasEnded(atLeast: .zero) }
 
     /// True if tasks must commit no more offsets, because they could overwrite the offsets of the tasks that replaced

@@ -118,7 +118,7 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
     var errantRecordReporter: (any ErrantRecordReporter)? { errors.hasReporter ? self : nil }
 
     func endOffset(of partition: SinkPartition) throws(ConnectError) -> Int64 {
-        // The consumer's credentials may describe the topic, whereas the admin client may have no credentials.
+        // Use the consumer's credentials, because they allow describing the topic. The admin client may have none.
         let client = try services.setup.clients.client(
             .consumer, id: "connector-consumer-\(services.job)")
         let admin = BlockingAdmin(
@@ -150,7 +150,7 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
         try errors.report(failure, of: .sink(consumedRecord(of: record)))
     }
 
-    /// Returns the record as it was consumed. A record of an earlier `put` is serialized again instead.
+    /// Returns the original Kafka record. A record that is no longer in the current batch is serialized again.
     private func consumedRecord(of record: SinkRecord) throws(ConnectError) -> ConsumerRecord {
         let (partition, offset) = (TopicPartition(record.origin), Offset(record.offset))
         if let found = stateMachine.batch.first(where: {

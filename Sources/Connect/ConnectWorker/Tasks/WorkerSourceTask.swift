@@ -12,8 +12,8 @@ internal import Telemetry
 final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionContext {
     private static let keepAliveInterval = Duration.seconds(1)
     private static let stallTimeout = Duration.seconds(30)
-    /// The size in bytes of the encoded records that are submitted at once. With their schemas, the records of one poll
-    /// can be far larger than the data that the task has read.
+    /// The approximate maximum size in bytes of the encoded records that are passed to the producer at once. The limit
+    /// is needed because embedded schemas can make the records of one poll far larger than the source data.
     private static let submissionBytesMax = 512 << 10
 
     let services: PluginServices
@@ -27,10 +27,9 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
     private var task: (any SourceTask)?
     /// The converted records that the next `submit` step passes to the producer.
     private var batch: [ProducerRecord] = []
-    /// The number of records in the open transaction.
     private var transactionSize = 0
-    /// The records that wait for `commitRecord`, by their producer tokens, or nil if the task does not need these
-    /// calls.
+    /// The records for which `commitRecord` has not been called yet, keyed by their producer tokens. The value is nil
+    /// if the task does not need `commitRecord` calls.
     private var unconfirmedRecords: [UInt64: SourceRecord]?
     private var knownTopics: Set<String> = []
     private var lastTopic: Identifier?
@@ -87,7 +86,7 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
         }
     }
 
-    /// Adds the source position of a record that Kafka rejected. The position is known if the task confirms records.
+    /// Adds the rejected record's source offset to an error. The offset is known only if the task uses `commitRecord`.
     private func addingRejectedRecord(to failure: ConnectError) -> ConnectError {
         guard let token = producer.rejectedToken, let record = unconfirmedRecords?[token],
             let offset = record.sourceOffset
@@ -160,14 +159,14 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
         }
     }
 
-    /// Half of the shutdown timeout is left for the final commit and for the task's own `stop`.
+    /// The timeout of a flush or abort at shutdown. It leaves half of the shutdown timeout for the commit and `stop`.
     private var shutdownStepTimeout: Duration {
         min(flushTimeout, services.worker.config[WorkerSetting.shutdownTimeout] / 2)
     }
 
     private func startTask(_ type: any SourceConnector.Type, _ config: Config) throws(ConnectError)
     {
-        // Reading the offsets now also loads the keys under which a Java worker has stored them.
+        // Read the offsets first, so that updates reuse the exact key bytes that a Java worker may have written.
         _ = try services.storedOffsets().read(control.interruption)
         let task = try type.makeTask(config: config, context: self)
         self.task = task

@@ -8,17 +8,17 @@ internal import Records
 
 /// The comparison of a sink's tables with its topics (decision 0211).
 ///
-/// The tables lag behind the topics. The window therefore starts at offsets that the sink has committed before the
-/// tables are read, and ends at the end offsets after the tables have been read.
+/// The tables lag behind the topics, so a row may match any record in a *window* of offsets. The window starts at the
+/// offsets that the sink has committed before the table scan, and ends at the topics' end offsets after the scan.
 final class SinkVerification {
     private static let rowsPerProgressReport: Int64 = 1_024
 
     private let session: VerificationSession
     private let reader: any WrittenTableReader
     private let nullSource: NullReplacementWarnings.Source
-    /// The number of the group of each table that has records before the window, and that the options select.
+    /// The comparison group number of each selected table that had records before the table scan.
     private var groups: [String: Int] = [:]
-    /// The records whose table is unknown, because a converter or a transform has rejected them.
+    /// The number of records that a converter or transform has rejected, and the first cause. Their table is unknown.
     private var rejected: (count: Int64, firstCause: String?) = (0, nil)
 
     init(_ session: VerificationSession, reader: any WrittenTableReader) {
@@ -73,14 +73,14 @@ final class SinkVerification {
                 try await $0.listGroupOffsets(group).mapValues(\.offset)
             }
         }
-        // A sink does not commit past a final transaction marker, so the target is the last record and not the end.
+        // Wait for the last record instead of the end offset, because a sink never commits past a transaction marker.
         var lastRecords: [TopicPartition: Offset] = [:]
         try session.readTopics(ranges.starting(at: committedOffsets())) { records in
             if let last = records.last { lastRecords[last.partition] = last.offset }
         }
         try session.waitForConnector {
             let committed = try committedOffsets()
-            // Only the partitions that are waited for count as progress, because their task may be the failed task.
+            // Only lagging partitions count as progress, so that healthy tasks cannot hide a task that has failed.
             let behind = lastRecords.filter { committed[$0.key] ?? .zero <= $0.value }
             return (committed.filter { behind[$0.key] != nil }, behind.isEmpty)
         }
@@ -90,7 +90,7 @@ final class SinkVerification {
         let changes = try reader.expectedChanges(for: consumed.compactMap(convert))
         session.pipeline.nullWarnings?.check(after: nullSource)
         for change in changes {
-            // A table whose first record is in the window has not been read.
+            // Ignore a table whose first record arrived after the scan began, because that table was not scanned.
             guard isInWindow ? groups[change.table] != nil : session.options.selects(change.table)
             else { continue }
             let record = change.record

@@ -6,18 +6,17 @@ internal import Records
 
 /// The comparison of a capture connector's tables with its topics (decision 0211).
 ///
-/// The topics lag behind the tables. The window of a topic therefore starts at its end offsets before the table is
-/// read, and ends when the connector has delivered every change that the scan may have seen. Each table row passes
-/// through the connector's transforms and converters, so that it has the form of a record of the topic.
+/// The topics lag behind the tables, so a row may match any record in a *window* of offsets. The window starts at the
+/// topic's end offsets before the table scan, and ends when the connector has delivered every change that the scan may
+/// have seen. Each row passes through the connector's transforms and converters before it is compared with a record.
 final class SourceVerification {
     private static let rowsPerProgressReport: Int64 = 256
 
     private let session: VerificationSession
     private let reader: any CapturedTableReader
-    /// The number of the group of each topic that is compared.
+    /// The comparison group number of each topic that is compared.
     private var groups: [String: Int] = [:]
     private var windowStarts: [TopicPartition: Offset] = [:]
-    /// The offsets up to which the topics have been read.
     private var positions: [TopicPartition: Offset] = [:]
 
     init(_ session: VerificationSession, reader: any CapturedTableReader) {
@@ -35,7 +34,7 @@ final class SourceVerification {
                 remedy: "Use a qualified name, such as \(tables.first?.name ?? "public.orders").")
         }
         let routed = try tables.map { (table: $0, event: try transformedSample(of: $0.name)) }
-        // A topic can be compared only with all tables that are routed to it.
+        // If a selected table shares its topic with other tables, all of these tables must be scanned.
         let topics = Set(
             routed.filter { session.options.selects($0.table.name) }.map(\.event.topic))
         for (table, event) in routed where topics.contains(event.topic) {
@@ -63,7 +62,7 @@ final class SourceVerification {
         try session.reportProgress("listing the tables")
         let event = try reader.sampleEvent(of: table)
         do { return try session.pipeline.transform(event) ?? event } catch {
-            // If a transform also rejects real rows, the scan reports the error.
+            // Ignore a data error in the sample. If the transform also rejects real rows, the scan reports the error.
             guard error.error.kind == .data else { throw error.error }
             return event
         }
@@ -163,7 +162,7 @@ final class SourceVerification {
         return Set(changed.map(\.name))
     }
 
-    /// Adds the records that have not been read yet. Returns the offsets that the topics have now.
+    /// Adds the topics' unread records to the comparison. Returns the current offset range of each partition.
     private func readNewRecords() throws -> TopicScanner.OffsetRanges {
         let ranges = try session.scanner.offsetRanges(of: groups.keys.sorted())
         try session.readTopics(ranges.starting(at: positions)) { records in

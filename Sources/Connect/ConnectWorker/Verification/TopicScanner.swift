@@ -5,7 +5,7 @@ internal import ConnectVerification
 internal import Model
 internal import Records
 
-/// A blocking reader of the committed records in ranges of offsets, for a verification. The reader uses no group.
+/// A blocking reader of the committed records in given offset ranges, for a verification. It joins no consumer group.
 final class TopicScanner {
     typealias OffsetRanges = [TopicPartition: Range<Offset>]
 
@@ -76,7 +76,7 @@ final class TopicScanner {
                 try chunk.forEachRecord { if range.contains($0.offset) { records.append($0) } }
                 try receive(records)
             }
-            // A position also passes transaction markers and aborted records, for which the consumer returns no chunk.
+            // Track progress by the consumer's position, which also advances over markers and aborted records.
             for partition in chunks.isEmpty ? Array(unread.keys) : chunks.map(\.partition) {
                 guard let range = unread[partition],
                     let position = try consumer.position(of: partition),
@@ -94,7 +94,7 @@ final class TopicScanner {
         }
     }
 
-    /// Returns the place of a record, in the form that a comparison needs.
+    /// Returns a record's partition number, offset and timestamp in the form that `TableComparison` needs.
     func origin(of partition: TopicPartition, offset: Int64, timestamp: Int64, isInWindow: Bool)
         -> TopicRecordOrigin
     {

@@ -25,10 +25,9 @@ final class VerificationRegistry: Sendable {
     }
 
     private static let runningMax = 2
-    /// The number of verifications that the worker remembers. Each connector has at most one.
+    /// The maximum number of verifications that the worker retains. Only a connector's latest verification is retained.
     private static let retainedMax = 20
 
-    /// The verifications in the order of their start.
     private let verifications = Mutex<[Verification]>([])
 
     /// Starts the verification of a connector, unless a verification with the same options is already running.
@@ -146,7 +145,6 @@ final class VerificationRegistry: Sendable {
         }
     }
 
-    /// Performs a verification on the calling thread, and returns its final state.
     private func run(
         _ services: PluginServices, options: VerificationOptions, isConnectorStarted: Bool
     ) -> State {
@@ -176,7 +174,7 @@ final class VerificationRegistry: Sendable {
     }
 
     private static func compareTables(in session: VerificationSession) throws -> [TableResult] {
-        // The rows pass through the same plug-ins as the records, so only these warnings reveal a replaced NULL.
+        // Rows and records pass through the same plug-ins, so the comparison itself cannot detect a replaced NULL.
         let nullWarnings = NullReplacementWarnings { [unowned session] in session.addWarning($1) }
         session.pipeline.nullWarnings = nullWarnings
         var results: [TableResult] = []

@@ -39,7 +39,7 @@ final class VerificationSession {
         let (setup, worker) = (services.setup, services.worker)
         let isSink = setup.plugin.kind == .sink
         pipeline = try RecordPipeline(setup.config, worker: worker.config, plugins: worker.plugins)
-        // A source has no consumer. The worker's consumer settings apply, unless the source writes to another cluster.
+        // A source has no consumer settings of its own. If it writes to another cluster, use its producer's settings.
         let isRemote =
             !isSink && setup.settings.values["producer.override.bootstrap.servers"] != nil
         scanner = try TopicScanner(services, role: isRemote ? .producer : .consumer)
@@ -118,7 +118,7 @@ final class VerificationSession {
         }
     }
 
-    /// Warns of the topics whose deleted records may explain a difference.
+    /// Adds a warning for each topic that differs from its table and whose oldest records Kafka has deleted.
     func warnOfDeletedRecords(in ranges: TopicScanner.OffsetRanges, results: [TableResult]) {
         let topics = Set(results.filter { $0.outcome == .different }.flatMap(\.topics))
         for (partition, range) in ranges.sorted(by: { $0.key < $1.key })

@@ -52,8 +52,8 @@ final class SimulatedConnectCluster: @unchecked Sendable {
         return leader.lastChange == true
     }
 
-    /// True if every job runs on exactly one worker with its latest settings, the loads are balanced, and the status
-    /// topic shows that.
+    /// True if every connector and task runs on exactly one worker with its latest settings, the workers' loads are
+    /// balanced, and the status topic reflects this assignment.
     var hasConverged: Bool {
         let config = workers[0].herder.config
         let runs = workers.flatMap { worker in worker.runs.values.map { (worker: worker, run: $0) }
@@ -176,7 +176,7 @@ final class SimulatedWorker: ConnectorAndTaskRunner, HTTPTransport, @unchecked S
         }
     }
 
-    /// Fails the run if there is an error. Returns whether it is still running.
+    /// Fails the connector or task if there is an error. Returns true if the connector or task is still running.
     private func mayContinue(_ run: RunID, after error: (any Error)?) -> Bool {
         if let error { endRun(run, ConnectorOrTaskFailure(trace: "\(error)", isRestartable: true)) }
         return runs[run] != nil
@@ -185,7 +185,7 @@ final class SimulatedWorker: ConnectorAndTaskRunner, HTTPTransport, @unchecked S
     private func endRun(_ run: RunID, _ failure: ConnectorOrTaskFailure?) {
         guard let ended = runs.removeValue(forKey: run) else { return }
         herder.runEnded(run, failure)
-        // Every other stopped task leaves a zombie producer behind, which only fencing can stop.
+        // At random, half of the stopped tasks leave a zombie producer behind, which only fencing can stop.
         guard failure == nil, ended.isWorking, let producer = ended.producer,
             cluster.kafka.randomInt(0...1) == 0
         else {

@@ -23,8 +23,8 @@ struct WorkerFailureTests {
         return cluster
     }
 
-    /// Advances time in steps until `condition` holds, and checks that no job runs on two workers for long. A worker
-    /// that has lost contact needs a moment longer than the coordinator to notice.
+    /// Advances time until `condition` holds, and checks that no connector or task runs on two workers for long. A
+    /// short overlap is allowed, because a disconnected worker notices its expired session after the coordinator does.
     private func advance(
         _ cluster: SimulatedConnectCluster, atMost limit: Duration, until condition: () -> Bool
     ) -> Bool {

@@ -18,7 +18,7 @@ final class GroupDriver {
     private(set) var membership: WorkerMembership
     private(set) var rebalanceTimes: RebalanceTimes?
     private var rebalanceStart: Instant?
-    /// Called after each event, so that the owner calls `advance`.
+    /// The callback that runs after each membership event. The owner must respond by calling `advance`.
     var onEvent: () -> Void = {}
     private let cluster: HerderConfiguration.Cluster
     private let configLog: any RecordLog

@@ -6,8 +6,8 @@ internal import TextFormats
 
 /// The signed requests that followers send to the leader (KIP-507).
 ///
-/// The leader requires a signature with every group protocol, because these requests bypass authentication. Kafka's
-/// workers also sign with every protocol once the config topic has a key.
+/// The leader requires a signature regardless of the group protocol, because these requests bypass authentication.
+/// Kafka's workers also sign their requests under every protocol once the config topic contains a session key.
 extension Herder {
     /// Returns true if `handleInternal` serves the request. The signature of such a request replaces all other
     /// authentication.

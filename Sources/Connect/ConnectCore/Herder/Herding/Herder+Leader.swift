@@ -166,7 +166,7 @@ extension Herder {
         }
     }
 
-    /// Completes once an exactly-once source task may create its producer, because all earlier tasks are fenced.
+    /// Calls `then` once the connector's earlier tasks are fenced, so that an exactly-once task may start its producer.
     public func prepareExactlyOnceTask(_ spec: ConnectorOrTaskSpec, then: @escaping Completion) {
         let name = spec.job.connector
         let check: Completion = { [self] error in

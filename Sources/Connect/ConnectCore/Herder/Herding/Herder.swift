@@ -121,7 +121,7 @@ public final class Herder {
 
     // MARK: Events of connectors and tasks
 
-    /// Records that a run has started, paused or resumed.
+    /// Records that a connector or task has started, paused or resumed.
     public func runChangedState(_ run: RunID, isPaused: Bool) {
         supervisor.stateChanged(run, isPaused: isPaused)
         scheduleAdvance()
@@ -141,7 +141,7 @@ public final class Herder {
     /// Adds a task's activity to its status, so that all workers can report it. Each change costs a write to the status
     /// topic, so the caller limits the rate of calls.
     public func runChangedActivity(_ run: RunID, _ activity: TaskActivity) {
-        // Writes would accumulate while the status topic is unavailable. The next call repeats the change.
+        // Skip the write if too many writes are in flight. The next call reports the activity again.
         guard statusWritesInFlight < Self.activityWritesInFlightMax,
             activity != activities[run.job] ?? TaskActivity()
         else { return }

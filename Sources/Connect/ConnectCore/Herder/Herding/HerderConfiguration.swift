@@ -5,7 +5,7 @@ public import Model
 public struct HerderConfiguration: Sendable {
     /// The settings of distributed mode.
     public struct Cluster: Sendable {
-        /// The URL of a worker that has no REST listener, as in Kafka's dedicated MirrorMaker.
+        /// The placeholder URL of a worker without a REST listener. Kafka's dedicated MirrorMaker uses the same value.
         public static let noURL = "NOTUSED"
 
         public var groupID: Identifier

@@ -20,7 +20,7 @@ public protocol RecordLog: AnyObject {
     func close()
 }
 
-/// The log of a standalone worker, which delivers each record at once and retains nothing.
+/// The in-memory log of a standalone worker. The log delivers each record immediately and stores no records.
 public final class MemoryLog: RecordLog {
     private var receive: (LogEntry, Int64) -> Void = { _, _ in }
     private var endOffset: Int64 = 0
