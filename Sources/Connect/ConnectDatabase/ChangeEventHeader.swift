@@ -4,6 +4,6 @@ package enum ChangeEventHeader {
     package static let newKey = "__debezium.newkey"
     /// The name of the header in which the create event carries the row's old key.
     package static let oldKey = "__debezium.oldkey"
-    /// The header of a create event that has placeholders because a later event deletes its row.
+    /// The name of the header that marks a create event which has TOAST placeholders because its row was deleted later.
     package static let superseded = "__martlet.superseded"
 }

@@ -1,10 +1,10 @@
 package import ConnectAPI
 
 extension Config {
-    /// Returns a problem for each setting of a Java connector that would change or protect data, and that the
-    /// replacement cannot honour.
+    /// Returns a validation problem for each configured setting of the Java connector that this connector does not
+    /// support, and that cannot be ignored because the setting changes or protects data.
     ///
-    /// - Parameter settings: the names, with the values that need no support. A name that ends in `*` is a prefix.
+    /// - Parameter settings: the unsupported names, each with its accepted values. A name that ends in `*` is a prefix.
     package func problems(unsupported settings: KeyValuePairs<String, [String]>) -> [ConfigProblem]
     {
         properties.sorted(by: <).compactMap { name, text in

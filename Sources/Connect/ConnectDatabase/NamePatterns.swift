@@ -33,7 +33,6 @@ package struct NamePatterns: Sendable {
 
     package var isEmpty: Bool { patterns.isEmpty }
 
-    /// Returns true if any of the expressions matches `name`.
     package func matches(_ name: String) throws(ConnectError) -> Bool {
         try Self.matches(name, anyOf: patterns)
     }

@@ -6,9 +6,9 @@ internal import TextFormats
 public struct SQLDateTime: Hashable, Sendable {
     public static let microsecondsPerDay: Int64 = 86_400_000_000
 
-    /// The days since 1970-01-01 in the proleptic Gregorian calendar.
+    /// The number of days since 1970-01-01 in the proleptic Gregorian calendar.
     public let days: Int64
-    /// The microseconds since midnight, which are less than a day.
+    /// The number of microseconds since midnight. The value is always less than one day.
     public let microseconds: Int64
 
     /// Creates a timestamp. Microseconds outside the day carry over into the days.
@@ -48,7 +48,7 @@ public struct SQLDateTime: Hashable, Sendable {
         self.init(microseconds: time)
     }
 
-    /// The milliseconds since 1970, rounded down. Parsed values cannot overflow.
+    /// The number of milliseconds since 1970, rounded down. The result cannot overflow for a parsed timestamp.
     public var epochMilliseconds: Int64 { days &* 86_400_000 &+ microseconds / 1_000 }
 
     /// The microseconds since 1970, or nil if they do not fit.

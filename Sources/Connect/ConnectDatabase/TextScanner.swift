@@ -17,7 +17,7 @@ public struct TextScanner {
         return text[index - 1]
     }
 
-    /// Moves past an ASCII character if it is next.
+    /// Advances past `character` and returns true if that ASCII character is the next byte.
     @inlinable public mutating func skip(_ character: Unicode.Scalar) -> Bool {
         guard !isAtEnd, UInt32(text[index]) == character.value else { return false }
         index += 1

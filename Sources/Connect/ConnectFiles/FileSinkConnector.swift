@@ -9,7 +9,8 @@ private import Synchronization
 /// The connector that appends one line per record value to a file or to the worker's standard output.
 final class FileSinkConnector: SinkConnector {
     private static let file = ConfigKey.string(
-        "file", default: "", "The file to append to, or empty for the standard output."
+        "file", default: "",
+        "The path of the file to append to. If empty, the sink writes to standard output."
     ).importance(.high)
     static let descriptor = PluginDescriptor(
         className: "org.apache.kafka.connect.file.FileStreamSinkConnector",

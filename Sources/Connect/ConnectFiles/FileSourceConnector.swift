@@ -124,7 +124,7 @@ private final class FileSourceTask: SourceTask {
         defer { current.close() }
         let isReplaced: Bool
         do throws(FileError) {
-            // The open file may grow between the calls, so the other size must lie outside both of its sizes.
+            // The open file may be growing, so only a size outside both of its readings indicates another file.
             let sizes = (
                 before: try file?.size() ?? 0, other: try current.size(),
                 after: try file?.size() ?? .max

@@ -30,7 +30,8 @@ enum HTTPSinkSettings {
     static let urlPlaceholders = ["topic", "key"]
 
     static let url = ConfigKey.string(
-        "http.api.url", "The URL. It may contain ${topic} and ${key}."
+        "http.api.url",
+        "The URL to which the sink sends records. It may contain ${topic} and ${key}."
     )
     .require("The value must be an http:// or https:// URL.", \.isHTTPURL).importance(.high)
     .require("The only placeholders are ${topic} and ${key}.") {
@@ -38,24 +39,24 @@ enum HTTPSinkSettings {
     }
     .secret()
     static let method = ConfigKey<Method>.choice(
-        "request.method", default: .post, "The HTTP method.")
+        "request.method", default: .post, "The HTTP method of the requests that the sink sends.")
     static let headers = ConfigKey.string(
-        "headers", default: "", "Additional headers, as name:value pairs."
+        "headers", default: "", "Additional HTTP headers for each request, as name:value pairs."
     ).secret()
     static let headerSeparator = ConfigKey.string(
-        "header.separator", default: "|", "The character between two headers."
+        "header.separator", default: "|", "The character that separates the entries of headers."
     )
     .require("The value must be one character.") { $0.count == 1 }
     static let authentication = ConfigKey<Authentication>.choice(
         "auth.type", default: Authentication.none,
-        "The authentication scheme. Put a bearer token into headers.")
+        "The HTTP authentication scheme. To use a bearer token, add it to the setting headers.")
     static let user = ConfigKey.string(
         "connection.user", default: "", "The user for basic authentication.")
     static let password = ConfigKey.password(
         "connection.password", default: "", "The password for basic authentication.")
     static let format = ConfigKey<BodyFormat>.choice(
         "request.body.format", default: .string,
-        "Whether values are sent as text and bytes, or converted to JSON.")
+        "The format of the request body: string sends values as they are, and json converts them.")
     static let batchSize = ConfigKey.int(
         "batch.max.size", default: 1, in: 1...1_000_000,
         "The maximum number of records in a request.")
@@ -63,26 +64,29 @@ enum HTTPSinkSettings {
         "batch.json.as.array", default: true,
         "Whether a JSON body is an array even if batch.max.size is 1.")
     static let prefix = ConfigKey.string(
-        "batch.prefix", default: "", "The text before the records of a text body.")
+        "batch.prefix", default: "", "The text that precedes the records in a text request body.")
     static let suffix = ConfigKey.string(
-        "batch.suffix", default: "", "The text after the records of a text body.")
+        "batch.suffix", default: "", "The text that follows the records in a text request body.")
     static let separator = ConfigKey.string(
-        "batch.separator", default: ",", "The text between the records of a text body.")
+        "batch.separator", default: ",",
+        "The text that separates the records in a text request body.")
     static let retriesMax = ConfigKey.int(
-        "max.retries", default: 10, in: 0...Int(Int32.max), "How often a request is retried.")
+        "max.retries", default: 10, in: 0...Int(Int32.max),
+        "The maximum number of times that a failed request is retried.")
     static let backoff = ConfigKey.milliseconds(
         "retry.backoff.ms", default: 3_000,
-        "The wait before the first retry. It doubles, up to one minute.")
+        "The time to wait before the first retry. The time doubles per retry, up to one minute.")
     static let retriedStatuses = ConfigKey.list(
         "retry.on.status.codes", default: ["408", "429", "500-"],
-        "The status codes to retry, such as 429 or 500-599."
+        "The HTTP status codes after which a request is retried, such as 429 or 500-599."
     ).map { items throws(InvalidValue) in try items.map(parseStatusRange) }
     static let nullBehavior = ConfigKey<NullBehavior>.choice(
         "behavior.on.null.values", default: .ignore,
-        "The handling of tombstones. With delete, the sink sends DELETE.")
+        "How the sink handles tombstones. With delete, the sink sends an HTTP DELETE request.")
     static let errorBehavior = ConfigKey<ErrorBehavior>.choice(
         "behavior.on.error", default: .fail,
-        "The handling of a failed request that no dead-letter topic receives.")
+        "What the sink does if a request fails and its records are not sent to a dead-letter topic."
+    )
     static let connectTimeout = ConfigKey.milliseconds(
         "http.connect.timeout.ms", default: 30_000, minimum: 1,
         "The timeout for establishing a connection.")

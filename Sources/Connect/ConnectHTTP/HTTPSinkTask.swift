@@ -39,7 +39,7 @@ final class HTTPSinkTask: SinkTask {
     init(_ config: Config, template: HTTPClientRequest, context: any SinkTaskContext) {
         self.context = context
         self.template = template
-        // The status code shows whether the server accepted the records, so an oversized response body is no error.
+        // Only the status code matters, so the client does not fail if a response body is too large.
         client = InterruptibleHTTPClient(interruption: context.interruption, needsBodies: false)
         url = TextTemplate(config[Keys.url], placeholders: Keys.urlPlaceholders)
         batchSize = config[Keys.batchSize]
@@ -200,7 +200,6 @@ final class HTTPSinkTask: SinkTask {
         }
     }
 
-    /// Counts the path segments of a URL that are equal to `text`.
     private func segmentCount(of text: String, in url: String) -> Int {
         url.utf8.prefix { $0 != UInt8(ascii: "?") }
             .split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false)

@@ -4,7 +4,6 @@ extension String {
         self = unsafe pointer.map { unsafe String(cString: $0) } ?? ""
     }
 
-    /// Returns true if the bytes of `part` occur in this string.
     func includes(_ part: String) -> Bool {
         utf8.indices.contains { utf8[$0...].starts(with: part.utf8) }
     }
@@ -22,7 +21,7 @@ func withCStrings<Result>(
         bytes.append(0)
         return start
     }
-    // SAFETY: both arrays are not empty and outlive the call, and every start lies within `bytes`.
+    // SAFETY: neither array is empty, both outlive the call, and every start offset lies within `bytes`.
     return unsafe bytes.withUnsafeBytes { buffer in
         let base = unsafe buffer.baseAddress!.assumingMemoryBound(to: CChar.self)
         let pointers = unsafe (starts + [nil]).map { start in unsafe start.map { unsafe base + $0 }

@@ -80,7 +80,7 @@ internal import Model
         let verifies = address.tlsMode == .verifyCA || address.tlsMode == .verifyFull
         if address.tlsMode != .disable {
             set(MYSQL_OPT_SSL_ENFORCE, true)
-            // The library cannot verify a certificate without its host name, so verify-ca is as strict as verify-full.
+            // The library always checks the host name with the certificate, so verify-ca is as strict as verify-full.
             set(MYSQL_OPT_SSL_VERIFY_SERVER_CERT, verifies)
             texts += [
                 (MYSQL_OPT_SSL_CA, address.trustedCertificates),
@@ -104,7 +104,7 @@ internal import Model
         }
     }
 
-    /// As with the JDBC drivers, an isolation level also applies to the session's later transactions.
+    /// Begins a transaction. As with the JDBC drivers, the isolation level also applies to later transactions.
     func begin(isolation: SQLIsolationLevel?, writes: Bool) throws(SQLError) {
         if let isolation {
             try execute("SET SESSION TRANSACTION ISOLATION LEVEL \(sql: isolation.rawValue)")

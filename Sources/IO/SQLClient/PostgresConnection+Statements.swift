@@ -64,7 +64,7 @@ extension PostgresConnection {
 
     func discardResults() throws(SQLError) { while try nextRow() != nil {} }
 
-    /// Sends the request that libpq has queued with the result `status`, and returns the columns of the response.
+    /// Sends the request that libpq has queued, and returns the result's columns. `status` is libpq's return value.
     func send(status: Int32) throws(SQLError) -> [SQLColumn] {
         guard status == 1 else { throw connectionFailure() }
         isBusy = true
@@ -75,7 +75,7 @@ extension PostgresConnection {
         return columns ?? []
     }
 
-    /// Returns the next result, or nil after the last. Sets `columns` to the result's columns unless it is nil.
+    /// Returns the next result, or nil if no result remains. A non-nil `columns` receives the result's columns.
     private func nextResult(columns: inout [SQLColumn]?) throws(SQLError) -> Result? {
         guard isBusy else { return nil }
         guard unsafe handle != nil else { throw .closed }

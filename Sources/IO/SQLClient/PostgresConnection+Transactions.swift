@@ -1,7 +1,7 @@
 internal import CSQL
 
 extension PostgresConnection {
-    /// The settings on which the text of values depends. The JDBC driver also leaves the order of day and month alone.
+    /// The settings that determine the text format of values. As with the JDBC driver, the day and month order is kept.
     private static let transactionSettings = """
         SET LOCAL TimeZone = 'UTC'; SET LOCAL DateStyle = 'ISO'; SET LOCAL bytea_output = 'hex';
         SET LOCAL extra_float_digits = 3; SET LOCAL array_nulls = on;

@@ -21,7 +21,7 @@ internal import Platform
     let timeout: Duration
     let searchPath: String?
     private let cancellation: SQLCancellation
-    /// True from sending a statement until its last result has been read.
+    /// True after a statement has been sent and until the statement's last result has been read.
     var isBusy = false
     /// The result's first row. `start` reads this row to learn the columns, and `nextRow` returns it.
     var firstRow: [SQLValue]?
@@ -144,7 +144,6 @@ internal import Platform
         return error
     }
 
-    /// Closes the connection and returns libpq's error.
     func connectionFailure() -> SQLError {
         guard unsafe handle != nil else { return .closed }
         let text = unsafe String(nullable: pq.pointee.PQerrorMessage(handle))

@@ -28,7 +28,7 @@ public final class PostgresReplicationStream {
     public enum Event: Sendable {
         /// A message of the output plug-in, which starts at `payloadStart` in the buffer.
         case data(at: LSN)
-        /// The server has sent all transactions that committed before this position. A requested reply has been sent.
+        /// The server has sent all transactions that committed before this LSN. The stream has already sent any reply.
         case keepAlive(LSN, requestsReply: Bool)
     }
 
@@ -48,7 +48,7 @@ public final class PostgresReplicationStream {
     ) throws(SQLError) {
         self.connection = connection
         let product = SQLProduct.postgres
-        // Replication commands accept only standard SQL literals, as SQLite does.
+        // Replication commands accept only standard SQL string literals, which is the quoting that SQLite uses.
         let list = options.map {
             "\(product.quoted($0.name)) \(SQLProduct.sqlite.literal($0.value))"
         }

@@ -101,7 +101,7 @@ extension SQLAddress {
         }
         if product == .mariaDB { applyMariaDBParameters(&parameters) }
         guard product == .postgres else { return }
-        // Text parameters never have a type, which is the behaviour that this value selects.
+        // This client always sends text parameters without a type, so `stringtype=unspecified` is already in effect.
         if parameters["stringtype"] == "unspecified" { parameters["stringtype"] = nil }
         searchPath = parameters.removeValue(forKey: "currentschema")
         let keywords = [
@@ -127,7 +127,7 @@ extension SQLAddress {
             zone = take("connectiontimezone") ?? take("servertimezone") ?? zone ?? "LOCAL"
         }
         if let zone, !["server", "disable"].contains(zone.lowercased()) {
-            // Connections treat the worker's own time zone as UTC. A server may lack the table of zone names.
+            // The client assumes that the worker's zone is UTC. It sends an offset, as the server may lack zone names.
             let isUTC = ["utc", "local", "auto"].contains(zone.lowercased())
             sessionVariables.append("time_zone = \(product.literal(isUTC ? "+00:00" : zone))")
         }
@@ -160,7 +160,6 @@ extension SQLAddress {
         return trustsAny.contains(true) ? .require : .verifyFull
     }
 
-    /// Decodes percent escapes.
     private static func decode(_ text: Substring) throws(SQLError) -> String {
         var bytes: [UInt8] = []
         var rest = Array(text.utf8)[...]

@@ -15,7 +15,7 @@ extension SQLConnection {
             try execute("COMMIT")
             return result
         } catch {
-            // The caller must close the connection after these errors, which also ends the transaction.
+            // After a retriable error or a cancellation, the caller closes the connection, which ends the transaction.
             if let cause = error as? SQLError, cause.isRetriable || cause.kind == .cancelled {
                 throw error
             }

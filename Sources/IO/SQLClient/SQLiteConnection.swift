@@ -96,7 +96,7 @@ internal import Platform
         for (index, value) in source.parameters.enumerated() {
             guard bind(value, at: Int32(clamping: index + 1)) == SQLITE_OK else { throw failure() }
         }
-        // The first step prepares the statement again if the schema has changed, so read the columns afterwards.
+        // Read the columns after the first step, because that step prepares the statement again after a schema change.
         isAtUnreadRow = try step()
         return (0..<columnCount).map { index in
             let declared = unsafe library.pointee.sqlite3_column_decltype(statement, index)

@@ -158,7 +158,7 @@ import Testing
         }
     }
 
-    @Test func `signals beyond the limit of waiting snapshots are rejected`() throws {
+    @Test func `a snapshot signal is rejected if too many snapshots are pending`() throws {
         let (settings, data) = (try settings(), #"{"data-collections": ["a"]}"#)
         var requests: [SnapshotRequest] = []
         for _ in 0..<64 {

@@ -41,7 +41,7 @@ import Testing
         }
     }
 
-    @Test func `an offset keeps its history unless a user moves its commit LSN`() throws {
+    @Test func `an offset's last transaction is ignored once a user changes lsn_commit`() throws {
         var stored = position(timeline: 3, commit: 150, last: 99)
         (stored.generation, stored.snapshotLSN, stored.streamOptions) = (2, LSN(7), "a b;c=d")
         _ = stored.tables.update(to: ["a.b": .init(id: 1, file: 2, membership: "m")], newestID: 1) {
@@ -53,7 +53,8 @@ import Testing
         #expect(try CapturePosition(offset).lastTransaction == nil)
     }
 
-    @Test func `a replay passes only if the server repeats exactly the last transaction`() throws {
+    @Test func `the WAL check passes only if the server resends the same last transaction`() throws
+    {
         // An event with a time is a BEGIN message, and an event without a time is a keep-alive message.
         let cases:
             [(confirmed: UInt64, last: UInt64, events: [(UInt64, Int64?)], ReplayCheck.Verdict)] = [
@@ -93,7 +94,7 @@ import Testing
         return ledger
     }
 
-    @Test func `a catalog change is a gap if it is certain or if the table's rows confirm it`() {
+    @Test func `DDL that may hide rows from change capture is recorded as missing events`() {
         let unpublished = State(id: 5, file: 5, membership: "")
         let cases: [(State?, State, confirmedBy: TableLedger.Probe?, TableLedger.Gap?)] = [
             (original, original, .hasRows, nil), (original, unpublished, nil, .republished),
@@ -117,7 +118,7 @@ import Testing
         }
     }
 
-    @Test func `a locked table is compared again at the next check`() {
+    @Test func `the check for missing change events retries a table that was locked`() {
         var ledger = ledger(original)
         let rewritten = ["t": State(id: 5, file: 6, membership: "m")]
         _ = ledger.update(to: rewritten, newestID: 9) { _, _ in nil }
@@ -125,7 +126,7 @@ import Testing
         #expect(ledger.names(with: .rewritten) == ["t"])
     }
 
-    @Test func `a snapshot repairs only the gaps that occurred before it began`() {
+    @Test func `a snapshot clears only the missing-event warnings from before its start`() {
         var ledger = ledger(original)
         ledger.beginRepair(of: ["t"])
         _ = ledger.update(to: ["t": State(id: 6, file: 6, membership: "m")], newestID: 9) { _, _ in

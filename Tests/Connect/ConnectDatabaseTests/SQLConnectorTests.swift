@@ -4,7 +4,7 @@ import Testing
 
 @testable import ConnectDatabase
 
-/// The worker's side of a task, which records the task's warnings and provides stored offsets.
+/// A task context for tests, which records the task's warnings and provides stored offsets.
 private final class RecordingTaskContext: SourceTaskContext {
     let connectorName = "test"
     let log = PluginLog { _, _, _ in }
@@ -135,14 +135,15 @@ private func sinkSettings(_ properties: [String: String]) throws -> SinkSettings
 
     @Test func `the legacy calendar converts every Julian date to an epoch day and back`() throws {
         let calendar = try calendar("UTC")
-        // The Gregorian calendar lacks February 29 in some Julian leap years, so the dates are the starting point.
+        // The test starts from dates, because some Julian leap days do not exist in the Gregorian calendar.
         let changed = stride(from: Int64(-800_000), to: -141_437, by: 7).filter {
             calendar.date(ofEpochDay: calendar.epochDay(ofDate: $0)) != $0
         }
         #expect(changed.isEmpty)
     }
 
-    @Test func `no query reads past a local time that the clock will show again`() throws {
+    @Test func `the SQL source waits out the repeated hour when daylight saving time ends`() throws
+    {
         let calendar = try calendar("America/New_York")
         // The clocks went back at 2020-11-01 06:00 UTC. The test covers six hours around that time.
         let instants = (-18...18).map {

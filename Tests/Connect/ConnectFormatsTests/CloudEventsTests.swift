@@ -96,7 +96,7 @@ struct CloudEventsTests {
         }
     }
 
-    @Test func `a decoded event has its attributes and the schema of its data`() throws {
+    @Test func `a decoded CloudEvent has its attributes and the schema of its data`() throws {
         let converter = try converter([:])
         let event = try converter.decode(converter.encode(change(), topic: "t"), topic: "t").value
             .struct
@@ -111,7 +111,7 @@ struct CloudEventsTests {
         ["serializer.type": "avro"], ["data.serializer.type": "avro"],
         ["metadata.source": "value,id"],
     ])
-    func `incomplete settings are rejected`(settings: [String: String]) {
+    func `the CloudEvents converter rejects incomplete settings`(settings: [String: String]) {
         #expect(#expect(throws: ConnectError.self) { try converter(settings) }?.kind == .config)
     }
 }

@@ -88,7 +88,7 @@ import Testing
         return statement
     }
 
-    @Test func `parameters of every type are returned unchanged`() throws {
+    @Test func `a SQL query returns parameters of every type unchanged`() throws {
         let connection = try connect()
         for value: SQLValue in [
             .null, .integer(.min), .double(0.1), .text(""), .text("a\0'é"), .bytes([]),
@@ -121,12 +121,12 @@ import Testing
         thread.join()
     }
 
-    @Test func `a query cannot attach another file`() throws {
+    @Test func `a SQLite query cannot attach another database file`() throws {
         let connection = try connect()
         #expect(throws: SQLError.self) { try connection.execute("ATTACH ':memory:' AS other") }
     }
 
-    @Test func `an unreachable server is a retriable error`() throws {
+    @Test func `connecting to an unreachable database fails with a retriable error`() throws {
         for scheme in ["postgresql", "mariadb"] {
             let address = try SQLAddress(jdbcURL: "jdbc:\(scheme)://127.0.0.1:1,127.0.0.1:2/d")
             let error = #expect(throws: SQLError.self) {

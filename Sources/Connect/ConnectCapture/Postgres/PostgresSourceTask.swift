@@ -14,7 +14,7 @@ final class PostgresSourceTask: SourceTask {
     private static let lingersMax = 4
     /// The maximum number of bytes that one poll reads from the database, including changes that the filters exclude.
     private static let batchBytesMax = 1 << 20
-    /// The time between checks of the publication, in units of `status.update.interval.ms`. The default is a minute.
+    /// The number of `status.update.interval.ms` periods between publication checks. By default, they total a minute.
     private static let idleIntervalsPerCheck = 6
     private static let serverProbeInterval = Duration.seconds(1)
 
@@ -64,7 +64,7 @@ final class PostgresSourceTask: SourceTask {
             try context.interruption.cancelling(cancellation) { try fillBatch() }
             consecutiveFailures = 0
         } catch {
-            // A step changes the events and the position together, so a new session can resume at the position.
+            // Each step updates the events and the position together, so a new session can resume at the position.
             session?.recordProgress(in: &position)
             session = nil
             guard error.isRetriable else { throw error }
@@ -90,7 +90,7 @@ final class PostgresSourceTask: SourceTask {
         while writer.records.count < batchSize, bytes < Self.batchBytesMax {
             if case .handled(let size) = try session.step(position: &position, waiting: wait) {
                 if wait > .zero { writer.now = context.currentTimeMillis }
-                // A step without data, such as the start of a table, runs slow queries, so the deadline applies.
+                // A step that reads no data may run slow queries, so the poll's deadline is checked after that step.
                 if session.isServerWaiting || (size == 0 && context.uptime >= deadline) { break }
                 (bytes, wait) = (bytes + size, .zero)
             } else if writer.records.isEmpty {
@@ -185,7 +185,7 @@ final class PostgresSourceTask: SourceTask {
     }
 
     private func confirmStoredPosition() throws {
-        // An offset of an earlier generation belongs to another WAL history, and may be ahead of the position.
+        // An offset stored before the position moved back refers to other WAL, and must not advance the slot.
         guard advancesSlot, let lsn = stored.lsn, stored.generation == position.generation,
             session?.isReplaying == false
         else { return }

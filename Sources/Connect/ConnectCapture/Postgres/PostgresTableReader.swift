@@ -4,8 +4,8 @@ internal import ConnectVerification
 internal import SQLClient
 internal import TextFormats
 
-/// The access of a verification to the tables that `PostgresConnector` captures. The reader uses the code of an
-/// incremental snapshot, so each chunk of rows has its own short transaction.
+/// A reader that gives the verification access to the tables that `PostgresConnector` captures. The reader works like
+/// an incremental snapshot, so each chunk of rows has its own short transaction.
 ///
 /// The locator of a row is its key as a SQL row constructor, such as `('7', 'north')`.
 final class PostgresTableReader: CapturedTableReader {
@@ -94,7 +94,7 @@ final class PostgresTableReader: CapturedTableReader {
         try perform {
             let columns = try catalog.definition(ofTable: requireTable(name).id).orderingKey
             let key = "(\(columns.map(SQLProduct.postgres.quoted).joined(separator: ", ")))"
-            // The narrowest filter that fits in the signal is used. Without a filter, the snapshot reads all rows.
+            // Use the most selective filter that fits in the signal. Without a filter, the snapshot reads all rows.
             let filters = [
                 rows.locators.map { "\(key) IN (\($0.joined(separator: ", ")))" },
                 "\(key) >= \(rows.firstLocator) AND \(key) <= \(rows.lastLocator)",

@@ -18,11 +18,11 @@ package final class SlotConversion {
 
     private let settings: PostgresSettings
     private let catalog: PostgresCatalog
-    /// An LSN after which every transaction has begun with the publication in place.
+    /// An LSN such that every transaction after the LSN began when the publication already existed.
     private var barrier: LSN?
 
     package var slot: String { settings[PostgresKeys.slot] }
-    /// The name of the copy that preserves the position while the slot is replaced.
+    /// The name of the backup slot, which preserves the position while the original slot is replaced.
     private var backup: String {
         // A slot's name has at most 63 characters. The hash keeps the backups of two long names apart.
         let hash = slot.utf8.reduce(UInt32(0)) { $0 &* 31 &+ UInt32($1) }
@@ -74,14 +74,14 @@ package final class SlotConversion {
         do {
             try drop(slot)
         } catch let error as SQLError where error.kind == .transient {
-            // The connector has started again since the check.
+            // The connector was restarted after the check above, and is using the slot again.
             try drop(backup)
             return .waitingForConnectorToStop
         }
         return try restoreFromBackup()
     }
 
-    /// Creates the publication as the connector would, and returns the barrier.
+    /// Creates the publication as the connector would, and returns an LSN after which pgoutput can decode all changes.
     private func preparePublication() throws -> LSN {
         let setup = ReplicationSetup(catalog: catalog)
         try setup.checkPublicationKeepsTablesWritable()

@@ -1,7 +1,7 @@
 internal import ConnectAPI
 internal import Patterns
 
-/// Debezium's outbox router, which turns each row inserted into an outbox table into an event of its own topic.
+/// Debezium's outbox event router. The transform turns each row inserted into an outbox table into a routed event.
 final class EventRouter: Transformation {
     private enum UpdateBehavior: String, CaseIterable { case warn, error, fatal }
     private enum MissingColumnBehavior: String, CaseIterable { case error, ignore }
@@ -35,45 +35,53 @@ final class EventRouter: Transformation {
 
     private enum Keys {
         static let id = ConfigKey.string(
-            "table.field.event.id", default: "id", "The column for the header id.")
+            "table.field.event.id", default: "id",
+            "The outbox column whose value becomes the record header named id.")
         static let key = ConfigKey.string(
-            "table.field.event.key", default: "aggregateid", "The column for the key.")
+            "table.field.event.key", default: "aggregateid",
+            "The outbox column whose value becomes the record key.")
         static let payload = ConfigKey.string(
-            "table.field.event.payload", default: "payload", "The column for the value.")
+            "table.field.event.payload", default: "payload",
+            "The outbox column whose value becomes the record value.")
         static let timestamp = ConfigKey.string(
-            "table.field.event.timestamp", "The column for the timestamp."
+            "table.field.event.timestamp", "The outbox column that provides the record timestamp."
         ).optional()
         static let version = ConfigKey.string(
-            "table.field.event.schema.version", "The column for the version of the value's schema."
+            "table.field.event.schema.version",
+            "The outbox column that provides the version of the record value's schema."
         ).optional()
         static let placements = ConfigKey.list(
             "table.fields.additional.placement", default: [],
-            "Further columns, such as type:header:eventType."
+            "Additional outbox columns to copy, as column:placement:alias, such as type:header:kind."
         ).map { texts throws(InvalidValue) in try texts.map(ColumnPlacement.init) }
         static let missing = ConfigKey<MissingColumnBehavior>.choice(
             "table.field.additional.missing", default: .error,
-            "The reaction to a further column that does not exist.")
+            "What the router does if a column in table.fields.additional.placement does not exist.")
         static let failsOnMissing = ConfigKey.boolean(
             "table.fields.additional.error.on.missing", default: true,
-            "False means table.field.additional.missing=ignore.")
+            "Whether a missing additional column is an error. If false, the router ignores the column."
+        )
         static let updates = ConfigKey<UpdateBehavior>.choice(
             "table.op.invalid.behavior", default: .warn,
-            "With fatal, an update is an error. Otherwise it is dropped.")
+            "How the router handles an updated outbox row. With fatal, it fails. Otherwise, it drops the event."
+        )
         static let expandsJSON = ConfigKey.boolean(
             "table.expand.json.payload", default: false,
             "Whether to convert a JSON payload to a struct.")
         static let nulls = ConfigKey<NullBehavior>.choice(
             "table.json.payload.null.behavior", default: .ignore,
-            "The representation of null in an expanded payload.")
+            "How JSON nulls are represented when the router converts a JSON payload to a struct.")
         static let route = ConfigKey.string(
-            "route.by.field", default: "aggregatetype", "The column for the topic.")
+            "route.by.field", default: "aggregatetype",
+            "The outbox column whose value determines the destination topic.")
         static let pattern = ConfigKey.string(
             "route.topic.regex", default: "(?<routedByValue>.*)",
-            "The pattern that the routing column must match."
+            "The regular expression that is matched against the value of the route.by.field column."
         ).compilingPattern()
         static let replacement = ConfigKey.string(
             "route.topic.replacement", default: "outbox.event.${routedByValue}",
-            "The topic, with the pattern's groups.")
+            "The name of the destination topic, which may refer to the groups of route.topic.regex."
+        )
         static let writesTombstones = ConfigKey.boolean(
             "route.tombstone.on.empty.payload", default: false,
             "Whether an empty payload becomes a tombstone.")

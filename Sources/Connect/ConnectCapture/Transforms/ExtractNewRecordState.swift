@@ -16,7 +16,7 @@ final class ExtractNewRecordState: Transformation {
 
     /// An entry of `add.fields` or `add.headers`, such as `op`, `source.ts_ms` or `table:name`.
     private struct FieldReference {
-        /// The envelope's field that contains the field, or nil for the envelope itself.
+        /// The name of the envelope's struct that contains the field, such as `source`, or nil for a top-level field.
         let parent: String?
         let field: String
         let name: String
@@ -72,24 +72,27 @@ final class ExtractNewRecordState: Transformation {
 
     private static let deleteMode = ConfigKey<DeleteMode>.choice(
         "delete.tombstone.handling.mode", default: .tombstone,
-        "The output for delete events and tombstones.")
+        "How the transform handles delete events and tombstones.")
     private static let legacyDeleteMode = ConfigKey<LegacyDeleteMode>.choice(
-        "delete.handling.mode", default: .drop, "The earlier setting for delete events.")
+        "delete.handling.mode", default: .drop,
+        "How delete events are handled. The setting delete.tombstone.handling.mode overrides this.")
     private static let dropsTombstones = ConfigKey.boolean(
-        "drop.tombstones", default: true, "The earlier setting for tombstones.")
+        "drop.tombstones", default: true,
+        "Whether tombstones are dropped. The setting delete.tombstone.handling.mode overrides this."
+    )
     private static let routingField = ConfigKey.string(
-        "route.by.field", default: "", "The field that names the topic.")
+        "route.by.field", default: "", "The row's field whose value becomes the topic name.")
     private static let addedFields = ConfigKey.list(
-        "add.fields", default: [], "The metadata to add as fields.")
+        "add.fields", default: [], "The change event's metadata fields to add to the row.")
     private static let fieldPrefix = ConfigKey.string(
-        "add.fields.prefix", default: "__", "The prefix of added fields.")
+        "add.fields.prefix", default: "__", "The name prefix of the fields in add.fields.")
     private static let addedHeaders = ConfigKey.list(
-        "add.headers", default: [], "The metadata to add as headers.")
+        "add.headers", default: [], "The change event's metadata fields to add as headers.")
     private static let headerPrefix = ConfigKey.string(
-        "add.headers.prefix", default: "__", "The prefix of added headers.")
+        "add.headers.prefix", default: "__", "The name prefix of the headers in add.headers.")
     private static let usesDefaults = ConfigKey.boolean(
         "replace.null.with.default", default: true,
-        "Whether a rewritten row has defaults instead of nulls.")
+        "Whether null fields are replaced by their default values in the rewrite modes.")
     private static let dropHeader = ConfigKey.string(
         "drop.fields.header.name", default: "", "This setting is not supported."
     )

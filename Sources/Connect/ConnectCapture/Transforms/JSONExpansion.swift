@@ -6,10 +6,10 @@ struct JSONExpansion {
     /// The error for an array whose elements have different types, or for an object with too many members.
     private struct InferenceFailure: Error {}
 
-    /// The limit on the fields of a struct, whose conversion takes quadratic time.
+    /// The maximum number of fields in a struct. The time to convert a struct is quadratic in its number of fields.
     private static let fieldsMax = 1_000
 
-    /// Whether a null member becomes a field of optional bytes. Otherwise it is left out, like an empty array.
+    /// True if a JSON null becomes an optional bytes field. If false, the member is omitted, as an empty array is.
     let keepsNulls: Bool
 
     /// Returns nil if the text is not a JSON object, or no schema can be inferred for it.
@@ -56,7 +56,7 @@ struct JSONExpansion {
         }
     }
 
-    /// Returns a schema that accepts the values of both `a` and `b`. A bytes schema represents only JSON null.
+    /// Returns a schema that accepts the values of both `a` and `b`. Here, a bytes schema stands for a JSON null.
     private func mergeSchemas(_ a: Schema, _ b: Schema) throws(InferenceFailure) -> Schema {
         if a == b || b.kind == .bytes { return a }
         if a.kind == .bytes { return b }

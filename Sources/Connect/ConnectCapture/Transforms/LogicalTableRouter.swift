@@ -41,18 +41,21 @@ final class LogicalTableRouter: Transformation {
     private static let routesMax = 10_000
 
     private static let topicPattern = ConfigKey.string(
-        "topic.regex", "The pattern of the topics to route."
+        "topic.regex", "The regular expression that selects the topics to reroute."
     ).compilingPattern()
     private static let topicReplacement = ConfigKey.string(
-        "topic.replacement", "The new topic, with the pattern's groups.")
+        "topic.replacement", "The new topic name, which may refer to groups of topic.regex.")
     private static let extendsKeys = ConfigKey.boolean(
-        "key.enforce.uniqueness", default: true, "Whether keys gain a field for the original topic."
+        "key.enforce.uniqueness", default: true,
+        "Whether the router adds a field that identifies the original topic to each key."
     )
     private static let originPattern = ConfigKey.string(
-        "key.field.regex", "The pattern that derives the added field from the original topic."
+        "key.field.regex",
+        "The regular expression that derives the added key field's value from the original topic."
     ).compilingPattern().optional()
     private static let originReplacement = ConfigKey.string(
-        "key.field.replacement", default: "", "The added field's value, with the pattern's groups.")
+        "key.field.replacement", default: "",
+        "The value of the added key field, which may refer to the groups of key.field.regex.")
     private static let schemaNames = ConfigKey<NameAdjustment>.choice(
         "schema.name.adjustment.mode", default: .unchanged,
         "How to make schema names valid for Avro.")
@@ -161,7 +164,7 @@ final class LogicalTableRouter: Transformation {
 
     private static func makePlugin(_ className: String, field: String) -> Plugin {
         let fieldName = ConfigKey.string(
-            "key.field.name", default: field, "The name of the added field.")
+            "key.field.name", default: field, "The name of the field that is added to each key.")
         return Plugin(
             PluginDescriptor(
                 className: "io.debezium.transforms." + className,

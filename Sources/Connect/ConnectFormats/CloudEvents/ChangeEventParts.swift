@@ -3,7 +3,6 @@ internal import TimeFormats
 
 /// The metadata of one Debezium change event, from which the attributes of a CloudEvent are derived.
 struct ChangeEventParts {
-    /// An attribute of a CloudEvent.
     typealias Attribute = (name: String, schema: Schema, value: Value)
 
     private static let transactionFields = ["id", "total_order", "data_collection_order"]
@@ -46,7 +45,7 @@ struct ChangeEventParts {
         return (["name"] + fields).map { "\($0):\(sourceText($0))" }.joined(separator: ";")
     }
 
-    /// The attributes with the prefix `iodebezium`. CloudEvents has no 64-bit integers, so they become strings.
+    /// The `iodebezium` extension attributes. CloudEvents has no 64-bit integers, so such values become strings.
     var extensions: [Attribute] {
         func attribute(_ prefix: String, _ name: String, _ schema: Schema, _ value: Value)
             -> Attribute

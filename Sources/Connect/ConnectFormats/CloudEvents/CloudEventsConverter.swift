@@ -22,7 +22,7 @@ final class CloudEventsConverter: Converter {
     private typealias Keys = CloudEventsSettings
     private typealias Attribute = ChangeEventParts.Attribute
 
-    /// The name suffixes of the schemas of a connector's records that describe no row.
+    /// The schema name suffixes that identify records which are not row changes, such as heartbeats.
     private static let notificationSchemas = [
         ".Heartbeat", ".TransactionMetadataValue", ".SchemaChangeValue",
     ]
@@ -36,7 +36,7 @@ final class CloudEventsConverter: Converter {
     private let registryURL: String?
     private let dataConverter: any Converter
     private let eventConverter: any Converter
-    /// The latest schemas. Reusing the instances lets the inner converters find them in their caches quickly.
+    /// The most recently used schemas. Reusing the instances makes the inner converters' cache lookups fast.
     private var (dataSchema, eventSchema): (Schema?, Schema?)
 
     init(_ config: Config, isKey: Bool) throws(ConnectError) {
@@ -126,8 +126,7 @@ final class CloudEventsConverter: Converter {
         return change
     }
 
-    /// Returns the attribute `data`: the row before and after the change, or the whole value if the metadata is in
-    /// headers.
+    /// Returns the `data` attribute: the old and new rows, or the whole value if the metadata is in headers.
     private func eventData(_ data: SchemaAndValue, _ change: ChangeEventParts, _ headers: [Header])
         throws(ConnectError) -> SchemaAndValue
     {
@@ -198,7 +197,7 @@ final class CloudEventsConverter: Converter {
         }.joined(separator: ".")
     }
 
-    /// Returns a struct of `fields`. Its schema is `latest` if that still matches, and otherwise replaces `latest`.
+    /// Returns a struct of `fields`. This method reuses the schema `latest` if it matches, and otherwise updates it.
     private func makeStruct(_ fields: [Attribute], name: String?, reusing latest: inout Schema?)
         throws(ConnectError) -> SchemaAndValue
     {
@@ -216,8 +215,7 @@ final class CloudEventsConverter: Converter {
 
     // MARK: Decoding
 
-    /// Returns the event's attributes and its decoded `data`, as a struct if the data has a schema and otherwise as a
-    /// map.
+    /// Decodes an event's attributes and `data`. The result is a struct if the data has a schema, and otherwise a map.
     func decode(_ bytes: [UInt8]?, topic: String) throws(ConnectError) -> SchemaAndValue {
         guard let bytes else { return .null }
         let event = try eventConverter.decode(bytes, topic: topic).value

@@ -39,7 +39,7 @@ enum CloudEventsSettings {
 
     static let serializer = ConfigKey<Serializer>.choice(
         "serializer.type", default: .json,
-        "The format of the event. Avro also needs data.serializer.type=avro.")
+        "The format of the CloudEvent. The value avro also requires data.serializer.type=avro.")
     static let dataSerializer = ConfigKey<Serializer>.choice(
         "data.serializer.type", default: .json,
         "The format of the attribute data. Settings with the prefix json. or avro. configure its converter."
@@ -67,7 +67,7 @@ enum CloudEventsSettings {
             "value", "id:generate", "type:generate", "traceparent:header",
             "dataSchemaName:generate",
         ],
-        "Whether the change's metadata is in the value or in headers, followed by the sources of single attributes."
+        "Where the change's metadata is read from (value or header), followed by NAME:generate or NAME:header entries."
     ).map(MetadataSource.init)
 
     static let descriptor = PluginDescriptor(

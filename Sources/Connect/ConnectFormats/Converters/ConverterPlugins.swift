@@ -2,7 +2,7 @@ public import ConnectAPI
 
 /// The built-in converters.
 public enum ConverterPlugins {
-    /// Every converter for keys and values, each also as a header converter, and `SimpleHeaderConverter`.
+    /// All key and value converters, which are also registered as header converters, and `SimpleHeaderConverter`.
     public static var all: [Plugin] {
         let json = converterAndHeaderPlugins(JSONConverter.descriptor) {
             config throws(ConnectError) in

@@ -8,7 +8,7 @@ internal import TextFormats
 /// Transactions arrive in commit order, so the LSNs of changes are ordered only within a transaction. The rows of one
 /// COPY share an LSN. The position is therefore the end of the last complete transaction and the progress in the next.
 struct CapturePosition: Equatable {
-    /// The progress within a transaction whose events the task has returned only in part.
+    /// The task's progress in a transaction for which the task has returned only some of the events.
     struct Partial: Equatable {
         var transactionID: UInt32
         /// The LSN of the last returned change.
@@ -27,7 +27,7 @@ struct CapturePosition: Equatable {
     var time: Int64 = 0
     /// The snapshots that are running or waiting, in order.
     var snapshots: [SnapshotRequest] = []
-    /// False if Debezium stored the offset. Debezium may advance the slot beyond its stored offset.
+    /// True if only this connector advances the slot. False for an offset from Debezium, which may advance it further.
     var ownsSlotPosition = true
     /// The cluster and the timeline to which the LSNs belong, or nil if Debezium or a user wrote the offset.
     var wal: WALIdentity?
@@ -35,7 +35,7 @@ struct CapturePosition: Equatable {
     var generation: Int64 = 0
     /// The last transaction that the server has sent, or nil if the offset does not record it.
     var lastTransaction: LastTransaction?
-    /// The publication and the options with which the server has sent `lastTransaction`.
+    /// The publication name and the pgoutput options that were in use when the server sent `lastTransaction`.
     var streamOptions = ""
     /// The WAL position of the latest snapshot that has returned rows.
     var snapshotLSN = LSN.zero
@@ -72,7 +72,7 @@ struct CapturePosition: Equatable {
                 transactionID: UInt32(truncatingIfNeeded: id), lsn: count == 0 ? .zero : processed,
                 count: count, messageType: type ?? "INSERT")
         }
-        // An offset that a user wrote may have only `lsn`.
+        // If a user wrote the offset by hand, `lsn` may be the offset's only member.
         let isSnapshot = offset["snapshot"].map { !$0.isNull && $0 != .boolean(false) } ?? false
         commit =
             LSN(offset["lsn_commit"])
@@ -110,7 +110,7 @@ struct CapturePosition: Equatable {
         }
         generation = min(offset[Self.generationKey]?.integer ?? 0, 1 << 62)
         snapshotLSN = LSN(offset["lsn_snapshot"]) ?? .zero
-        // The member repeats `lsn_commit`, so that it does not apply to a position that a user has moved.
+        // `last_transaction` starts with a copy of `lsn_commit`, and is ignored if a user has changed `lsn_commit`.
         let fields = (offset["last_transaction"]?.string ?? "").split(
             separator: " ", maxSplits: 3
         ).map(String.init)
@@ -151,7 +151,7 @@ struct CapturePosition: Equatable {
         guard !snapshots.isEmpty else { return offset }
         offset[Self.snapshotsKey] = .string(JSONValue.array(snapshots.map(\.stored)).text())
         if snapshots.contains(where: { $0.kind == .initial }) {
-            // With these members, a Debezium worker that takes over starts the snapshot again.
+            // These members make Debezium restart the snapshot if Debezium later resumes from this offset.
             offset["snapshot"] = .string("INITIAL")
             offset["snapshot_completed"] = .boolean(false)
             offset["last_snapshot_record"] = .boolean(false)

@@ -8,7 +8,7 @@ internal import SQLClient
 /// (decision 0111). The task may discard the session after any step, and a new session resumes at the same position.
 final class CaptureSession {
     enum Step {
-        /// The session has processed a replication message or a snapshot row of this size.
+        /// The session has processed a replication message or a snapshot row. `bytes` is its size.
         case handled(bytes: Int)
         /// The server sent no data before the timeout.
         case idle
@@ -24,7 +24,7 @@ final class CaptureSession {
     let catalog: PostgresCatalog
     /// The replication stream, or nil with `snapshot.mode=initial_only`.
     private(set) var stream: PostgresReplicationStream?
-    /// True if the server has requested a status update, as it does while its shutdown waits for a confirmation.
+    /// True if the server has requested a status update, which the server also does while it waits to shut down.
     var isServerWaiting = false
 
     private let settings: PostgresSettings
@@ -35,17 +35,17 @@ final class CaptureSession {
     private let decoder: ChangeDecoder
     private var message: [UInt8] = []
     private var recentTransactions: [UInt32] = []
-    /// The check of the WAL before the offset, while the stream has not reached the offset.
+    /// The check that the server's WAL is unchanged. The value is nil once the stream has reached the offset.
     private var replay: ReplayCheck?
     /// True if the server was a standby at the last check. Only a standby changes its timeline during a connection.
     private var isStandby = false
-    /// The tables and partitions of which the current snapshot reads all rows.
+    /// The names of the tables and partitions that the current snapshot reads completely.
     private var repairedTables: [String] = []
 
     private var snapshotCatalog: PostgresCatalog?
     private var snapshotTables: (request: SnapshotRequest, tables: [PostgresCatalog.Table])?
     private var reader: SnapshotReader?
-    /// True once the stream has delivered all transactions that the snapshot contains, so its rows can be written.
+    /// True once the stream has delivered every transaction in the snapshot, so the snapshot's rows can be written.
     private var isSnapshotDue = false
     private var nextSnapshotAttempt = Duration.zero
 
@@ -85,7 +85,7 @@ final class CaptureSession {
     /// True until the session has verified the WAL before the offset. The slot must not advance during that time.
     var isReplaying: Bool { replay != nil }
 
-    /// Checks everything that can make the stream incomplete without an error, and updates the task's warnings.
+    /// Checks for conditions under which the stream silently omits changes, and updates the task's warnings.
     func checkCompleteness(position: inout CapturePosition) throws {
         let coverage = try PublicationCoverage(catalog)
         try PublicationCheck(catalog: catalog, coverage: coverage).updateWarnings()
@@ -157,7 +157,7 @@ final class CaptureSession {
         if let reader, reader.request != position.snapshots.first { try abandonSnapshot() }
     }
 
-    /// Processes one message from before the offset. Such a message produces no event.
+    /// Processes a replication message that precedes the stored offset. Such a message produces no event.
     private func replayStep(
         _ stream: PostgresReplicationStream, position: inout CapturePosition,
         waiting limit: Duration
@@ -177,7 +177,7 @@ final class CaptureSession {
                     try LastTransaction(lsn: fields.readLSN(), time: fields.readTimestamp()))
                 if verdict == .passed { try decodeMessage(at: lsn, position: &position) }
             case "M" where lsn > position.commit ?? .zero:
-                // A message beyond the offset is outside a transaction, and its LSN is the end of its WAL record.
+                // A logical decoding message after the offset is non-transactional, so its LSN ends its WAL record.
                 verdict = replay?.serverReached(lsn)
                 if verdict == .passed { try decodeMessage(at: lsn, position: &position) }
             // The server describes each table only once, so the decoder needs the description for later changes.
@@ -263,7 +263,7 @@ final class CaptureSession {
         return .handled(bytes: 0)
     }
 
-    /// Discards a signal's snapshot if its query is invalid, because every retry would fail. Rethrows other errors.
+    /// Discards a snapshot that a signal requested if its query is invalid. This method rethrows other errors.
     private func dropSnapshot(after error: any Error, position: inout CapturePosition) throws {
         let kind = error is MissingPrivilege ? .permission : (error as? SQLError)?.kind
         guard position.snapshots.first?.kind != .initial, let kind,
@@ -333,7 +333,7 @@ final class CaptureSession {
         repairedTables = all.filter { unfiltered.contains($0.id) || unfiltered.contains($0.rootID) }
             .map(\.name.description)
         if request.cursor == nil, stream != nil {
-            // The check comes first, so that the snapshot also repairs the gaps that are not yet in the ledger.
+            // Record new gaps in the table ledger first, so that this snapshot also counts as repairing those gaps.
             try checkCompleteness(position: &position)
             position.tables.beginRepair(of: repairedTables)
         }

@@ -31,7 +31,7 @@ final class ChangeDecoder {
     private let skipsUnchanged: Bool
     private let describesTransactions: Bool
 
-    /// The OIDs of the tables that the stream has truncated. The owner removes the entries that it has processed.
+    /// The OIDs of the tables for which a TRUNCATE was decoded. `CaptureSession` clears the set after each check.
     var truncatedTables: Set<UInt32> = []
 
     private var tables: [UInt32: KnownTable] = [:]
@@ -171,7 +171,7 @@ final class ChangeDecoder {
             }
         default: throw PgOutputReader.malformed
         }
-        // The decoder also converts a change that it skips, so that later events keep their `total_order`.
+        // A skipped change is still converted and counted, so that later events keep the same `total_order`.
         if isNew { position.partial = place } else { writer.records.removeSubrange(firstRecord...) }
     }
 

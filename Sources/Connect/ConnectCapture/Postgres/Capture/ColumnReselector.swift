@@ -1,7 +1,7 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// Reads from a table the TOAST values that an update did not change, and that the WAL therefore lacks (decision 0133).
+/// A reader that queries a table for unchanged TOAST values, which the WAL of an update omits (decision 0133).
 ///
 /// The table may already have newer values. In that case, a later event in the stream has those newer values too.
 final class ColumnReselector {
@@ -13,7 +13,7 @@ final class ColumnReselector {
         case unavailable(String)
     }
 
-    /// A transaction can be in the WAL before other connections see it, for example while it waits for a standby.
+    /// The maximum wait for a streamed transaction to become visible. A commit may be waiting for a standby.
     private static let visibilityTimeout = Duration.seconds(5)
     private static let visibilityInterval = Duration.milliseconds(10)
 
@@ -29,7 +29,7 @@ final class ColumnReselector {
         self.context = context
     }
 
-    /// Reads `columns` of the row that has the given values in its replica identity.
+    /// Reads `columns` from the row whose replica identity columns have the values in `identity`.
     func read(
         _ columns: [String], ofTable id: UInt32, identity: [(column: String, value: String)],
         after transactionID: UInt32

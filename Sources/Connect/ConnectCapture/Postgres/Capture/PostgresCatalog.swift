@@ -23,7 +23,7 @@ final class PostgresCatalog {
     /// The first OID that does not belong to a built-in object.
     private static let firstUserID: UInt32 = 16_384
     private static let typeDepthMax = 32
-    /// The SQLSTATEs of a missing table and of a missing column.
+    /// The SQLSTATE codes that PostgreSQL reports for a missing table and for a missing column.
     static let undefinedObjectStates: [String?] = ["42P01", "42703"]
 
     let connection: PostgresConnection
@@ -171,7 +171,7 @@ final class PostgresCatalog {
         }
     }
 
-    /// Returns the names under which a publication reports changes.
+    /// Returns the table names under which a publication reports changes.
     func publishedTables(_ publication: String) throws -> Set<TableName> {
         let query: SQLStatement =
             "SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = \(publication)"
@@ -197,7 +197,7 @@ final class PostgresCatalog {
                     FROM pg_enum WHERE enumtypid = t.oid), '') END
             FROM pg_type t WHERE oid = \(Int64(id))
             """
-        // The values of a type that has been dropped since the change are still available as text.
+        // If the type was dropped after the change was written, the connector treats the type's values as text.
         guard depth < Self.typeDepthMax, let row = try connection.rows(query, count: 5).first else {
             return PostgresType(name: "text")
         }
@@ -207,7 +207,7 @@ final class PostgresCatalog {
             return PostgresType(
                 name: base.name, modifier: modifier, element: base.element, labels: base.labels)
         }
-        // The vector types of the system catalogs are arrays with another text format.
+        // Catalog types such as `int2vector` have an element type, but do not use the text format of arrays.
         let name = row[0].text ?? ""
         let isArray = row[3].objectID != 0 && name.hasPrefix("_")
         let type = PostgresType(
@@ -240,14 +240,12 @@ extension PostgresConnection {
         return settings.map { "SET \(isLocal ? "LOCAL " : "")\($0)" }.joined(separator: "; ")
     }
 
-    /// Runs a query, and checks that its rows have `count` columns.
     func rows(_ query: SQLStatement, count: Int) throws -> [[SQLValue]] {
         let rows = try rows(query)
         guard rows.allSatisfy({ $0.count == count }) else { throw Self.unexpectedResult }
         return rows
     }
 
-    /// Runs a query that returns one row with `count` columns.
     func row(_ query: SQLStatement, count: Int) throws -> [SQLValue] {
         guard let row = try rows(query, count: count).first else { throw Self.unexpectedResult }
         return row

@@ -2,18 +2,18 @@ internal import ConnectAPI
 internal import ConnectDatabase
 internal import SQLClient
 
-/// The relation between the database's tables, the connector's filters and the publication at one time.
+/// The database's tables at one point in time, and which of the tables are captured and published.
 struct PublicationCoverage {
     let tables: [PostgresCatalog.Table]
-    /// The tables that the filters select.
+    /// The tables that the connector's include and exclude lists select.
     let captured: [PostgresCatalog.Table]
-    /// The names under which the publication reports changes.
+    /// The table names under which the publication reports changes.
     let published: Set<TableName>
-    /// The OIDs of the captured partitioned tables whose changes have the table's own name.
+    /// The OIDs of the captured partitioned tables whose changes are published under the root table's name.
     private let streamedRoots: Set<UInt32>
 
     init(_ catalog: PostgresCatalog) throws {
-        // A table that is created between the two queries must not appear to be unpublished.
+        // List the tables first, so that a table created between the two queries is not reported as unpublished.
         tables = try catalog.tables()
         let published = try catalog.publishedTables(catalog.settings[PostgresKeys.publication])
         self.published = published
@@ -60,7 +60,6 @@ struct PublicationCheck {
     private var settings: PostgresSettings { catalog.settings }
     private var publication: String { settings[PostgresKeys.publication] }
 
-    /// Compares the filters with the catalog, and updates the warnings in the task's status.
     func updateWarnings() throws {
         try checkFilters()
         guard settings[PostgresKeys.snapshotMode] != .initialOnly else { return }
@@ -113,7 +112,7 @@ struct PublicationCheck {
             SELECT pubinsert, pubupdate, pubdelete, pubtruncate, to_jsonb(p) ->> 'pubviaroot' = 'true'
             FROM pg_publication p WHERE pubname = \(publication)
             """
-        // A missing publication already has the warning tablesNotPublished.
+        // If the publication does not exist, the warning `tablesNotPublished` already reports the problem.
         guard let flags = try catalog.connection.rows(query, count: 5).first?.map(\.isTrue) else {
             return
         }
@@ -173,7 +172,6 @@ struct PublicationCheck {
         }
     }
 
-    /// Returns the foreign tables that are partitions of a captured table.
     private func foreignPartitions() throws -> [String] {
         let query: SQLStatement = """
             SELECT pg_partition_root(c.oid)::oid, nspname || '.' || relname

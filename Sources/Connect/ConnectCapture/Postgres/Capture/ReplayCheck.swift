@@ -4,7 +4,7 @@ internal import SQLClient
 struct LastTransaction: Equatable {
     /// The LSN of the transaction's commit record. The server has sent no transaction with a later commit record.
     var lsn: LSN
-    /// The commit time in microseconds since 1970, or nil if the transaction is unknown and `lsn` is only a bound.
+    /// The commit time in microseconds since 1970, or nil if the transaction is unknown and `lsn` is an upper bound.
     var time: Int64?
 }
 
@@ -22,10 +22,9 @@ struct ReplayCheck {
         case failed
     }
 
-    /// The LSN at which the stream must start.
     let start: LSN
     private let offset: LSN
-    /// The transaction that the server has yet to send again.
+    /// The last transaction before the offset, or nil if the server is not expected to send the transaction again.
     private var expected: LastTransaction?
 
     /// Returns nil if the slot has confirmed everything that the task has read, so that there is nothing to compare.

@@ -53,7 +53,7 @@ struct ReplicationSetup {
         try settings.address.explainingPermissionErrors {
             let connection = try PostgresConnection(
                 settings.replicationAddress, cancellation: cancellation)
-            // The task sends a status update every second or two, which a short server default would not allow.
+            // A short server default for `wal_sender_timeout` could expire between two of the task's status updates.
             try connection.executeScript(
                 connection.captureSettings(isLocal: false) + "; SET wal_sender_timeout = '60s'"
             )
@@ -217,7 +217,7 @@ struct ReplicationSetup {
     struct StreamStart {
         /// The name of the snapshot that a new slot exports. It is valid until the connection is used again.
         var exportedSnapshot: String?
-        /// The check of the WAL before the offset, if the stream starts before the offset.
+        /// The check that the server's WAL is unchanged, or nil if the stream does not start before the offset.
         var replay: ReplayCheck?
     }
 
@@ -274,7 +274,7 @@ struct ReplicationSetup {
         "\(settings[Keys.publication]);\(settings[Keys.streamParameters])"
     }
 
-    /// Returns the reason why the slot lacks changes after `position`, or nil if it has all of them.
+    /// Returns the reason why the slot cannot deliver all changes after `position`, or nil if the slot can.
     private func gap(between position: CapturePosition, and state: ReplicationSlot?) throws
         -> String?
     {

@@ -19,9 +19,9 @@ struct ReplicationSlot {
     let isFailover: Bool?
     private let isInDatabase: Bool
 
-    /// Queries the server. Returns nil if the slot does not exist.
+    /// Reads the slot's state from the server. Returns nil if the slot does not exist.
     init?(_ name: String, catalog: PostgresCatalog) throws {
-        // The JSON form gives null for the columns that an older server lacks.
+        // `to_jsonb` returns null instead of failing for a column that an older PostgreSQL version does not have.
         let query: SQLStatement = """
             SELECT plugin, active_pid, confirmed_flush_lsn, database = current_database(), to_jsonb(s) ->> 'wal_status',
                 to_jsonb(s) ->> 'invalidation_reason', to_jsonb(s) ->> 'failover'

@@ -13,11 +13,11 @@ struct WALIdentity: Equatable {
 /// (decision 0185).
 struct ServerHistory {
     let identity: WALIdentity
-    /// For each ancestor of the current timeline, the LSN at which the server's history leaves that ancestor.
+    /// For each ancestor timeline, the LSN at which the server's history branches off from that timeline.
     let switchPoints: [UInt32: LSN]
 
-    /// Transfers `position` to the server's timeline. If the position is beyond the switch point but no event is, this
-    /// method moves the position back to the switch point.
+    /// Moves `position` to the server's current timeline. A position after the switch point is moved back to the switch
+    /// point, provided that the task has returned no event from after that point.
     ///
     /// - Returns: nil on success, or the cause if the returned events do not belong to the server's history.
     func adopt(_ position: inout CapturePosition) -> String? {

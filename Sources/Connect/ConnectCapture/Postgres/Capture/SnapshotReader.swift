@@ -45,11 +45,9 @@ final class SnapshotReader {
     let visibility: SnapshotVisibility
     /// The LSN by which the replication stream has delivered every transaction that this snapshot contains.
     let watermark: LSN
-    /// The snapshot request at the time when the transaction began.
     let request: SnapshotRequest
-    /// The estimated number of rows of the whole snapshot.
     let estimatedRows: Int64
-    /// A limit on the rows of a chunk that replaces the chunk size, and that also applies to a table without a key.
+    /// An optional row limit that overrides the chunk size. The limit also applies to a table without a key.
     var rowsMax: Int?
 
     private let catalog: PostgresCatalog
@@ -163,7 +161,7 @@ final class SnapshotReader {
         held.scan = nil
     }
 
-    /// Commits the transaction. After a full chunk, the held row is not written, because it begins the next chunk.
+    /// Commits the transaction. After a full chunk, the read-ahead row is left for the next chunk.
     private func commitSnapshot(writesHeldRow: Bool) throws -> Step {
         if writesHeldRow { try writeHeldRow(ending: .last) }
         try catalog.connection.executeScript("COMMIT")

@@ -23,13 +23,12 @@ struct SnapshotRequest: Equatable {
     }
 
     var kind: Kind
-    /// The `data` of the signal, which selects the tables and rows.
+    /// The `data` column of the signal that requested the snapshot. The data selects the tables and rows to read.
     var signal = JSONValue.null
     /// The patterns of the tables that a `stop-snapshot` signal has removed from this snapshot.
     var stopped: [String] = []
     var isPaused = false
     var cursor: Cursor?
-    /// The number of rows that the snapshot has returned so far.
     var rows: Int64 = 0
 
     init(_ kind: Kind, signal: JSONValue = .null) {

@@ -13,7 +13,7 @@ struct TableCheck {
 
     /// Updates the ledger and the warnings.
     ///
-    /// - Parameter truncated: the OIDs of the tables for which the stream has had a TRUNCATE since the last check.
+    /// - Parameter truncated: the OIDs of the tables for which the stream has reported a TRUNCATE since the last check.
     func run(ledger: inout TableLedger, truncated: Set<UInt32>) throws {
         let memberships = try memberships()
         var (states, tables) = ([String: TableLedger.State](), [String: PostgresCatalog.Table]())
@@ -30,7 +30,7 @@ struct TableCheck {
         let removed = try ledger.update(to: states, newestID: newestID) { probe, name in
             try tables[name].flatMap { try evaluate(probe, about: $0) }
         }
-        // A table that still exists may have left the ledger because the user has changed the filters.
+        // Do not warn about a table that still exists, because the user may have excluded the table on purpose.
         let excluded = coverage.tables.filter { !coverage.usesRoots || $0.isPartition }
         let lost = Set(removed).subtracting(excluded.map(\.name.description)).sorted()
         if !lost.isEmpty {
@@ -99,7 +99,7 @@ struct TableCheck {
         return Dictionary(rows.map { ($0[0].objectID, $0[1].text ?? "") }) { first, _ in first }
     }
 
-    /// Evaluates a probe on the table's first rows. Returns nil if the table is locked.
+    /// Tests the condition `probe` on the table's first rows. Returns nil if the table is locked.
     private func evaluate(_ probe: TableLedger.Probe, about table: PostgresCatalog.Table) throws
         -> Bool?
     {
@@ -139,7 +139,7 @@ struct TableCheck {
                 return try !catalog.connection.rows(query, count: 1).isEmpty
             }
         } catch let error as SQLError where error.kind == .permission {
-            // Without access to the rows, the task cannot rule out the gap.
+            // The task may not read the rows, so it assumes that the table's topic lacks events.
             return true
         } catch let error as SQLError
             where error.sqlState == Self.lockNotAvailableState

@@ -13,9 +13,9 @@ struct TableLedger: Equatable {
         case earlierRows = "earlier_rows"
         /// The table has left the publication, or its publication has been altered.
         case republished
-        /// The name now belongs to another table.
+        /// Another table has replaced the captured table under the same name.
         case replaced
-        /// ALTER TABLE has written all rows again.
+        /// An ALTER TABLE statement has rewritten all rows of the table.
         case rewritten
     }
 
@@ -31,9 +31,9 @@ struct TableLedger: Equatable {
     /// A condition that the task tests on the rows of a table.
     enum Probe {
         case hasRows
-        /// Whether a row is older than the table's name, its attachment as a partition or its publication.
+        /// Tests whether any row was written before the table was renamed, attached as a partition or published.
         case hasRowsFromBeforeCapture
-        /// Whether ALTER TABLE has written the rows. VACUUM FULL and CLUSTER keep the rows' transaction IDs.
+        /// Tests whether ALTER TABLE rewrote the rows. VACUUM FULL and CLUSTER keep the rows' transaction IDs.
         case wasRewrittenByAlterTable
     }
 
@@ -44,7 +44,7 @@ struct TableLedger: Equatable {
         var isBeingRepaired = false
     }
 
-    /// The maximum size of the ledger in an offset. The offset omits a larger ledger.
+    /// The maximum size of the ledger in a source offset, in bytes. A larger ledger is not stored in the offset.
     static let storedBytesMax = 16_384
 
     private(set) var entries: [String: Entry] = [:]
@@ -100,7 +100,7 @@ struct TableLedger: Equatable {
         return removed
     }
 
-    /// Returns the gap that a table may have, and the probe that must confirm the gap unless the gap is certain.
+    /// Returns the gap that a table's change of state suggests, and the probe that must confirm the gap, if any.
     private func suspicion(from old: State?, to new: State) -> (Gap, Probe?)? {
         guard let newestID else { return nil }
         guard let old else {
@@ -116,10 +116,9 @@ struct TableLedger: Equatable {
         return old.file == new.file ? nil : (.rewritten, .wasRewrittenByAlterTable)
     }
 
-    /// Returns the sorted names of the tables that have the given gap.
     func names(with gap: Gap) -> [String] { entries.filter { $0.value.gap == gap }.keys.sorted() }
 
-    /// Notes that a snapshot has begun that reads all rows of the named tables.
+    /// Records that a snapshot has started to read all rows of the named tables.
     mutating func beginRepair(of names: [String]) {
         for name in names { entries[name]?.isBeingRepaired = true }
     }
@@ -130,7 +129,7 @@ struct TableLedger: Equatable {
         encode()
     }
 
-    /// Forgets a table's file after a TRUNCATE, so that a load in the same transaction does not look like a rewrite.
+    /// Records a table's new data file after a TRUNCATE, so that the new file is not mistaken for a table rewrite.
     mutating func truncated(tableID: UInt32, newFile: UInt32) {
         for (name, entry) in entries where entry.state.id == tableID {
             entries[name]?.state.file = newFile

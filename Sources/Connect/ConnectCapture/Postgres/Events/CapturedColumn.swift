@@ -49,7 +49,7 @@ struct CapturedColumn {
         placeholder = ValueDecoder.placeholder(marker, schema: schema)
     }
 
-    /// Masks or hashes the column if it holds text, or truncates it if it holds text or bytes.
+    /// Applies a redaction to the column. Masks and hashes apply to text, and truncation applies to text and bytes.
     mutating func apply(_ redaction: PostgresSettings.Redaction) {
         switch redaction {
         case .mask, .hash:

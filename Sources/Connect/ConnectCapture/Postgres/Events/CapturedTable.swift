@@ -14,7 +14,7 @@ final class CapturedTable {
     private(set) var keySchema: Schema?
     private(set) var rowSchema = Schema.string
     private(set) var envelopeSchema = Schema.string
-    /// True if the old row of a change contains the key.
+    /// True if the replica identity includes the key columns, so that the old row of a change contains the key.
     let identityContainsKey: Bool
 
     var name: TableName { relation.name }
@@ -167,7 +167,7 @@ final class CapturedTable {
         }
     }
 
-    /// Handles a null in a required column, which occurs if the constraint is newer than the change.
+    /// Makes a required column optional after a null, which occurs if the NOT NULL constraint is newer than the change.
     private func makeColumnOptional(_ index: Int) throws {
         for position in keyColumns.indices where keyColumns[position].index == index {
             keyColumns[position].schema = keyColumns[position].schema.optional()
@@ -237,7 +237,6 @@ final class CapturedTable {
         return captured
     }
 
-    /// Returns the names of the key's columns.
     static func key(of relation: Relation, definition: TableDefinition, settings: PostgresSettings)
         throws -> [String]
     {
@@ -248,7 +247,7 @@ final class CapturedTable {
             let configured = try names.filter(rule.columns.matches)
             if !configured.isEmpty { return configured }
         }
-        // The relation has the primary key at the time of the change, but only the catalog has the key's column order.
+        // The Relation message lists the key columns at the time of the change, but only the catalog has their order.
         let identity =
             relation.hasDefaultIdentity
             ? relation.columns.filter(\.isInReplicaIdentity).map(\.name) : []

@@ -63,7 +63,6 @@ final class EventWriter {
         }
     }
 
-    /// Returns the `source` field of an event.
     func sourceField(_ source: EventSource, table: TableName) -> Value {
         scratch.removeAll(keepingCapacity: true)
         scratch += (source.previousCommit == nil ? "[null" : "[\"").utf8
@@ -116,7 +115,7 @@ final class EventWriter {
         return SchemaAndValue(Struct(schema, values: row.key))
     }
 
-    /// Writes the event of `pg_logical_emit_message`.
+    /// Writes the event for a logical decoding message, which an application sent with `pg_logical_emit_message`.
     func writeMessage(prefix key: String, content: [UInt8], source: EventSource, transaction: Value)
     {
         let message = Struct(

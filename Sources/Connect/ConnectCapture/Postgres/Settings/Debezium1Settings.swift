@@ -46,7 +46,7 @@ enum Debezium1Settings {
         return result
     }
 
-    /// The current name of each setting of Debezium 1.x.
+    /// A map from the name of each Debezium 1.x setting to the setting's current name.
     private static let successors = renamed.merging([
         truncates: Keys.skippedOperations.name, sanitizes: Keys.fieldNames.name,
         serverName: Keys.topicPrefix.name,

@@ -1,4 +1,4 @@
-// The values of the settings that have a fixed set of choices.
+// The enums in this file list the allowed values of the PostgreSQL connector's settings.
 
 enum PublicationMode: String, CaseIterable {
     case allTables = "all_tables"

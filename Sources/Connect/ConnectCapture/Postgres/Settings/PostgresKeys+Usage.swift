@@ -2,7 +2,7 @@ internal import ConnectAPI
 
 /// The settings of Debezium that the PostgreSQL connector rejects or reports as having no effect.
 extension PostgresKeys {
-    /// The settings of Debezium that change events or protect data, and that this connector cannot honour.
+    /// The Debezium settings that validation rejects, because ignoring them would change events or expose data.
     static let rejected: KeyValuePairs<String, [String]> = [
         "converters": [], "driver.ssl*": [],
         "database.sslfactory": ["org.postgresql.ssl.NonValidatingFactory"],
@@ -28,7 +28,7 @@ extension PostgresKeys {
         return usage
     }()
 
-    /// The rules for features of Debezium that the connector lacks, and whose absence does not affect rows.
+    /// The warning rules for Debezium features that this connector lacks and that do not affect the captured rows.
     private static let missingFeatures: [SettingUsage.Rule] = [
         .unsupported(
             "signal.enabled.channels", unless: "source",

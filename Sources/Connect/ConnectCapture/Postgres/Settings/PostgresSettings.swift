@@ -35,7 +35,7 @@ final class PostgresSettings {
     private(set) var redactions: [(columns: NamePatterns, redaction: Redaction)] = []
     private(set) var replicaIdentities: [(tables: NamePatterns, identity: String)] = []
     private(set) var reselection: ReselectSettings?
-    /// The invalid settings. A task starts only if this list is empty.
+    /// The problems that validation found in the settings. A task starts only if this list is empty.
     private(set) var problems: [ConfigProblem] = []
 
     init(_ original: Config) {
@@ -92,7 +92,6 @@ final class PostgresSettings {
         return address
     }
 
-    /// The placeholder for an unchanged TOAST value.
     var placeholderBytes: [UInt8] {
         let text = self[Keys.placeholder]
         return
@@ -105,7 +104,6 @@ final class PostgresSettings {
         try schemas.accepts(table.schema) && tables.accepts(table.description)
     }
 
-    /// Returns the configured query for the table's snapshot, or nil if no query is configured.
     func snapshotQuery(for table: TableName) -> String? {
         guard self[Keys.snapshotOverrides].contains(table.description) else { return nil }
         return config.properties["\(Keys.snapshotOverrides.name).\(table)"]

@@ -11,7 +11,7 @@ struct ReselectSettings {
     /// Whether the task fails if the values cannot be read.
     let isRequired: Bool
 
-    /// Returns the names of the processor's settings that the connector reads. These names contain the alias.
+    /// Returns the names of the post-processor settings that the connector reads. Each name contains the alias.
     static func processorSettingNames(in properties: [String: String]) -> [String] {
         guard let alias = properties[name]?.trimmedAsInJava else { return [] }
         return [

@@ -25,7 +25,6 @@ enum ExtensionType: String {
         }
     }
 
-    /// The text form of this type's empty value.
     var emptyText: String {
         switch self {
         case .geometry, .geography: "010700000000000000"
@@ -59,7 +58,7 @@ enum ExtensionType: String {
         return .struct(Struct(schema, values: [.bytes(wkb), srid]))
     }
 
-    /// Decodes text such as `{1:0.5,3:2}/5`.
+    /// Decodes pgvector's text format of a sparse vector, such as `{1:0.5,3:2}/5`.
     private static func decodeSparseVector(_ text: ArraySlice<UInt8>, _ schema: Schema) -> Value? {
         var parts = text.split { "{:,}/".utf8.contains($0) }.map(\.string)
         guard let dimensions = parts.popLast().flatMap({ Int16($0) }), parts.count % 2 == 0 else {

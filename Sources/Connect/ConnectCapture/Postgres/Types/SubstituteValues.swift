@@ -46,8 +46,7 @@ extension ValueDecoder {
         return contents[...].string
     }
 
-    /// Returns the value of a required column that the old row of a change lacks, because it is not in the replica
-    /// identity.
+    /// Returns a substitute for a required column that is not in the replica identity, and so is missing from old rows.
     func fallback(schema: Schema) -> Value {
         guard schema.defaultValue.isNull else { return schema.defaultValue }
         let text =

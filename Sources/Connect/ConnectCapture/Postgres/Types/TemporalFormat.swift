@@ -4,9 +4,9 @@ internal import ConnectDatabase
 /// The representation of dates and times in events, which `time.precision.mode` selects.
 enum TemporalFormat {
     case milliseconds, microseconds, nanoseconds
-    /// Kafka's logical types.
+    /// Dates and times use Kafka Connect's logical types `Date`, `Time` and `Timestamp`.
     case connect
-    /// ISO 8601 text.
+    /// Dates and times are strings in ISO 8601 format.
     case text
 
     /// The JDBC driver's values for infinite timestamps, which Debezium reports as microseconds.

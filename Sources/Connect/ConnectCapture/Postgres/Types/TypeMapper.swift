@@ -3,9 +3,8 @@ internal import ConnectAPI
 /// A type from `pg_type`, with domains resolved to their base type.
 final class PostgresType: Sendable {
     let name: String
-    /// The modifier that a domain gives its base type, or -1.
+    /// The type modifier that a domain applies to its base type, or -1 if there is no modifier.
     let modifier: Int32
-    /// The type of an array's elements.
     let element: PostgresType?
     /// The labels of an enum, separated by commas.
     let labels: String?
@@ -37,7 +36,7 @@ struct TypeMapper {
     ]
 
     private let settings: PostgresSettings
-    /// The fractional digits of `money` in the database's locale.
+    /// The number of fractional digits that the type `money` has in the database's locale.
     private let moneyScale: Int32
 
     init(_ settings: PostgresSettings, moneyScale: Int32) {

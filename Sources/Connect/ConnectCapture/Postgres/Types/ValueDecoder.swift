@@ -25,7 +25,7 @@ enum ValueDecoder {
     case extended(ExtensionType)
     indirect case array(ValueDecoder)
 
-    /// Returns nil if `schema` cannot represent the value, such as NaN as a decimal or an array of two dimensions.
+    /// Decodes a column's text. Returns nil if `schema` cannot represent the value, such as NaN as a decimal.
     func decode(_ text: ArraySlice<UInt8>, schema: Schema) -> Value? {
         switch self {
         case .boolean: .boolean(text.first == UInt8(ascii: "t") || text.first == UInt8(ascii: "1"))
@@ -115,10 +115,10 @@ enum ValueDecoder {
     }
 
     private func decode(array text: ArraySlice<UInt8>, elementSchema: Schema) -> Value? {
-        // Bounds such as `[2:3]=` may precede the brace.
+        // Skip the optional array bounds, such as `[2:3]=`, that precede the opening brace.
         var scanner = TextScanner(text.drop { $0 != UInt8(ascii: "{") })
         guard scanner.skip("{"), !scanner.skip("{") else { return nil }
-        // PostGIS separates its values with colons.
+        // Arrays of PostGIS values use a colon instead of a comma between the elements.
         let isShape = elementSchema.field("wkb") != nil
         let delimiter: Unicode.Scalar = isShape ? ":" : ","
         var elements: [Value] = []

@@ -12,7 +12,7 @@ struct DatabaseCalendar {
 
     /// 1582-10-15, the first day of the Gregorian calendar, in days since 1970.
     private static let gregorianStart: Int64 = -141_427
-    /// The days from March 1 of the Julian year 0 to 1970-01-01.
+    /// The number of days from March 1 of the Julian year 0 to 1970-01-01.
     private static let julianEpochOffset: Int64 = 719_470
     /// 1900-01-01 in days since 1970. For earlier times, Java applies the zone's current standard offset.
     private static let zoneHistoryStart: Int64 = -25_567
@@ -29,7 +29,7 @@ struct DatabaseCalendar {
         product != .postgres || (kind != .zonedTimestamp && kind != .zonedTime)
     }
 
-    /// Converts the value of a timestamp column to an instant. A local time that occurs twice is the later instant.
+    /// Converts a timestamp column's value to an instant. An ambiguous local time resolves to the later instant.
     func instant(_ value: SQLDateTime, from kind: SQLColumn.Kind) -> SQLDateTime {
         let local = SQLDateTime(
             days: epochDay(ofDate: value.days), microseconds: value.microseconds)
@@ -48,7 +48,7 @@ struct DatabaseCalendar {
         return SQLDateTime(days: date(ofEpochDay: local.days), microseconds: local.microseconds)
     }
 
-    /// Converts a date as the database displays it to the days of Connect's `Date`.
+    /// Converts a date as the database displays it to the number of days that Connect's `Date` type stores.
     func epochDay(ofDate days: Int64) -> Int64 {
         guard isLegacy, days < Self.gregorianStart else { return days }
         let date = CivilDate(daysSince1970: days)
@@ -57,7 +57,7 @@ struct DatabaseCalendar {
         return (1_461 * year).floorDivided(by: 4) + daysSinceMarch - Self.julianEpochOffset
     }
 
-    /// Converts the days of Connect's `Date` to the date that the database displays.
+    /// Converts the number of days in a Connect `Date` to the date that the database displays.
     func date(ofEpochDay days: Int64) -> Int64 {
         guard isLegacy, days < Self.gregorianStart else { return days }
         let year = (4 * (days + Self.julianEpochOffset) + 3).floorDivided(by: 1_461)

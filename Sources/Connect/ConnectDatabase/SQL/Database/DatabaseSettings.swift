@@ -66,14 +66,14 @@ struct DatabaseSettings {
         "timestamp.fields.list": [], "sql.complex.types.enable": ["false"], "query.masked": [],
     ]
 
-    /// The settings that the connectors read although `definition` does not list them.
+    /// The settings that the connectors read, but that are not listed in `definition`.
     static let unlistedNames = ["connection."] + unsupported.map(\.key)
 
     private(set) var address: SQLAddress
     let calendar: DatabaseCalendar
     let connectionAttempts: Int?
     let connectionBackoff: Duration?
-    /// The problems of the connection settings that only their combination reveals.
+    /// The validation problems that result from a combination of connection settings.
     let problems: [ConfigProblem]
     private let lowercasesNames: Bool
 

@@ -1,6 +1,6 @@
 internal import SQLClient
 
-/// The name of a table, optionally qualified with its database and schema.
+/// The name of a table, optionally qualified with the names of the table's database and schema.
 struct SQLTable: Hashable, CustomStringConvertible {
     var parts: [String]
 
@@ -12,7 +12,6 @@ struct SQLTable: Hashable, CustomStringConvertible {
     /// The quoted name of the table's PostgreSQL schema. An unqualified table is assumed to be in `public`.
     var schemaSQL: String { SQLProduct.postgres.quoted(parts.dropLast().last ?? "public") }
 
-    /// Returns the advice to grant `privileges` on this table to a PostgreSQL user, for use in an error message.
     func grant(_ privileges: String, to user: String) -> String {
         "Run GRANT USAGE ON SCHEMA \(schemaSQL) TO \(user); GRANT \(privileges) ON \(sql(.postgres)) TO \(user)."
     }

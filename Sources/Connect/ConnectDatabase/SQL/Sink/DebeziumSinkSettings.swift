@@ -48,7 +48,7 @@ struct DebeziumSinkSettings {
         "flush.max.retries", default: 5, in: 0...Int(Int32.max),
         "How many times a failed write is retried before the task fails.")
     private static let retryBackoff = ConfigKey.milliseconds(
-        "flush.retry.delay.ms", default: 1_000, "The wait before a retry.")
+        "flush.retry.delay.ms", default: 1_000, "The time to wait before a write is retried.")
 
     static let definition: ConfigDefinition = [
         DatabaseSettings.url, user, DatabaseSettings.password, SinkSettings.insertMode, keyMode,

@@ -3,7 +3,7 @@ internal import TextFormats
 
 /// Encoders for the text formats of PostgreSQL types that have no counterpart in Connect.
 enum PostgresText {
-    /// Returns the text of an array. A nil element is NULL.
+    /// Returns an array in PostgreSQL's text format. A nil element becomes NULL.
     static func array(_ elements: [String?]) -> String {
         "{\(elements.map(quoted).joined(separator: ","))}"
     }
@@ -43,7 +43,7 @@ extension Value {
     /// A map of strings as a JSON object, or a string parsed as JSON. The result is nil for any other value.
     var stringMapJSON: JSONValue? {
         if let string {
-            // The database validates a string that is not JSON, and reports the error.
+            // A string that is not valid JSON is passed on, so that the database validates it and reports any error.
             do { return try JSONValue(parsing: string) } catch { return nil }
         }
         guard case .map(let entries) = self,

@@ -30,7 +30,7 @@ final class RowChangeReader {
         hasKeyInValue = settings[SinkSettings.keyMode] == .recordValue
     }
 
-    /// Returns nil for a record that the settings ignore.
+    /// Returns the change that a record causes, or nil if the settings make the sink ignore the record.
     func change(for record: SinkRecord) throws(ConnectError) -> RowChange? {
         let value = record.record.value.value
         var change = RowChange(record: record, action: value.isNull ? .delete : .write)
@@ -54,7 +54,7 @@ final class RowChangeReader {
             }
         } else if value.isNull {
             if deletes, hasKeyInValue, hasFlattenedRecords { warnOfTombstone(record) }
-            // These settings need the record's value, which a tombstone lacks. The preceding delete event is applied.
+            // A tombstone has no value to derive the table or key from. The preceding delete event deletes the row.
             if debezium.usesSource || hasKeyInValue { return nil }
         } else if value.struct?.schema.name?.hasSuffix("SchemaChangeValue") == true {
             return nil

@@ -1,6 +1,6 @@
 internal import ConnectAPI
 
-/// A part of a record that becomes a column.
+/// A field of a record, or the record's whole key or value, that the sink writes to one column.
 struct SinkField {
     enum Origin {
         case topic, partition, offset

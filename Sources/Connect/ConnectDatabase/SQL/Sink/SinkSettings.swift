@@ -44,7 +44,7 @@ struct SinkSettings {
         "max.retries", default: 10, in: 0...Int(Int32.max),
         "How many times a failed write is retried before the task fails.")
     static let retryBackoff = ConfigKey.milliseconds(
-        "retry.backoff.ms", default: 3_000, "The wait before a retry.")
+        "retry.backoff.ms", default: 3_000, "The time to wait before a write is retried.")
     static let usesDefaults = ConfigKey.boolean(
         "replace.null.with.default", default: true,
         "Whether a null field is written as its schema's default.")
@@ -119,7 +119,7 @@ struct SinkSettings {
             ? key.entry.name : DebeziumSinkSettings.names[key.entry.name] ?? key.entry.name
     }
 
-    /// Returns the assignment that enables `auto.create` or `auto.evolve`, for use in error messages.
+    /// Returns the `name=value` text that enables `auto.create` or `auto.evolve`, for use in error messages.
     func enabling(_ key: ConfigKey<Bool>) -> String {
         debezium == nil ? "\(key.name)=true" : "schema.evolution=basic"
     }

@@ -2,8 +2,8 @@ internal import ConnectAPI
 internal import ConnectVerification
 internal import SQLClient
 
-/// The access of a verification to the tables that a SQL sink writes. The reader derives rows from records with the
-/// sink's own plans.
+/// A reader that gives the verification access to the tables that a SQL sink writes. The reader converts records to
+/// rows with the same `WritePlan` that the sink uses.
 final class SinkTableReader: WrittenTableReader {
     /// A table, and the columns that the records have written so far.
     private struct WrittenTable {
@@ -130,8 +130,8 @@ final class SinkTableReader: WrittenTableReader {
         return batches.count - 1
     }
 
-    /// Sets the effect of each row. If the rows exceed the limits of a statement, or if the database rejects a value,
-    /// this method bisects the rows.
+    /// Computes the expected effect of each row on the table. If the rows exceed the limits of a statement, or if the
+    /// database rejects a value, this method splits the rows in half and processes each half.
     private func setEffects(
         of rows: ArraySlice<PendingRow>, plan: WritePlan, query: StoredValueQuery,
         in changes: inout [ExpectedChange]
@@ -148,7 +148,7 @@ final class SinkTableReader: WrittenTableReader {
                     effect(of: pending.row, stored: values, plan: plan))
             }
         } else if let rejected = rows.first, rows.count == 1 {
-            // The sink cannot write this row. Its unconverted values make the key differ until a later record arrives.
+            // The sink cannot write this row. Expect the unconverted values, so the row is reported as different.
             let key = try acceptedValues([Array(values[0].prefix(plan.keyCount))], query: query)?
                 .first
             changes[rejected.index].effect =
@@ -203,7 +203,7 @@ final class SinkTableReader: WrittenTableReader {
 }
 
 extension WritePlan.Row {
-    /// The parameters, with NULL instead of each placeholder, which the column's type may not accept.
+    /// The row's parameters, with each TOAST placeholder replaced by NULL because the column's type may reject it.
     fileprivate var valuesWithoutPlaceholders: [SQLValue] {
         values.indices.map { unchanged.contains($0) ? .null : values[$0] }
     }

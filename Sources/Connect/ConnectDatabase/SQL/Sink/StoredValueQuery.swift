@@ -1,6 +1,6 @@
 internal import SQLClient
 
-/// A query that returns parameters as a table would store them, without changing the table.
+/// A query that converts values to the form in which a table would store them, without changing the table.
 ///
 /// A database rounds numbers and times to the precision of a column, and rewrites the text of JSON and arrays. Only the
 /// database can therefore convert a record's values to a form that is comparable with the table's rows.

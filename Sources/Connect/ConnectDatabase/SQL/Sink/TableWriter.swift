@@ -9,7 +9,7 @@ final class TableWriter {
     /// The maximum total size of a statement's parameters. This limit is well below MariaDB's `max_allowed_packet`.
     private static let statementBytesMax = 1 << 20
 
-    /// False if a missing table or column is an error regardless of the settings, as it is for a verification.
+    /// Whether the writer may create and alter tables. The verification sets this property to false.
     var changesTables = true
 
     private let connection: any SQLConnection
@@ -41,7 +41,7 @@ final class TableWriter {
         for (plan, row) in rows { warnOfShiftedDate(in: row, of: plan) }
     }
 
-    /// Warns once for each plan if the default of `date.timezone` has changed a date, as it does in Confluent's sink.
+    /// Warns once per plan if the default `date.timezone` has moved a date by a day, as Confluent's sink also does.
     private func warnOfShiftedDate(in row: WritePlan.Row, of plan: WritePlan) {
         if row.hasShiftedDate, settings.config.properties[Keys.dateTimeZone.name] == nil,
             plan.reportedWarnings.insert("dateShifted").inserted

@@ -13,9 +13,9 @@ package struct ToastPlaceholder {
     ]
 
     private let text: String
-    /// The placeholder in each kind of field.
+    /// The values that represent the placeholder in each field type, such as string, bytes, array and map.
     private let forms: [Value]
-    /// The placeholder in a field of bytes, or in an array of bytes, that a converter has written as Base64.
+    /// The values that represent the placeholder after a converter has written a bytes field or array as Base64.
     private let base64Forms: [Value]
 
     package init(_ text: String) {
@@ -34,7 +34,7 @@ package struct ToastPlaceholder {
 
     func matches(_ value: Value) -> Bool { forms.contains(value) }
 
-    /// Like `matches`, but also recognizes the forms that a converter without schemas returns.
+    /// Returns true if `value` is the placeholder, including the Base64 forms that a schemaless converter returns.
     package func matchesAfterConversion(_ value: Value) -> Bool {
         matches(value) || base64Forms.contains(value)
     }

@@ -12,7 +12,7 @@ struct ValueEncoder {
         "io.debezium.time.NanoTimestamp": (1, 1_000),
     ]
     private static let variableScaleDecimal = "io.debezium.data.VariableScaleDecimal"
-    /// The kinds of the PostgreSQL array elements whose encoding depends on the column instead of the schema.
+    /// The column kinds of the PostgreSQL array element types that are encoded by column type rather than by schema.
     private static let elementKinds: [String: SQLColumn.Kind] = [
         "date": .date, "time without time zone": .time, "timestamp without time zone": .timestamp,
         "timestamp with time zone": .zonedTimestamp,
@@ -208,7 +208,7 @@ struct ValueEncoder {
             (number, isMilliseconds) = (time, unit.multiplier == 1_000)
         default: return nil
         }
-        // Debezium treats the JDBC driver's milliseconds as microseconds, so its millisecond types divide them.
+        // Debezium reads the JDBC driver's value as microseconds, so its millisecond types hold a thousandth of it.
         let (positive, negative) = DatabaseCalendar.infinity
         if number >= positive || (isMilliseconds && number == positive / 1_000) {
             return "infinity"

@@ -6,7 +6,6 @@ final class WritePlan {
     enum Operation { case insert, upsert, update, delete, truncate }
 
     struct Row {
-        /// The parameters, in the order of the columns.
         var values: [SQLValue] = []
         /// The positions of the parameters that are placeholders for unchanged values.
         var unchanged: [Int] = []
@@ -28,7 +27,7 @@ final class WritePlan {
     let rowsMax: Int
     /// True if a MariaDB `TIMESTAMP` column receives Debezium's zoned timestamps, which are written in UTC.
     private let needsUTCSession: Bool
-    /// The events of the warnings that were shown for this plan, so that each warning is formatted only once.
+    /// The names of the warnings that were already shown for this plan, so that each warning is formatted only once.
     var reportedWarnings: Set<String> = []
 
     private let columns: [(field: SinkField, target: TableColumn)]
@@ -42,7 +41,7 @@ final class WritePlan {
 
     private var product: SQLProduct { encoder.calendar.product }
 
-    /// Creates a plan. `targets` has the column of each field.
+    /// Creates a plan. `targets` contains the destination column for each element of `fields`.
     init(
         table: SQLTable, fields: [SinkField], targets: [TableColumn], action: RowChange.Action,
         settings: SinkSettings
@@ -80,7 +79,6 @@ final class WritePlan {
         fieldsSetting = settings.name(of: SinkSettings.valueFields)
     }
 
-    /// The PostgreSQL privileges that the statements need.
     var privileges: String {
         switch operation {
         case .insert: "INSERT"
@@ -90,7 +88,6 @@ final class WritePlan {
         }
     }
 
-    /// Returns the names of the columns at `indexes`, for use in an error message.
     func names(at indexes: [Int]) -> String { indexes.map { names[$0] }.joined(separator: ", ") }
 
     /// The names of the columns without quotes, in the order of a row's values.
@@ -103,7 +100,7 @@ final class WritePlan {
         guard needsUTCSession else { return try run() }
         try connection.execute("SET @session_zone = @@time_zone, time_zone = '+00:00'")
         let outcome = Result(catching: run)
-        // The task keeps the connection only after a success or a rejected record.
+        // After any error other than a rejected record, the task closes the connection, so the zone is not restored.
         if case .failure(let error) = outcome, !error.isCausedByRecord { throw error }
         try connection.execute("SET time_zone = @session_zone")
         return try outcome.get()
@@ -150,7 +147,7 @@ final class WritePlan {
         return row
     }
 
-    /// Returns the statement for up to `rowsMax` rows.
+    /// Returns the SQL statement that applies `rows`, which must contain at most `rowsMax` rows.
     func makeStatement(_ rows: [[SQLValue]]) -> SQLStatement {
         switch operation {
         case .update: return updateStatement(rows[0], except: [])
@@ -208,7 +205,6 @@ final class WritePlan {
         return " ON CONFLICT (\(names.prefix(keyCount).joined(separator: ", "))) DO \(action)"
     }
 
-    /// Appends `column = value` for each column whose position is in `indexes`.
     private func append(
         _ indexes: [Int], of row: [SQLValue], separator: String, to statement: inout SQLStatement
     ) {
@@ -220,7 +216,6 @@ final class WritePlan {
 }
 
 extension SQLStatement {
-    /// Appends parameters in parentheses.
     mutating func append(list: [SQLValue]) {
         for (index, value) in list.enumerated() {
             append(sql: index == 0 ? "(" : ",")

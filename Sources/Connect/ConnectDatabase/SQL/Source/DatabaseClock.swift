@@ -12,7 +12,7 @@ struct DatabaseClock {
     /// earlier timestamp than a row that was already read. `end` therefore stays before the repeated hour.
     let isInRepeatedHour: Bool
 
-    /// - Parameter delay: `timestamp.delay.interval.ms`.
+    /// - Parameter delay: the value of `timestamp.delay.interval.ms`.
     /// - Parameter localTimes: returns the column's value for the current time plus each number of milliseconds.
     init(delay: Int64, localTimes: ([Int64]) throws -> [SQLDateTime]) throws {
         let shifts = [0, -delay, -delay - Self.hour, -delay + Self.hour, -delay - 2 * Self.hour]
@@ -20,7 +20,7 @@ struct DatabaseClock {
         guard times.count == shifts.count else {
             throw ConnectError(.failed, "The database did not return its current time.")
         }
-        // Two real hours appear shorter if the clocks go back in between. One minute of tolerance absorbs rounding.
+        // Local times two hours apart differ by less if the clocks go back in between. A minute allows for rounding.
         isInRepeatedHour =
             times[3].epochMilliseconds - times[2].epochMilliseconds < 2 * Self.hour - 60_000
         (now, end) = (times[0], isInRepeatedHour ? times[4] : times[1])

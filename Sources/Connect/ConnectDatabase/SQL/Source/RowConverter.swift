@@ -12,7 +12,7 @@ struct RowConverter {
     private(set) var schema: Schema
     /// The names of the columns that have no field, because their types have no counterpart in Connect.
     let omittedColumns: [String]
-    /// The position in the row and the type of each field's column.
+    /// For each field, the index of its column in the row and the column's type.
     private let columns: [(index: Int, kind: SQLColumn.Kind)]
     private let calendar: DatabaseCalendar
     private let granularity: Keys.TimestampGranularity
@@ -184,7 +184,7 @@ struct RowConverter {
         return days.flatMap { Int32(exactly: $0) }.map { .date($0) }
     }
 
-    /// Returns nil for a MariaDB `TIME` that is negative or longer than a day, which Connect cannot represent.
+    /// Converts a time of day. Returns nil for a MariaDB `TIME` that is negative or longer than a day.
     private func time(_ value: SQLValue, kind: SQLColumn.Kind) -> Value? {
         if case .integer(let milliseconds) = value {
             return Int32(exactly: milliseconds).map { .time($0) }
@@ -195,7 +195,7 @@ struct RowConverter {
         return .time(Int32(calendar.timeOfDay(time, toUTC: true).epochMilliseconds))
     }
 
-    /// Like Confluent's connector, the integer granularities saturate, so that `9999-12-31` does not fail the task.
+    /// Converts a timestamp. As in Confluent's connector, integers saturate, so `9999-12-31` does not fail the task.
     private func timestampValue(_ instant: SQLDateTime) -> Value {
         let microseconds =
             Int128(instant.days) * Int128(SQLDateTime.microsecondsPerDay)

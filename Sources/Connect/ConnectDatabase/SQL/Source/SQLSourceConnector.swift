@@ -64,7 +64,7 @@ final class SQLSourceTask: SourceTask {
     private var connection: (any SQLConnection)?
     private var pollers: [TablePoller] = []
     private var nextDiscoveryTime = Duration.zero
-    /// The poller whose query the current call of `poll` runs.
+    /// The poller whose query is currently being read.
     private var activePoller: TablePoller?
 
     init(_ settings: SourceSettings, context: any SourceTaskContext) {

@@ -80,23 +80,26 @@ struct SourceSettings {
         "Whether to reject incrementing and timestamp columns that allow null.")
     static let query = ConfigKey.string("query", default: "", "A query to read instead of tables.")
     static let querySuffix = ConfigKey.string(
-        "query.suffix", default: "", "SQL to append to each query.")
+        "query.suffix", default: "", "The SQL text that the connector appends to each query.")
     static let namesIncluded = ConfigKey.list(
         "table.whitelist", default: [], "The names of the tables to read.")
     static let namesExcluded = ConfigKey.list(
         "table.blacklist", default: [], "The names of the tables to ignore.")
     static let included = ConfigKey.patterns(
-        "table.include.list", "The patterns of the tables to read.")
+        "table.include.list", "Regular expressions that select the tables to read.")
     static let excluded = ConfigKey.patterns(
-        "table.exclude.list", "The patterns of the tables to ignore.")
+        "table.exclude.list", "Regular expressions that select the tables to ignore.")
     static let schemaPattern = ConfigKey.string(
-        "schema.pattern", default: "", "A LIKE pattern for PostgreSQL schemas.")
+        "schema.pattern", default: "", "A LIKE pattern that selects the PostgreSQL schemas to read."
+    )
     static let catalogPattern = ConfigKey.string(
-        "catalog.pattern", default: "", "A LIKE pattern for MariaDB databases.")
+        "catalog.pattern", default: "", "A LIKE pattern that selects the MariaDB databases to read."
+    )
     static let tableTypes = ConfigKey.list(
-        "table.types", default: ["TABLE"], "The kinds of tables, such as VIEW.")
+        "table.types", default: ["TABLE"], "The table types to read, such as TABLE or VIEW.")
     static let topicPrefix = ConfigKey.string(
-        "topic.prefix", default: "", "The prefix of each table's topic, or the topic of a query.")
+        "topic.prefix", default: "",
+        "The prefix that precedes the table name in a topic name. With query, the full topic name.")
     static let pollInterval = ConfigKey.milliseconds(
         "poll.interval.ms", default: 5_000, "The time between queries of a table.")
     static let discoveryInterval = ConfigKey.milliseconds(
@@ -110,7 +113,7 @@ struct SourceSettings {
         "numeric.precision.mapping", default: false,
         "Whether numeric.mapping defaults to precision_only.")
     static let granularity = ConfigKey<TimestampGranularity>.choice(
-        "timestamp.granularity", default: .logical, "The representation of timestamps.")
+        "timestamp.granularity", default: .logical, "How records represent timestamp columns.")
 
     static let isolation = ConfigKey<IsolationMode>.choice(
         "transaction.isolation.mode", default: .serverDefault,
@@ -179,7 +182,7 @@ struct SourceSettings {
 
     subscript<Parsed>(key: ConfigKey<Parsed>) -> Parsed { config[key] }
 
-    /// As in Confluent's connector, the mapping applies only to the JDBC type NUMERIC, which MariaDB never reports.
+    /// The effective `numeric.mapping`. As in Confluent's connector, the setting has no effect on MariaDB columns.
     var effectiveNumericMapping: NumericMapping {
         guard database.product != .mariaDB else { return .decimal }
         let usesDeprecatedSetting =

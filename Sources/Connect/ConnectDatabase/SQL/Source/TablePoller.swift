@@ -15,7 +15,7 @@ final class TablePoller {
         var pendingTimestamp: SQLDateTime?
     }
 
-    /// 0001-01-01, at which a poller without an offset starts. This bound excludes MariaDB's zero dates.
+    /// The start timestamp, 0001-01-01, of a poller that has no stored offset. The bound excludes MariaDB's zero dates.
     private static let earliestTimestamp = SQLDateTime(days: -719_162)
 
     /// The table, or nil for the configured query.
@@ -80,7 +80,6 @@ final class TablePoller {
         return offset == lastOffset ? nil : offset
     }
 
-    /// Discards the running query after its connection has failed.
     func abandonQuery() {
         scan = nil
         consecutiveFailures += 1
@@ -110,7 +109,7 @@ final class TablePoller {
         let moneyScale =
             connection.product == .postgres
             ? try connection.rows("SELECT scale(0::money::numeric)").first?.first?.integer : nil
-        // Only SQLite's results do not identify NOT NULL columns.
+        // SQLite's query results do not identify NOT NULL columns, so the table's definition is used instead.
         let required = connection.product == .sqlite ? columns.filter(\.isRequired).map(\.name) : []
         let result = try connection.startDescribed(statement).dropLast(dates.isEmpty ? 0 : 1).map {
             TableColumn(

@@ -1,6 +1,6 @@
 internal import Bytes
 
-/// JSON tokens with the bytes that Jackson writes. Unlike `JSONWriter`, these methods create no intermediate strings.
+/// Methods that write JSON tokens exactly as Jackson does. Unlike `JSONWriter`, they create no intermediate strings.
 extension ByteWriter {
     @inline(__always) mutating func ascii(_ character: Unicode.Scalar) {
         integer(UInt8(truncatingIfNeeded: character.value))

@@ -39,7 +39,7 @@ struct EnvelopeCache {
         return schema
     }
 
-    /// Returns the bytes up to the payload, if the record is written without white space and has its schema first.
+    /// Returns the bytes before the payload, or nil unless the record has no white space and starts with its schema.
     private static func envelopePrefix(of bytes: [UInt8]) -> SharedBytes? {
         guard bytes.starts(with: opening) else { return nil }
         var (index, depth, isInString) = (opening.count, 1, false)

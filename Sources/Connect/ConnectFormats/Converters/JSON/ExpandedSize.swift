@@ -12,7 +12,7 @@ package struct ExpandedSize {
     /// record, and at most 256 MiB.
     package init(encodedBytes: Int) { bytesMax = min((16 << 20) + 128 * encodedBytes, 256 << 20) }
 
-    /// Adds the size that a value has once defaults have replaced all its nulls.
+    /// Adds the size of a value, counting each null as the size of its schema's default value.
     package mutating func add(_ value: Value, _ schema: Schema?) throws(ConnectError) {
         switch value.isNull ? schema?.defaultValue ?? .null : value {
         case .string(let text): try add(bytes: text.utf8.count)

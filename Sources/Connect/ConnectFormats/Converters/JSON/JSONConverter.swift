@@ -20,7 +20,7 @@ public final class JSONConverter: Converter, HeaderConverter {
         "The number of schemas that the converter caches.")
     private static let schemaContent = ConfigKey.string(
         "schema.content",
-        "The schema of all records that a sink reads, which then have no envelope."
+        "A fixed schema for all records that a sink reads. The records then have no schema and payload envelope."
     ).optional()
     static let decimalFormat = ConfigKey<DecimalFormat>.choice(
         "decimal.format", default: .base64,
@@ -39,7 +39,6 @@ public final class JSONConverter: Converter, HeaderConverter {
     private let decoder: JSONValueDecoder
     private var layouts: SchemaCache<JSONLayout>
     private var envelopes: EnvelopeCache
-    /// The value of `schema.content`.
     private var fixedSchema: Schema?
     /// The size of the previous record, which is used as the initial buffer capacity for the next record.
     private var previousSize = 0

@@ -4,8 +4,7 @@ internal import ConnectAPI
 /// The precomputed JSON fragments, such as field names, that are the same for all values of a schema.
 final class JSONLayout {
     let schema: Schema
-    /// The envelope bytes that precede the payload. The envelope is empty for a nested schema and if schemas are
-    /// disabled.
+    /// The envelope bytes before the payload. The array is empty for a nested schema or if schemas are disabled.
     let envelope: [UInt8]
     /// For each field, the bytes before its value, such as `,"id":`, and the layout of the value.
     let fields: [(prefix: SharedBytes, layout: JSONLayout)]
@@ -28,6 +27,5 @@ final class JSONLayout {
 }
 
 extension Schema.Kind {
-    /// The `type` of a schema in JSON.
     var jsonName: String { self == .float32 ? "float" : self == .float64 ? "double" : rawValue }
 }

@@ -129,7 +129,7 @@ struct JSONValueEncoder {
     private func writeStruct(_ contents: Struct, _ layout: JSONLayout?, to writer: inout ByteWriter)
         throws(ConnectError)
     {
-        // A struct that is a default value has a schema without that default, so only the fields are compared.
+        // Only the fields are compared, because the schema of a default struct value does not include that default.
         guard let layout, contents.values.count == layout.fields.count,
             contents.schema === layout.schema
                 || (layout.schema.kind == .struct && contents.schema.fields == layout.schema.fields)
@@ -157,7 +157,6 @@ struct JSONValueEncoder {
 }
 
 extension JSONValueEncoder {
-    /// Returns the bytes that precede the payload of a record with this schema.
     func envelope(for schema: Schema) throws(ConnectError) -> [UInt8] {
         var writer = ByteWriter()
         try write(schema, after: #"{"schema":"#, to: &writer)

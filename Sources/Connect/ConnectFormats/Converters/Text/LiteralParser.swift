@@ -20,7 +20,7 @@ private struct LiteralParser {
     private static let numberLengthMax = 1_000
     /// The numeric types in the order in which they widen.
     private static let numbers: [Schema] = [.int8, .int16, .int32, .int64, .float32, .float64]
-    /// The shapes of the temporal literals, where 0 stands for a digit.
+    /// The patterns of date and time literals, in which 0 stands for any digit.
     private static let (dateShape, timeShape) = ("0000-00-00", "00:00:00.000Z")
     private static let timestampShape = "\(dateShape)T\(timeShape)"
 

@@ -12,7 +12,7 @@ public final class StringConverter: Converter, HeaderConverter {
     }
 
     static let encoding = ConfigKey.string(
-        "converter.encoding", default: "UTF-8", "The character encoding."
+        "converter.encoding", default: "UTF-8", "The character encoding of the serialized text."
     )
     .map { name throws(InvalidValue) in
         let letters = name.uppercased().filter { $0 != "-" && $0 != "_" }

@@ -21,7 +21,7 @@ extension Value {
         return nil
     }
 
-    /// The text of Java's `toString`, such as `Struct{id=1,tags=[a, b]}`. Bytes appear as Base64.
+    /// The value formatted as Java's `toString` does, such as `Struct{id=1,tags=[a, b]}`. Bytes appear as Base64.
     public var javaText: String {
         switch self {
         case .null: return "null"
@@ -43,7 +43,7 @@ extension Value {
         }
     }
 
-    /// The text of Kafka's `Values.convertToString`, which resembles JSON. `SchemaAndValue(inferringFrom:)` parses it.
+    /// The value formatted as by Kafka's `Values.convertToString`. `SchemaAndValue(inferringFrom:)` parses this text.
     public var literalText: String {
         switch self {
         case .null, .boolean, .int8, .int16, .int32, .int64, .float32, .float64, .string, .bytes,

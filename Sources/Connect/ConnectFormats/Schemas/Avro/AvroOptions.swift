@@ -9,9 +9,9 @@ package struct AvroOptions: Sendable {
     /// The schema parameter that holds an enum's name. Parameters with this prefix and a dot hold the enum's symbols.
     static let enumeration = namespace + ".Enum"
     static let unnamedRecord = namespace + ".ConnectDefault"
-    /// The record that represents an entry of a map whose keys are not strings.
+    /// The name of the Avro record that represents an entry of a map whose keys are not strings.
     static let mapEntry = namespace + ".MapEntry"
-    /// The record that represents schemaless data.
+    /// The name of the Avro record that represents schemaless data.
     static let anything = namespace + ".Anything"
     static let recordDoc = namespace + ".record.doc"
     static let fieldDocPrefix = namespace + ".field.doc."

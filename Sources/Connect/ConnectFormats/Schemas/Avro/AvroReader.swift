@@ -111,7 +111,7 @@ struct AvroReaderBuilder {
     private(set) var expansion = SchemaExpansion()
     private var defaultExpansion = ValueExpansion(payloadSize: 0)
     private var defaultDecoder: AvroDefaultDecoder
-    /// The decoded `connect.default` of each type. A type is converted once for each of its uses.
+    /// A cache of each type's decoded `connect.default`, because a type is converted again wherever it is used.
     private var connectDefaults: [AvroTypeID: AvroValue] = [:]
 
     init(_ avro: AvroSchema, options: AvroOptions) {
@@ -226,7 +226,7 @@ struct AvroReaderBuilder {
 
     private static func bytesSchema(_ type: AvroType) -> SchemaBuilder {
         var builder = SchemaBuilder(.bytes)
-        // Connect also allows the scales that make the logical type invalid in Avro, such as a negative scale.
+        // Connect also accepts scales that are invalid for Avro's decimal type, such as a negative scale.
         if type.property("logicalType")?.string == "decimal" {
             builder = SchemaBuilder(
                 logical: .decimal(

@@ -11,7 +11,6 @@ struct AvroSchemaWriter {
     private let options: AvroOptions
     /// The Connect schema from which each named type was derived.
     private var definitions: [String: Schema] = [:]
-    /// The generated names of unnamed schemas.
     private var generatedNames: [Schema: String] = [:]
     private var generatedCounts: [String: Int] = [:]
 
@@ -59,7 +58,7 @@ struct AvroSchemaWriter {
         return .array(schema.defaultValue.isNull ? [null] + branches : branches + [null])
     }
 
-    /// Returns the type of the values of `schema` other than null.
+    /// Returns the Avro type of `schema`, ignoring whether the schema is optional.
     private mutating func requiredType(_ schema: Schema, namespace: String?) throws(ConnectError)
         -> JSONValue
     {
@@ -130,7 +129,7 @@ struct AvroSchemaWriter {
         }
     }
 
-    /// Returns a reference to a named type that is already defined. A new type is recorded, and the result is nil.
+    /// Returns a reference to a named type that is already defined. For a new type, records the type and returns nil.
     private mutating func typeReference(to name: String, _ schema: Schema) throws(ConnectError)
         -> JSONValue?
     {
@@ -300,7 +299,7 @@ struct AvroSchemaWriter {
 }
 
 extension BigDecimal {
-    /// The size limit of a fixed type for decimals, which holds over 1,200 digits. Each value is padded to that size.
+    /// The maximum size in bytes of an Avro fixed type for decimals. This size holds over 1,200 digits.
     static let paddedBytesMax = 512
 
     /// Returns the two's complement of the unscaled value, sign-extended to at least `size` bytes.

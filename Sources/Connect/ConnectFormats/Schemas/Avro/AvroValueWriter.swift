@@ -149,7 +149,7 @@ struct AvroValueWriter {
         return number.rescaled(to: scale).map { .bytes($0.unscaledBytes(paddedTo: size)) }
     }
 
-    /// Returns the union branch named like the value's schema, or else the first branch of the most similar type.
+    /// Returns the index of the union branch that has the name of the value's schema, or else the most similar type.
     private func unionBranchIndex(for value: Value, _ source: Schema?, among branches: [AvroTypeID])
         -> Int?
     {

@@ -27,7 +27,7 @@ struct JSONSchemaFormat: RegistryFormat {
             RegistrySettings.only("generalized.sum.type.support", false),
         ], usage: RegistrySettings.usage)
 
-    /// The maximum nesting of a referenced schema.
+    /// The maximum nesting depth of a referenced schema.
     private static let schemaDepthMax = 256
 
     private let writer: JSONSchemaWriter

@@ -228,6 +228,5 @@ struct JSONSchemaReaderBuilder {
 }
 
 extension String {
-    /// The last segment of a URL's path.
     fileprivate var fileName: Substring { split(separator: "/").last ?? "" }
 }

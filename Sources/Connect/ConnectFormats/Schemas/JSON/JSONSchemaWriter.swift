@@ -7,7 +7,7 @@ internal import TextFormats
 struct JSONSchemaWriter {
     /// The name of a struct that represents a `oneOf`, with one optional field for each branch.
     static let union = "io.confluent.connect.json.OneOf"
-    /// The parameter that marks an enum. The parameters with this prefix and a dot are its values.
+    /// The schema parameter that marks an enum. Parameters with this prefix and a dot hold the enum's values.
     static let enumeration = "io.confluent.connect.json.Enum"
 
     var writesDecimalsAsNumbers: Bool
@@ -37,7 +37,7 @@ struct JSONSchemaWriter {
         return .object(members)
     }
 
-    /// Returns the keywords for the values of `schema` other than null.
+    /// Returns the JSON Schema keywords for `schema`, ignoring whether the schema is optional.
     private func schemaKeywords(of schema: Schema) throws(ConnectError) -> [JSONValue.Member] {
         var members: [JSONValue.Member] = []
         let type = jsonTypeName(of: schema)

@@ -43,13 +43,13 @@ struct ProtobufOptions {
         "Whether optional primitive fields have the label optional.")
     private static let enhanced = ConfigKey.boolean(
         "enhanced.protobuf.schema.support", default: false,
-        "Whether the names of Connect schemas include the package.")
+        "Whether the names of Connect schemas include the Protobuf package name.")
     private static let integerEnums = ConfigKey.boolean(
         "int.for.enums", default: false,
         "Whether enums are read as their numbers instead of their names.")
     private static let unionIndexes = ConfigKey.boolean(
         "generate.index.for.unions", default: true,
-        "Whether the field of a oneof has the oneof's index as a suffix.")
+        "Whether the name of the Connect field for a oneof ends with the oneof's index.")
 
     static let definition: ConfigDefinition = [
         wrappers, optionalLabel, enhanced, integerEnums, unionIndexes, RegistrySettings.scrubsNames,
@@ -81,6 +81,5 @@ struct ProtobufOptions {
 }
 
 extension Schema {
-    /// Whether this struct represents a Protobuf oneof.
     var isOneof: Bool { kind == .struct && name?.hasPrefix(ProtobufOptions.unionPrefix) == true }
 }

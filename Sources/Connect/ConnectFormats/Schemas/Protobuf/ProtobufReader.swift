@@ -7,19 +7,19 @@ struct ProtobufReader {
     /// The Protobuf field or oneof from which one field of a Connect struct is read.
     enum Member {
         case field(ProtobufField, ProtobufReader)
-        /// A oneof, as a struct of its members.
+        /// A Protobuf oneof, which is read as a struct with a field for each member.
         case oneof(ProtobufReader)
     }
 
     indirect enum Shape {
         case scalar
         case enumeration(ProtobufEnum)
-        /// A message that corresponds to the logical type of the schema.
+        /// A Protobuf message that represents a Connect logical type, such as a timestamp or a decimal.
         case logical
         /// A wrapper message, such as `Int32Value`. The associated value is the kind of its only field.
         case wrapper(ProtobufField.Kind)
         case elements(ProtobufReader)
-        /// A map, with the reader of its entries as structs.
+        /// A Protobuf map. The associated reader reads each entry as a struct.
         case entries(ProtobufReader)
         case members([Member])
     }

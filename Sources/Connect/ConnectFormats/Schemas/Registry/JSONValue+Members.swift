@@ -2,7 +2,6 @@ internal import ConnectAPI
 internal import TextFormats
 
 extension [JSONValue.Member] {
-    /// Appends a member, unless `value` is nil.
     mutating func add(_ name: String, _ value: JSONValue?) {
         if let value { append(JSONValue.Member(name: name, value: value)) }
     }
@@ -13,7 +12,6 @@ extension [JSONValue.Member] {
         add(name, integer.map { .integer($0) })
     }
 
-    /// Appends the member `connect.parameters`, unless the list of parameters is empty.
     mutating func add(parameters: [Schema.Parameter]) {
         guard !parameters.isEmpty else { return }
         add(

@@ -38,10 +38,11 @@ enum RegistrySettings {
         ConfigKey.list("schema.registry.url", "The URLs of the schema registry.").importance(.high),
         ConfigKey.string(
             "basic.auth.credentials.source", default: "URL",
-            "The source of credentials: URL or USER_INFO."),
+            "The source of the basic authentication credentials for the registry: URL or USER_INFO."
+        ),
         ConfigKey.password(
             "basic.auth.user.info", default: "", "The credentials for USER_INFO, as user:password."),
-        ConfigKey.password("bearer.auth.token", default: "", "A bearer token."),
+        ConfigKey.password("bearer.auth.token", default: "", "The bearer token for the registry."),
         registersSchemas,
         ConfigKey.boolean(
             "normalize.schemas", default: false, "Whether the registry normalizes the schemas."),
@@ -59,7 +60,7 @@ enum RegistrySettings {
         subjectNameStrategyKey("key"), subjectNameStrategyKey("value"),
         ConfigKey.int(
             "max.retries", default: 3, in: 0...Int(Int32.max),
-            "How often a request to the registry is retried."),
+            "The maximum number of times that a failed request to the registry is retried."),
         ConfigKey.string(
             "rule.executors", default: "", "Rules such as field-level encryption are not supported."
         )

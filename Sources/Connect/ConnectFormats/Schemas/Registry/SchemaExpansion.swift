@@ -20,7 +20,7 @@ struct SchemaExpansion {
     }
 }
 
-/// The limit on the values that one payload may expand to. A small payload can omit the fields of many large structs.
+/// A limit on the size of the values decoded from one payload. A small payload can expand to many large structs.
 struct ValueExpansion {
     private var remaining: Int
 
@@ -45,7 +45,7 @@ struct ValueExpansion {
 }
 
 extension Struct {
-    /// Returns the value to write for a field. The default replaces null, unless `keepsNull` applies.
+    /// Returns a field's value, or its default if the value is null. `keepsNull` keeps null in an optional field.
     func value(of field: Field, keepsNull: Bool) -> Value {
         keepsNull && field.schema.isOptional ? values[field.index] : valueOrDefault(field)
     }
@@ -64,7 +64,6 @@ extension Value {
         }
     }
 
-    /// The value as a `Double`, or nil unless the value is a floating-point number or an integer.
     var floatingPoint: Double? {
         switch self {
         case .float32(let number): Double(number)

@@ -26,7 +26,7 @@ struct ExtractField: KeyOrValueTransformation {
         replacesNull = config[.replacesNull]
     }
 
-    /// Splits a field path at its dots. A name in backticks ends at the first unescaped backtick that ends a segment.
+    /// Splits a field path at its dots. A name in backticks may contain dots and escaped backticks.
     private static func splitFieldPath(of path: String) throws(ConnectError) -> [String] {
         var segments = path.split(separator: ".", omittingEmptySubsequences: false)[...]
         var steps: [String] = []

@@ -3,7 +3,7 @@ internal import ConnectAPI
 /// The transform that replaces nested structs or maps by their fields, with names such as `address.city`.
 struct Flatten: KeyOrValueTransformation {
     private static let delimiter = ConfigKey.string(
-        "delimiter", default: ".", "The text between the parts of a name.")
+        "delimiter", default: ".", "The separator between the parts of a flattened field name.")
     static let descriptor = PluginDescriptor(
         transform: "Flatten", "Flattens nested structs or maps.", [delimiter])
 

@@ -14,7 +14,6 @@ struct MaskField: KeyOrValueTransformation {
 
     private let fields: [String]
     private let replacement: String?
-    /// The value for masked numbers, or nil if the replacement is not a number.
     private let number: BigDecimal?
     private let replacesNull: Bool
 

@@ -7,7 +7,6 @@ struct ReplaceField: KeyOrValueTransformation {
         let included: Set<String>
         let renames: [String: String]
 
-        /// Returns the new name of a field, or nil if the field is removed.
         func newName(of name: String) -> String? {
             !excluded.contains(name) && (included.isEmpty || included.contains(name))
                 ? renames[name] ?? name : nil
@@ -17,7 +16,7 @@ struct ReplaceField: KeyOrValueTransformation {
     private static let exclude = ConfigKey.list("exclude", default: [], "The fields to remove.")
         .distinctNames()
     private static let include = ConfigKey.list(
-        "include", default: [], "The only fields to keep, unless the list is empty."
+        "include", default: [], "The fields to keep. If the list is empty, all fields are kept."
     ).distinctNames()
     private static let renames = ConfigKey.list(
         "renames", default: [], "The fields to rename, as old:new pairs."

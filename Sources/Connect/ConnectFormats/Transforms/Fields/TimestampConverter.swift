@@ -41,9 +41,10 @@ struct TimestampConverter: KeyOrValueTransformation {
     }
 
     private static let field = ConfigKey.string(
-        "field", default: "", "The field to convert, or empty for the whole value.")
+        "field", default: "", "The field to convert. If empty, the whole key or value is converted."
+    )
     private static let target = ConfigKey<TargetType>.choice(
-        "target.type", "The type of the result."
+        "target.type", "The type to which the transform converts the timestamp."
     )
     .importance(.high)
     private static let format = ConfigKey.string(

@@ -21,9 +21,9 @@ final class DropHeaders: Transformation {
 
 /// The transform that appends a constant header.
 final class InsertHeader: Transformation {
-    private static let key = ConfigKey.string("header", "The key of the header.")
+    private static let key = ConfigKey.string("header", "The key of the header to insert.")
     private static let literal = ConfigKey.string(
-        "value.literal", "The value of the header. Its type is inferred.")
+        "value.literal", "The value of the header to insert. The type is inferred from the text.")
     static let plugin = Plugin(
         PluginDescriptor(transform: "InsertHeader", "Appends a header.", [key, literal]),
         .transformation { InsertHeader($0) })

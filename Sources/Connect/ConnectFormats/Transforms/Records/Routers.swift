@@ -53,7 +53,7 @@ final class RegexRouter: Transformation {
     private static let regex = TopicMatcher.key(
         "regex", "The regular expression, which must match the whole topic.")
     private static let replacement = ConfigKey.string(
-        "replacement", "The new topic, where $1 is the first group."
+        "replacement", "The new topic name, in which $1 refers to the first group of regex."
     ).limitedAsTopicTemplate()
     static let plugin = Plugin(
         PluginDescriptor(
@@ -74,11 +74,11 @@ final class RegexRouter: Transformation {
     }
 }
 
-/// The transform that adds the record's timestamp, in UTC, to its topic.
+/// The transform that adds the record's timestamp, formatted in UTC, to the record's topic name.
 final class TimestampRouter: Transformation {
     private static let template = ConfigKey.string(
         "topic.format", default: "${topic}-${timestamp}",
-        "The new topic, with the placeholders ${topic} and ${timestamp}."
+        "The format of the new topic name, which may contain ${topic} and ${timestamp}."
     ).limitedAsTopicTemplate()
     private static let format = ConfigKey.string(
         "timestamp.format", default: "yyyyMMdd", "The SimpleDateFormat pattern of the timestamp."

@@ -40,7 +40,7 @@ final class ValueToKey: Transformation {
         return result
     }
 
-    /// Sorts names by their bucket in a `java.util.HashMap` that holds them, and then by their position.
+    /// Sorts names in the iteration order of a `java.util.HashMap`: by hash bucket, and then by insertion order.
     private static func inJavaHashMapOrder(_ names: [String]) -> [String] {
         var bucketCount: UInt32 = 1
         while Int(bucketCount) * 3 / 4 < names.count { bucketCount *= 2 }

@@ -46,7 +46,6 @@ extension Struct {
 }
 
 extension Schema {
-    /// Returns the field with this name. Throws if there is none.
     func requireField(_ name: String) throws(ConnectError) -> Field {
         guard let field = field(name) else {
             throw ConnectError(

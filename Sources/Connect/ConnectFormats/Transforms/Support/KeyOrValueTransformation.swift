@@ -43,7 +43,7 @@ private final class KeyOrValueAdapter<Base: KeyOrValueTransformation>: Transform
 }
 
 extension PluginDescriptor {
-    /// Describes a class in Kafka's package of transforms.
+    /// Creates the descriptor of a transform whose class is in the package `org.apache.kafka.connect.transforms`.
     init(
         transform name: String, _ summary: String, _ config: ConfigDefinition = [],
         usage: SettingUsage = SettingUsage()
