@@ -30,7 +30,7 @@ extension StreamsApplication {
         return StoreQuery(application: self, name: name, subtopology: subtopology, options: options)
     }
 
-    /// Returns the handle for querying the store of a definition.
+    /// Returns the handle for querying the store that `definition` describes.
     /// - Throws: `QueryError` of the kind `unknownStore`.
     public func store<Store>(
         _ definition: StoreDefinition<Store>, options: QueryOptions = QueryOptions()
@@ -40,7 +40,7 @@ extension StreamsApplication {
         try store(named: definition.name, as: Store.self, options: options)
     }
 
-    /// The partitions of all instances that have an `application.server`, according to the last heartbeat.
+    /// The partitions assigned to each instance that sets `application.server`, as of the last heartbeat response.
     public var hosts: [HostAssignment] { status.current.hosts }
 }
 
@@ -135,7 +135,7 @@ extension StoreQuery {
         try await read(partitionOf: key) { try $0.get(key) }
     }
 
-    /// Returns at most `limit` entries per local partition, from `lower` through `upper`. A nil bound is unlimited.
+    /// Returns at most `limit` entries per local partition, from `lower` through `upper`. A nil bound means no bound.
     /// - Throws: `QueryError`, `StateStoreError`, `CancellationError`, or the error of a serde.
     public func range<Key: Sendable, Value: Sendable>(
         from lower: Key? = nil, through upper: Key? = nil, reversed: Bool = false,

@@ -17,11 +17,11 @@ private import Synchronization
 /// Instances with the same application ID share the topology's tasks. Processors run on the application's own threads
 /// and may block. Any task or thread can call the methods of this class.
 public final class StreamsApplication: Sendable {
-    /// The state that is confined to the control loop.
+    /// The mutable state of the application, which only the control event loop may access.
     final class Control {
         var instance: StreamsInstance?
         var isPaused = false
-        /// The options of a shutdown that was requested before `run`.
+        /// The options of a shutdown that was requested before `run` was called, or nil if there was no such request.
         var earlyClose: CloseOptions?
     }
 
@@ -30,7 +30,7 @@ public final class StreamsApplication: Sendable {
     let control: LoopBound<Control>
     private let settings: InstanceSettings
     private let environment: InstanceEnvironment
-    /// The control loop's thread, which stops when it is released.
+    /// The thread that runs the control event loop. The thread stops when this object is released.
     private let controlThread: ClientThread
 
     /// Validates the topology and the configuration. The application does not connect before ``run()``.
@@ -166,8 +166,8 @@ public final class StreamsApplication: Sendable {
         return instance
     }
 
-    /// Runs `body` on the control loop. `body` must either throw, or call its completion exactly once. If
-    /// `isCancellable` is true, cancellation ends the wait, but not the operation.
+    /// Runs `body` on the control loop. `body` must either throw, or call its completion handler exactly once. If
+    /// `isCancellable` is true, a cancelled caller stops waiting, but the operation continues.
     func onControlLoop<Value: Sendable>(
         isCancellable: Bool = true,
         _ body:

@@ -83,7 +83,7 @@ extension StreamsConfiguration {
                     ])),
         ] + errorHandlerSettings(prefix: "default.") + errorHandlerSettings(prefix: "")
 
-    /// Returns the handlers whose names had the prefix `default.` before KIP-1056.
+    /// Returns the error handler settings with `prefix` in their names. Before KIP-1056, the prefix was `default.`.
     private static func errorHandlerSettings(prefix: String) -> [FieldSetting<ProcessingOptions>] {
         [
             .init(
@@ -149,7 +149,7 @@ extension StreamsConfiguration {
 }
 
 extension ConfigKey where Parsed: Sendable {
-    /// Returns a setting that names one of these Java classes. The package of the class is ignored.
+    /// Returns a setting whose value is one of the Java class names in `choices`. The class's Java package is ignored.
     fileprivate static func javaClassChoice(
         _ name: String, _ choices: KeyValuePairs<String, Parsed>
     )

@@ -181,7 +181,7 @@ final class ApplicationRun: @unchecked Sendable {
         time.schedule(after: randomDelay(upTo: limit)) { instance.start() }
     }
 
-    /// Cancels the pending crashes, and returns the topics that the application must consume.
+    /// Cancels the scheduled instance crashes, and returns the topics that the application must read to the end.
     private func recoverFromFaults() throws -> [String] {
         appendToTrace("fault injection ends")
         for instance in instances { instance.requestsUntilCrash = nil }
@@ -217,7 +217,7 @@ final class ApplicationRun: @unchecked Sendable {
         if let error = client.failure {
             throw makeSimulationFailure("The input could not be produced: \(error)")
         }
-        // The cluster's invariant checker is not consulted, because it knows only the retention of its own workloads.
+        // The cluster's invariant checker is skipped, because its retention checks apply only to its own workloads.
         for node in cluster.nodes {
             if let reason = node.failure {
                 throw makeSimulationFailure("Broker \(node.id.rawValue) stopped: \(reason)")

@@ -2,13 +2,13 @@ internal import Serialization
 internal import StreamsCore
 internal import StreamsRuntime
 
-/// The project's own exactly-once check, which `simulate --applications` runs. The topology repartitions words and
-/// counts them. Each word's committed output must be exactly 1, 2, 3 and so on up to its number of occurrences.
+/// The exactly-once check that `simulate --applications` runs. The topology repartitions words and counts them. The
+/// committed output for each word must be exactly 1, 2, 3 and so on, up to the number of times that the word occurs.
 package struct ExactCountScenario {
     private static let words = (0..<6).map { "word-\($0)" }
     private static let occurrences: Int64 = 50
 
-    /// The first violation or failure, or nil if the seed passed.
+    /// A description of the first exactly-once violation or other failure, or nil if the run passed.
     package private(set) var violation: String?
     package private(set) var log: [String] = []
 

@@ -1,7 +1,7 @@
 internal import StreamsCore
 
-/// The persistent stores on the disk of one simulated instance. A crash can lose the newest batches of each backend,
-/// as `StateBackend.write` allows.
+/// A factory for the persistent stores on the disk of one simulated instance. A simulated crash can lose the newest
+/// write batches of each backend, which the contract of `StateBackend.write` allows.
 final class SimulatedBackends: StateBackendFactory, @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
@@ -59,12 +59,12 @@ final class SimulatedBackends: StateBackendFactory, @unchecked Sendable {
 
     var statistics: [String: Int64] { [:] }
 
-    /// Makes all reads and writes of the existing backends fail, until they are deleted.
+    /// Makes all reads and writes of the existing backends fail, until the backends are deleted.
     func markAllCorrupt() {
         for backend in backends.values { backend.isCorrupt = true }
     }
 
-    /// Removes up to `count` batches that are not durable from each backend.
+    /// Simulates a crash: each backend loses up to `count` of its newest write batches that are not yet durable.
     func loseNewestBatches(count: Int) {
         for backend in backends.values {
             backend.batches.removeLast(min(count, backend.batches.count - backend.durableBatches))

@@ -45,7 +45,7 @@ final class SimulatedInstance: @unchecked Sendable {
 
     var isAlive: Bool { process?.isAlive == true }
     var state: ApplicationState? { isAlive ? status?.current.metrics.state : nil }
-    /// True if the instance is neither down, suspended, stopping nor about to crash.
+    /// True if the instance is running, and is not suspended, stopping or scheduled to crash.
     var isHealthy: Bool {
         (state == .running || state == .rebalancing) && process?.isPaused == false
             && requestsUntilCrash == nil
@@ -112,7 +112,7 @@ final class SimulatedInstance: @unchecked Sendable {
 
     func shutDown() { control?.post { [self] in instance?.close(CloseOptions()) } }
 
-    /// Adds a thread if the instance has only one, and removes one otherwise.
+    /// Adds a processing thread if the instance has exactly one thread. Otherwise, removes a processing thread.
     func changeThreadCount() {
         control?.post { [self] in
             do {

@@ -7,8 +7,8 @@ internal import Simulation
 internal import StreamsCore
 internal import StreamsRuntime
 
-/// The client with which a simulation creates its topics, produces the input and reads the output. The client's host
-/// has no faults. The methods that return a result advance virtual time.
+/// The client with which a simulation creates its topics, produces the input and reads the output. The simulation
+/// injects no faults into this client's host. Methods that return a result advance virtual time while they wait.
 final class TopicClient: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
@@ -20,9 +20,9 @@ final class TopicClient: @unchecked Sendable {
     private lazy var cluster = LoopAdmin.forStreams(host.configuration, runtime: host.runtime)
     private lazy var producer = LoopProducer(host.configuration, runtime: host.runtime)
     private var pendingRecords = 0
-    /// The first error from producing the input.
+    /// The first error that occurred while the client produced the input records.
     private(set) var failure: ClientError?
-    /// The latest error from fetching metadata or offsets.
+    /// The latest error that occurred while the client fetched metadata or offsets.
     private(set) var lastRequestError: ClientError?
 
     init(_ cluster: SimulatedCluster, groupID: String) {
@@ -31,7 +31,7 @@ final class TopicClient: @unchecked Sendable {
         self.groupID = groupID
     }
 
-    /// Runs `start` on the client's loop, and advances time until it has called its completion.
+    /// Runs `start` on the client's event loop, and advances virtual time until `start` calls its completion handler.
     private func waitForCompletion<Value>(
         _ start: @escaping (@escaping (Result<Value, ClientError>) -> Void) -> Void
     )
@@ -46,8 +46,8 @@ final class TopicClient: @unchecked Sendable {
         return try result.get()
     }
 
-    /// Runs a request like `waitForCompletion`, but saves an error and returns nil. The caller polls until its own
-    /// deadline.
+    /// Runs a request as `waitForCompletion` does. If the request fails, this method saves the error in
+    /// `lastRequestError` and returns nil, so that the caller can retry until its own deadline.
     private func attemptRequest<Value>(
         _ start: @escaping (@escaping (Result<Value, ClientError>) -> Void) -> Void
     ) -> Value? {
@@ -94,7 +94,7 @@ final class TopicClient: @unchecked Sendable {
         return ends?.count == partitions.count ? ends : nil
     }
 
-    /// Returns true if the group has committed the end of every partition of the topics.
+    /// Returns true if the group's committed offset equals the end offset in every partition of `topics`.
     func isConsumed(_ topics: [String]) -> Bool {
         guard let before = endOffsets(of: topics),
             let committed = attemptRequest({ [self] in
@@ -103,7 +103,7 @@ final class TopicClient: @unchecked Sendable {
                     then: $0)
             })
         else { return false }
-        // A commit can add records to a repartition topic, so the end offsets must not have changed since.
+        // A commit can add records to a repartition topic, so check that the end offsets are still the same.
         return before.allSatisfy { committed[$0]?.offset.rawValue ?? 0 == $1 }
             && endOffsets(of: topics) == before
     }

@@ -29,7 +29,7 @@ public struct TopologySimulation {
         case diskLoss
         /// The persistent stores of an instance become unreadable, so it deletes and restores them.
         case storeCorruption
-        /// An instance is suspended until its tasks have moved, and then continues as a zombie.
+        /// An instance is suspended until its tasks have moved to other instances, and then resumes as a zombie.
         case instancePause
         /// An instance shuts down gracefully and restarts later, or adds or removes a thread.
         case rebalance
@@ -47,7 +47,7 @@ public struct TopologySimulation {
     public var partitionCount: Int32 = 2
     /// The number of standby tasks per stateful task, from 0 to 2.
     public var standbyReplicas = 0
-    /// The kinds of faults that the simulation may inject.
+    /// The kinds of faults that the simulation may inject. The default is all kinds.
     public var faults = Fault.allCases
     /// The virtual time during which the input is produced and faults occur.
     public var duration = Duration.seconds(10)
@@ -103,7 +103,7 @@ public struct TopologySimulation {
 
 /// The result of a ``TopologySimulation``.
 public struct SimulationOutput {
-    /// The faults and the instances' log messages, each with its virtual time.
+    /// A log of the injected faults and the instances' messages. Each line includes its virtual time.
     public let log: [String]
     let committed: [String: [InputRecord]]
 
@@ -134,10 +134,10 @@ public struct SimulationFailure: Error, CustomStringConvertible {
     public let reason: String
     /// The error that stopped an instance, if any.
     public let underlyingError: (any Error)?
-    /// The faults and the instances' log messages, each with its virtual time.
+    /// A log of the injected faults and the instances' messages. Each line includes its virtual time.
     public let log: [String]
 
-    /// The seed, the reason and the last 40 lines of the log.
+    /// A message that contains the seed, the reason for the failure and the last 40 lines of the log.
     public var description: String {
         (["Seed \(seed) failed. \(reason)"] + log.suffix(40)).joined(separator: "\n")
     }

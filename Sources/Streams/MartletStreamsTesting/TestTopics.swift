@@ -67,7 +67,7 @@ public struct TestOutputTopic<Key, Value> {
         }
     }
 
-    /// Returns the values of all records.
+    /// Reads all unread records of the topic, and returns their values.
     /// - Throws: The error of a serde.
     public func readValues() throws -> [Value?] { try readRecords().map(\.value) }
 

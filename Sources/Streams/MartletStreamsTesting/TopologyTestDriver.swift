@@ -15,7 +15,7 @@ public final class TopologyTestDriver {
     /// The simulated system time, in milliseconds since the Unix epoch.
     public private(set) var wallClockTime: Int64
 
-    /// The maximum number of records that one call may process. The limit stops a topology with an endless topic loop.
+    /// The maximum number of records that one call may process. The limit stops a topology whose records cycle forever.
     public var recordLimit = 1_000_000
 
     private let task: StreamTask
@@ -84,7 +84,7 @@ public final class TopologyTestDriver {
         }
     }
 
-    /// Advances the system time, and runs the punctuations and the waiting records that become due.
+    /// Advances the simulated wall clock, and runs the punctuations and processes the buffered records that become due.
     /// - Throws: `StreamsError` if a punctuator or a processor fails.
     public func advanceWallClock(by duration: Duration) throws {
         wallClockTime = wallClockTime.saturatingAdd(max(duration.inMilliseconds, 0))
@@ -146,7 +146,7 @@ public final class TopologyTestDriver {
         try global?.state.close()
     }
 
-    /// Performs `step`, and then processes records until none is ready.
+    /// Runs `step`, and then processes records until no more records are ready.
     private func runAndCommit(_ step: () throws -> Void) throws {
         if let failure { throw failure }
         do {
@@ -165,7 +165,7 @@ public final class TopologyTestDriver {
                 }
             }
         } catch {
-            // A test can still read what was produced before the failure, such as a dead letter.
+            // Keep the records that were produced before the failure, so that a test can read a dead letter.
             for (topic, record) in collector.takeRecords() {
                 unread[topic, default: []].append(record)
             }

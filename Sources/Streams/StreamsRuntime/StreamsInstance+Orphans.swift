@@ -3,10 +3,10 @@ internal import Model
 internal import Ports
 internal import StreamsCore
 
-/// The comparison of the topology with the application's internal topics in the cluster. Unlike the check of the state
-/// directory, this comparison also protects an instance that starts without local state.
+/// The methods that compare the topology with the application's internal topics in the cluster. Unlike the check of the
+/// state directory, this comparison also detects orphaned state when an instance starts without local state.
 extension StreamsInstance {
-    /// Calls `then` unless the topology orphans internal topics, in which case the instance fails.
+    /// Fails the instance if the topology no longer uses some of its internal topics. Otherwise, calls `then`.
     func checkInternalTopics(failures: Int = 0, then: @escaping () -> Void) {
         guard !settings.runtime.allowsOrphanedState else { return then() }
         findOrphanedTopics { [weak self] result in
@@ -65,9 +65,9 @@ extension StreamsInstance {
                 if let previous {
                     return done(.success(describeRemovedTopics(unused.intersection(previous))))
                 }
-                // Only a streams group records its topology, so the takeover of a classic group must rely on names.
-                // Older versions of the classic application can have left topics behind, so an unused topic is reported
-                // only if a new topic is also needed.
+                // A classic group does not record its topology, so its internal topics can be recognized only by name.
+                // Older versions of the classic application may have left topics behind, so an unused topic is reported
+                // only if the topology also needs a new topic.
                 let candidates = unused.subtracting(inputs).filter {
                     Self.isInternalTopic($0, of: id)
                 }
@@ -91,7 +91,7 @@ extension StreamsInstance {
                 where: topic.dropFirst(applicationID.count + 1).hasSuffix)
     }
 
-    /// Returns the group with the longest ID that fits the topic's name, because one ID can be a prefix of another.
+    /// Returns the group that owns an internal topic. One ID can be a prefix of another, so the longest match wins.
     private static func owningApplicationID(of topic: String, among groups: Set<String>) -> String?
     {
         groups.filter { isInternalTopic(topic, of: $0) }.max { $0.count < $1.count }

@@ -108,7 +108,7 @@ extension InstanceStatus.Values {
             standbyHosts: hosts.filter { containsPartition($0.standbyPartitions) }.map(\.host))
     }
 
-    /// Returns the tasks of a sub-topology whose state this instance has open, in order.
+    /// Returns the sorted IDs of the tasks of `subtopology` whose state is open on this instance.
     package func localTasks(of subtopology: Subtopology) -> [StreamTaskID] {
         stateOwners.keys.filter { $0.subtopology == subtopology.id }.sorted()
     }

@@ -3,7 +3,7 @@ internal import Model
 internal import Ports
 internal import StreamsCore
 
-/// The management of processing threads and their group members.
+/// The methods with which an instance starts and stops its processing threads and their group members.
 extension StreamsInstance {
     /// Starts a thread with the lowest unused index, and returns that index.
     @discardableResult
@@ -35,7 +35,7 @@ extension StreamsInstance {
         return index
     }
 
-    /// Stops the thread with the highest index, and passes that index to `then` once it has left the group.
+    /// Stops the thread with the highest index, and passes that index to `then` once the thread has left the group.
     package func removeThread(then: @escaping (Result<Int, any Error>) -> Void) throws {
         let running = threads.filter { !$0.value.isStopping }.keys
         guard isActive, running.count > 1, let index = running.max() else {
@@ -122,7 +122,7 @@ extension StreamsInstance {
         if isActive { setState(isRunning ? .running : .rebalancing) }
     }
 
-    /// Removes blocked threads from the group, once per second.
+    /// Checks every second for threads that are blocked beyond `max.poll.interval.ms`, and makes them leave the group.
     func checkForBlockedThreads() {
         guard isActive else { return }
         for (index, handle) in threads.sorted(by: { $0.key < $1.key })

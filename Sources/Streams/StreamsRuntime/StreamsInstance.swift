@@ -5,8 +5,8 @@ package import StreamsCore
 
 /// The options for shutting down an instance (KIP-812, KIP-1153).
 public struct CloseOptions: Hashable, Sendable {
-    /// Whether the tasks move to other instances at once. If false, they stay assigned until the session timeout, so
-    /// that a quick restart with the same state directory causes no rebalance.
+    /// Whether the instance leaves its group, so that its tasks move to other instances at once. If false, the tasks
+    /// stay assigned until the session timeout, so a quick restart with the same state directory causes no rebalance.
     public var leavesGroup: Bool
     /// The time within which the threads must commit and stop.
     public var timeout: Duration
@@ -19,7 +19,7 @@ public struct CloseOptions: Hashable, Sendable {
 }
 
 /// One instance of an application (Kafka's `KafkaStreams`). The instance runs on the control loop, and connects each
-/// processing thread with its group member. The instance exchanges only posted messages with the threads.
+/// processing thread with its group member. The instance and the threads communicate only by posting messages.
 package final class StreamsInstance {
     /// The holder of a `StreamThread`, which only that thread's event loop may access.
     final class ThreadHolder { var thread: StreamThread? }
@@ -56,14 +56,14 @@ package final class StreamsInstance {
     private(set) var state = ApplicationState.created
     private(set) var closeOptions = CloseOptions()
     private(set) var stopsApplication = false
-    /// True once the instance has accepted its topology, so that its threads may join the group.
+    /// True once the topology has passed the checks for orphaned state, so that the threads may join the group.
     private(set) var mayJoinGroup = false
     private var directory: StateDirectory?
     private var failure: (any Error)?
     private var closeTimer: TimerID?
     private let onStopped: ((any Error)?) -> Void
 
-    /// Creates an instance on the control loop. `onStopped` receives the error that stopped it, or nil.
+    /// Creates an instance on the control loop. `onStopped` receives the error that stopped the instance, or nil.
     package init(
         plan: TopologyPlan, settings: InstanceSettings, environment: InstanceEnvironment,
         status: InstanceStatus,
@@ -108,8 +108,8 @@ package final class StreamsInstance {
         }
     }
 
-    /// Saves the topology's summary and lets the threads join the group. A rejected topology must replace neither the
-    /// saved summary nor the group's topology.
+    /// Saves the topology's state summary and lets the threads join the group. This happens only after the topology
+    /// checks, so that a rejected topology replaces neither the saved summary nor the group's topology.
     private func joinGroup(saving summary: StateSummary) {
         do {
             try directory?.save(summary)

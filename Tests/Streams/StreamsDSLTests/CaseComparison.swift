@@ -35,7 +35,7 @@ extension DifferentialCase {
         return nil
     }
 
-    /// Sorts the neighbors of each node. Kafka keeps them in a tree whose comparator changes between insertions.
+    /// Sorts the neighbors of each node, because the order in which Kafka prints them is not consistent.
     private static func lines(ofDescription text: String) -> [String] {
         text.split(separator: "\n").map { line in
             guard line.hasPrefix("      ") else { return String(line) }
@@ -100,7 +100,7 @@ extension DifferentialCase.Step {
         }
     }
 
-    /// Writes a zero byte as a period, and other bytes that are not plain text as a percent sign and two digits.
+    /// Returns the bytes as text. A zero byte becomes a period, and other special bytes are percent-encoded.
     private func escapedText(_ bytes: [UInt8]?) -> String {
         bytes?.map { byte -> String in
             if byte == 0 { return "." }

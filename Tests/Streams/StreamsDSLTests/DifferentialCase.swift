@@ -31,7 +31,7 @@ struct DifferentialCase: Codable, Sendable {
     struct Expected: Codable {
         let buildError, runError, description: String?
         let topics: [String]?
-        /// The records that each step produced, ordered by topic. The list ends early if Kafka failed.
+        /// The records that each step produced, ordered by topic. If Kafka Streams failed, the later steps are missing.
         let steps: [[String]]?
     }
 

@@ -5,7 +5,7 @@ import StreamsDSL
 import Testing
 
 @Suite struct WindowClosingTests {
-    /// Returns a topology in which each operator that holds records back writes to a topic of its own.
+    /// Returns a topology with several operators that buffer records. Each operator writes to its own output topic.
     private func makeFinalResultsTopology() throws -> Topology {
         let builder = StreamsBuilder()
         let input = builder.stream("in", key: .string, value: .string)

@@ -29,7 +29,7 @@ struct ErrorHandlerTests {
     }
 
     @Test(arguments: failures)
-    func `an error stops the task even if the handlers of the other steps skip records`(
+    func `an error stops the task even if handlers for other error kinds skip records`(
         failure: FailureCase
     ) throws {
         let fixture = try makeTaskFixture(
@@ -41,7 +41,7 @@ struct ErrorHandlerTests {
     }
 
     @Test(arguments: failures)
-    func `a task commits past a record that an error handler skips to the dead letter topic`(
+    func `a skipped record goes to the dead letter topic and its offset is committed`(
         failure: FailureCase
     ) throws {
         let fixture = try makeTaskFixture(resuming: [failure.kind])

@@ -12,7 +12,7 @@ private func numberedKey(_ number: Int) -> [UInt8] {
     [16, 8, 0].map { UInt8(truncatingIfNeeded: number >> $0) }
 }
 
-/// Two keyspaces to which numbered batches are written. The contents show whether they hold a prefix of the batches.
+/// A test fixture that writes numbered batches to RocksDB, so that a test can check which batches survive a crash.
 private struct NumberedBatches {
     let backend: any StateBackend
     let data: Int
@@ -105,7 +105,7 @@ final class RocksDBTests {
         }
     }
 
-    /// Kills a process while it writes, after it has completed 300 batches.
+    /// Starts a child process that writes batches, and kills the process once it has written at least 300 batches.
     private func crashWriter() async {
         await #expect(processExitsWith: .signal(SIGKILL)) { [path = directory.path as String] in
             let batches = try NumberedBatches(in: path)

@@ -20,7 +20,7 @@ final class ScratchDirectory {
         Self.remove(path)
     }
 
-    /// Mounts a tmpfs of this size on the directory, or resizes it. Returns false without the privilege to do so.
+    /// Mounts or resizes a tmpfs of this size on the directory. Returns false if the process lacks the privilege.
     func limit(toMebibytes size: Int) -> Bool {
         let flags = isMounted ? UInt(MS_REMOUNT) : 0
         guard unsafe mount("tmpfs", path, "tmpfs", flags, "size=\(size)m") == 0 else {
@@ -30,7 +30,7 @@ final class ScratchDirectory {
         return true
     }
 
-    /// Returns the paths of the entries of a directory in name order, or no paths for a file.
+    /// Returns the sorted paths of the entries in the directory `path`. The result is empty if `path` is a file.
     static func entries(of path: String) -> [String] {
         var matches = unsafe glob_t()
         defer { unsafe globfree(&matches) }
@@ -45,7 +45,7 @@ final class ScratchDirectory {
         unsafe Glibc.remove(path)
     }
 
-    /// Overwrites 16 bytes of a file.
+    /// Corrupts a file by overwriting 16 bytes at `offset`.
     static func corrupt(_ path: String, at offset: Int) throws {
         let file = unsafe open(path, O_WRONLY)
         defer { close(file) }
@@ -54,7 +54,7 @@ final class ScratchDirectory {
     }
 }
 
-/// The backends on which the model tests of the stores run.
+/// The kinds of backend on which the tests compare stores with a reference model.
 enum BackendKind: CaseIterable {
     case inMemory, rocksDB
 

@@ -1,7 +1,7 @@
 import Serialization
 import StreamsCore
 
-/// One store in an active task, with its changelog.
+/// A test fixture that opens one store as an active task would, and collects the store's changelog records.
 final class StoreFixture<Store>: ChangelogWriter {
     let state: TaskState
     let store: Store

@@ -68,7 +68,7 @@ struct StorePropertyTests {
         }
     }
 
-    @Test func `a store rejects an access that its read-only or closed state does not allow`()
+    @Test func `a read-only store rejects writes and a closed store rejects reads`()
         throws
     {
         let fixture = try StoreFixture(Stores.keyValue("s", key: .int, value: .int))

@@ -96,7 +96,7 @@ struct TaskCommitTests {
         #expect(malformed.compactMap(CommitMetadata.init(encoded:)).isEmpty)
     }
 
-    @Test func `a task waits exactly max.task.idle.ms for an empty input without lag`() throws {
+    @Test func `a task waits max.task.idle.ms for records in an empty input partition`() throws {
         let fixture = try TaskFixture { $0.maxTaskIdle = .milliseconds(100) }
         try fixture.add([], toInput: 1)
         try fixture.add(["1"])

@@ -66,7 +66,7 @@ final class TaskFixture {
         return try TopologyPlan(topology, applicationID: "app").merged
     }
 
-    /// Buffers records with the key `k` at the next offsets of an input.
+    /// Adds records with the key `k` and consecutive offsets to one of the task's input queues.
     func add(_ values: [String], toInput input: Int = 0, timestamp: Int64 = 0, now: Int64 = 0)
         throws
     {

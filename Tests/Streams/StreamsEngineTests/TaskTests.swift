@@ -118,7 +118,7 @@ struct TaskTests {
 
     @Test
     func
-        `each punctuation runs when its own clock reaches the scheduled time`()
+        `stream-time and wall-clock punctuations run at their scheduled times`()
         throws
     {
         let topology = try makeSingleProcessorTopology { context in

@@ -6,7 +6,7 @@ import Testing
 struct CommitStateMachineTests {
     private static let disconnected = ClientError.disconnected(peer: "broker", cause: "reset")
 
-    /// Returns a commit that started at time zero and has sent `step`.
+    /// Returns a commit state machine whose commit started at time zero and is waiting for the result of `step`.
     private func makeCommitInProgress(
         _ guarantee: ProcessingGuarantee, at step: CommitStateMachine.Step
     )

@@ -5,12 +5,12 @@ import StreamsRuntime
 import Testing
 import WireMessages
 
-/// A group member for tests, which supply the responses of the coordinator and the events of the thread.
+/// A test fixture for one group member. Tests supply the coordinator's responses and the thread's events.
 private struct MemberFixture {
     var machine: MembershipStateMachine
     var now = Instant.zero
 
-    /// Creates a member that has joined at epoch 1 with active task 0_0, and has reported it.
+    /// Creates a member that has joined at epoch 1, and has reported to the coordinator that it owns active task 0_0.
     init() throws {
         var join = StreamsGroupHeartbeatRequest()
         join.memberID = "member"
@@ -103,7 +103,7 @@ struct MembershipTests {
     }
 
     @Test(arguments: [0, 1] as [Int16])
-    func `task offsets are sent only to a coordinator with heartbeat version 1`(version: Int16)
+    func `a member sends task offsets only if the coordinator supports heartbeat v1`(version: Int16)
         throws
     {
         var member = try MemberFixture()

@@ -3,7 +3,7 @@ import MartletStreams
 import Platform
 import Synchronization
 
-/// The commands with which a test controls and queries the application. Each is one line of words.
+/// The commands with which a test controls and queries the application. A command is one line on standard input.
 enum Command {
     private final class BlockedFlag: Sendable { let isBlocked = Atomic(false) }
 
@@ -12,7 +12,7 @@ enum Command {
     {
         let (lines, input) = AsyncStream.makeStream(of: String.self)
         try SystemThread(name: "commands") {
-            // `readLine` would hold the lock of standard input, which blocks the process's exit.
+            // `readLine` is not used, because it locks standard input, which would block the process's exit.
             var pending: [UInt8] = []
             while let bytes = try? StandardStreams.read(atMost: 4096), !bytes.isEmpty {
                 pending += bytes.array

@@ -40,7 +40,7 @@ extension Scenario {
             _, customer, region in
             "\(customer):\(region ?? "none")"
         }
-        // Whether a group has ever had a row depends on timing, so empty groups are removed.
+        // Remove empty groups from the result, because timing determines whether a group ever contained a row.
         let regions = inner.groupBy { order, region -> (String?, String?) in (region, order) }
             .count()
             .filter { _, count in count > 0 }

@@ -100,7 +100,7 @@ enum Scenario {
         return topology
     }
 
-    /// Merges two copartitioned topics, and appends each key's value in a global table.
+    /// Merges two copartitioned topics, and appends to each value the value that a global table has for its key.
     @Sendable static func merge(_ properties: Properties) throws -> Topology {
         var topology = Topology()
         let names = Stores.keyValue("names", key: .string, value: .string).withoutLogging()

@@ -8,7 +8,7 @@ struct Workload {
 
     private var output: String { "\(properties["application.id"] ?? "")-out" }
 
-    /// Returns the scenario that builds the topology which `define` describes.
+    /// Returns a scenario that builds its topology by calling `define`.
     static func scenario(_ define: @escaping @Sendable (Workload) -> Void)
         -> @Sendable (Scenario.Properties) throws -> Topology
     {

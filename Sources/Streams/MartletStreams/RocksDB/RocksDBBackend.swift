@@ -1,7 +1,7 @@
 internal import CRocksDB
 internal import StreamsCore
 
-/// The RocksDB database of one task. All keyspaces share one column family, and differ in a prefix of their keys.
+/// The RocksDB database of one task. All keyspaces share one column family, and each keyspace has its own key prefix.
 @safe final class RocksDBBackend: StateBackend {
     private typealias KeyValueEntries = [(key: [UInt8], value: [UInt8])]
 
@@ -22,7 +22,7 @@ internal import StreamsCore
         try unsafe crocks_open(factory.pool, path, &handle).throwIfFailed("open", path: path)
     }
 
-    /// Releases the lock of a backend that was not closed. If closing fails, the changelogs restore the lost writes.
+    /// Releases the database lock if the backend is still open. If closing fails, changelogs restore the lost writes.
     deinit {
         if let handle = unsafe handle { unsafe crocks_free_message(crocks_close(handle).message) }
     }

@@ -2,7 +2,7 @@ internal import CRocksDB
 internal import StreamsCore
 
 extension crocks_status {
-    /// Throws if the operation failed, and releases the message. `action` is a verb such as "read".
+    /// Throws if the RocksDB call failed, and frees its error message. `action` is a verb such as "read".
     func throwIfFailed(_ action: StaticString, path: String) throws(StateStoreError) {
         let kind: StateStoreError.Kind
         let remedy: String

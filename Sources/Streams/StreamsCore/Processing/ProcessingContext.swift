@@ -1,8 +1,8 @@
 internal import Model
 internal import Serialization
 
-/// The interface between a processor and its task, apart from forwarding. Times are in milliseconds since the Unix
-/// epoch. A context may be used only from the callbacks of its task.
+/// The base class of processor contexts, which gives a processor access to its task, stores and punctuations. Times are
+/// in milliseconds since the Unix epoch. A context may be used only from the callbacks of its task.
 public class ProcessingContext {
     /// The name of the processor in the topology.
     public final let processorName: String
@@ -90,7 +90,7 @@ public class ProcessingContext {
         return punctuation
     }
 
-    /// Requests a commit soon after the current record.
+    /// Requests that the task commit soon after it has processed the current record.
     public final func requestCommit() { task.isCommitRequested = true }
 
     /// Counts the current record as dropped, and reports the reason to the application's log.
@@ -98,8 +98,8 @@ public class ProcessingContext {
         task.reportDroppedRecord(in: processorName, at: task.position, reason: reason())
     }
 
-    /// Calls `callback` with the new stream time whenever the wall clock advances it. See
-    /// ``ProcessingOptions/quietInputTimeout``. Callbacks run in topology order and may forward records.
+    /// Registers a callback that receives the new stream time whenever stream time advances because no input arrives
+    /// (see ``ProcessingOptions/quietInputTimeout``). Callbacks run in topology order and may forward records.
     public final func onQuietInput(_ callback: @escaping (_ streamTime: Int64) throws -> Void) {
         task.quietInputHooks.append((processorName, callback))
     }
@@ -109,7 +109,7 @@ public class ProcessingContext {
         task.commitHooks.append((processorName, { _ in try callback() }))
     }
 
-    /// Returns the object that the processors of this task share under `name`. The first call creates it.
+    /// Returns the object that the processors of this task share under `name`. The first call creates the object.
     package final func sharedObject<Object: AnyObject>(_ name: String, make: () throws -> Object)
         rethrows -> Object
     {
@@ -150,7 +150,7 @@ public final class ProcessorContext<Key, Value>: ProcessingContext {
         for child in children { try child.receive(record) }
     }
 
-    /// Passes a record to the child `name` only.
+    /// Forwards a record only to the child node called `name`.
     /// - Throws: ``ProcessorError`` or ``StreamsError``. The calling processor must not catch these errors.
     public func forward(_ record: StreamRecord<Key, Value>, to name: String) throws {
         let previous = try enterRecordContext(timestamp: record.timestamp, headers: record.headers)
@@ -196,7 +196,7 @@ public final class ProcessorContext<Key, Value>: ProcessingContext {
     }
 }
 
-/// The context of a ``FixedKeyProcessor``.
+/// The context through which a ``FixedKeyProcessor`` accesses its task and forwards records.
 public final class FixedKeyProcessorContext<Key, Value>: ProcessingContext {
     private let base: ProcessorContext<Key, Value>
 
@@ -205,7 +205,7 @@ public final class FixedKeyProcessorContext<Key, Value>: ProcessingContext {
         super.init(processorName: base.processorName, task: base.task)
     }
 
-    /// Passes a record to the child `name`, or to all children if `name` is nil.
+    /// Forwards a record to the child node called `name`, or to all child nodes if `name` is nil.
     /// - Throws: ``ProcessorError`` or ``StreamsError``. The calling processor must not catch these errors.
     public func forward(_ record: FixedKeyRecord<Key, Value>, to name: String? = nil) throws {
         let record = StreamRecord(
@@ -215,7 +215,7 @@ public final class FixedKeyProcessorContext<Key, Value>: ProcessingContext {
     }
 }
 
-/// A processor or a sink in one task, without its record types.
+/// The type-erased interface of a processor node or a sink node in one task.
 protocol AnyProcessorNode: AnyObject {
     var name: String { get }
     func close() throws

@@ -1,28 +1,29 @@
 /// The settings that determine how tasks process records. The defaults are the same as in Kafka Streams.
 public struct ProcessingOptions: Sendable {
-    /// The prefix of all internal topics, and the group ID (`application.id`).
+    /// The application ID, which is also the group ID and the prefix of all internal topic names (`application.id`).
     public var applicationID: String
 
-    /// The time that a task waits for new records in an empty input, so that it can process records in timestamp order
-    /// (`max.task.idle.ms`, KIP-695). At zero, the task waits only for inputs with lag. At nil, it never waits.
+    /// The time that a task waits for records in an empty input partition, to keep timestamp order (`max.task.idle.ms`,
+    /// KIP-695). With zero, the task waits only for partitions that have lag. With nil, the task never waits.
     public var maxTaskIdle: Duration? = .zero
 
-    /// The number of records of a partition at which a task stops decoding batches (`buffered.records.per.partition`).
+    /// A task stops decoding a partition's batches once it buffers this many records
+    /// (`buffered.records.per.partition`).
     public var bufferedRecordsPerPartition = 1000
 
-    /// The number of decoded bytes of a partition at which a task stops decoding batches.
+    /// A task stops decoding a partition's batches once it buffers this many decoded bytes for that partition.
     public var bufferedBytesPerPartition = 16 << 20
 
-    /// The timestamp policy of sources without their own extractor (`default.timestamp.extractor`).
+    /// The timestamp policy for sources that do not set their own timestamp extractor (`default.timestamp.extractor`).
     public var timestampPolicy = TimestampPolicy.failOnInvalid
 
-    /// The time without input after which stream time follows the wall clock, so that windows close. The timeout
-    /// applies only while the brokers confirm that the task has read all its inputs, and ignores the lag of upstream
-    /// tasks. Records that arrive afterwards can be late, so results then depend on timing. If the value is nil, only
+    /// The time without input after which stream time advances with the wall clock, so that windows can close. The
+    /// timeout applies only while the brokers confirm that the task has read all its input. The timeout ignores the lag
+    /// of upstream tasks, so their records can then be late, and results depend on timing. If the value is nil, only
     /// records advance stream time, as in Kafka.
     public var quietInputTimeout: Duration?
 
-    /// The minimum wall-clock time between two searches for closed windows by joins and emit-on-close aggregations.
+    /// The minimum wall-clock time between two scans for closed windows in joins and emit-on-close aggregations.
     public var windowEmitInterval = Duration.seconds(1)
 
     /// The handler of records that a source cannot deserialize.
@@ -34,7 +35,7 @@ public struct ProcessingOptions: Sendable {
     /// The handler of records that a sink cannot serialize or that the broker rejects.
     public var productionErrorHandler = ErrorHandler.fail
 
-    /// The topic that receives failed records (`errors.dead.letter.queue.topic.name`).
+    /// The dead-letter topic for records that fail, or nil for no such topic (`errors.dead.letter.queue.topic.name`).
     public var deadLetterTopic: String?
 
     /// Creates the default processing settings for an application.
@@ -43,11 +44,11 @@ public struct ProcessingOptions: Sendable {
 
 /// A built-in way to determine the timestamp of an input record.
 public enum TimestampPolicy: Hashable, Sendable {
-    /// Uses the record's timestamp, and stops the task if it is negative.
+    /// Uses the record's timestamp, and stops the task if the timestamp is negative.
     case failOnInvalid
-    /// Uses the record's timestamp, and drops the record if it is negative.
+    /// Uses the record's timestamp, and drops the record if the timestamp is negative.
     case skipInvalid
-    /// Uses the record's timestamp, or the largest timestamp of the partition so far if it is negative.
+    /// Uses the record's timestamp. A negative timestamp is replaced by the partition's largest timestamp so far.
     case usePartitionTime
     /// Uses the system time at which the task processes the record.
     case wallClock
@@ -65,7 +66,7 @@ public enum TimestampExtractor<Key, Value>: Sendable {
 
 /// The method by which a sink chooses the partitions of each output record.
 public enum StreamPartitioner<Key, Value>: Sendable {
-    /// Partitions by the murmur2 hash of the returned bytes. Sinks of windowed keys hash only the inner key.
+    /// Chooses the partition by the murmur2 hash of the returned bytes, such as a key without its window.
     case hashing(@Sendable (_ topic: String, _ key: Key) throws -> [UInt8])
     /// Sends the record to each returned partition (KIP-837). An empty result drops the record. A nil result selects
     /// the partition by the record's key.

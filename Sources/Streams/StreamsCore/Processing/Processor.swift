@@ -1,7 +1,7 @@
 /// A step of a topology, which receives one record at a time.
 ///
-/// Each task creates its own instance after its stores are restored, and passes it a ``ProcessorContext``. The
-/// initializer looks up stores and schedules punctuations.
+/// Each task restores its stores, then creates its own processor instance and passes it a ``ProcessorContext``. The
+/// processor's initializer should look up its stores and schedule its punctuations.
 ///
 ///     struct Counter: Processor {
 ///         let context: ProcessorContext<String, Int64>
@@ -31,7 +31,7 @@ public protocol Processor<Key, Value>: SendableMetatype {
 }
 
 extension Processor {
-    /// The default implementation, which has no resources to release.
+    /// Does nothing. This default implementation suits a processor that has no resources to release.
     public func close() {}
 }
 
@@ -53,7 +53,7 @@ public protocol FixedKeyProcessor<Key, Value>: SendableMetatype {
 }
 
 extension FixedKeyProcessor {
-    /// The default implementation, which has no resources to release.
+    /// Does nothing. This default implementation suits a processor that has no resources to release.
     public func close() {}
 }
 

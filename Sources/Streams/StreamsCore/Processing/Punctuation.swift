@@ -1,8 +1,8 @@
 /// The kind of time that triggers a punctuation.
 public enum PunctuationType: Hashable, Sendable {
-    /// The largest timestamp that the task has processed.
+    /// The punctuation follows stream time, which is the largest record timestamp that the task has processed.
     case streamTime
-    /// The system time.
+    /// The punctuation follows the system clock.
     case wallClock
 }
 
@@ -35,14 +35,14 @@ public final class Punctuation {
     }
 }
 
-/// The punctuations of one clock, ordered by due time and then by the time of scheduling.
+/// A queue of either stream-time or wall-clock punctuations, ordered by due time and then by scheduling order.
 final class PunctuationQueue {
     private var punctuations: [Punctuation] = []
     /// The earliest due time, or `Int64.max` if the queue is empty.
     private(set) var nextDueTime = Int64.max
 
     func add(_ punctuation: Punctuation) {
-        // Removing cancelled entries here keeps the queue bounded if a processor reschedules for every record.
+        // Remove cancelled punctuations, so that the queue stays bounded if a processor reschedules for every record.
         punctuations.removeAll { $0.callback == nil }
         let index = punctuations.firstIndex { $0.dueTime > punctuation.dueTime }
         punctuations.insert(punctuation, at: index ?? punctuations.count)

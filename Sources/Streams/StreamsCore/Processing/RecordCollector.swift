@@ -7,7 +7,7 @@ package struct InputRecord: Hashable, Sendable {
     package var timestamp: Int64
     package var key: [UInt8]?
     package var value: [UInt8]?
-    // `@usableFromInline` justifies the public import that generic specialization needs (decision 0112).
+    // `@usableFromInline` keeps the import public, which the compiler needs to specialize generics (decision 0112).
     @usableFromInline package var headers: [RecordHeader]
 
     package init(
@@ -29,9 +29,9 @@ package struct OutputRecord {
     }
 
     package enum Partitioning {
-        /// The producer's default: murmur2 of the key, or any partition for a null key.
+        /// Uses the producer's default partitioner: the murmur2 hash of the key, or any partition for a null key.
         case byKey
-        /// Partitioning by the murmur2 hash of these bytes instead of the key.
+        /// Chooses the partition by the murmur2 hash of these bytes instead of the key.
         case hash([UInt8])
         case partition(Int32)
         /// A function from the topic's partition count to the partitions that receive the record. The returned

@@ -9,7 +9,7 @@ struct SourceReader {
     /// must describe `record`.
     let load: (_ record: InputRecord, _ partitionTime: Int64) throws(StreamsError) -> Int64?
 
-    /// Forwards the loaded record to the source's children.
+    /// Forwards the record that `load` deserialized to the child nodes of the source.
     let forward: () throws(StreamsError) -> Void
 }
 

@@ -90,7 +90,7 @@ public struct FixedKeyRecord<Key, Value> {
     }
 }
 
-/// The position of an input record.
+/// The topic, partition and offset of an input record.
 public struct InputPosition: Hashable, Sendable, CustomStringConvertible {
     /// The topic from which the record was read.
     public let topic: String

@@ -74,8 +74,8 @@ public struct ProcessorError: Error, Hashable, Sendable, CustomStringConvertible
     package init(_ description: String) { self.description = description }
 }
 
-/// The record that caused an error, in serialized form. The key and the value are nil if they are no longer available,
-/// as in a punctuation or a cache flush. For an error that the broker returned, this is the output record.
+/// The serialized record that caused an error. The key and the value are nil if they are no longer available, as in a
+/// punctuation or a cache flush. If the broker rejected an output record, this type holds that output record.
 public struct FailedRecord: Hashable, Sendable {
     /// The serialized key, or nil if the key is null or no longer available.
     public var key: [UInt8]?
@@ -99,7 +99,7 @@ public struct FailedRecord: Hashable, Sendable {
 public struct ErrorHandler: Sendable {
     /// The decision of an error handler about one failed record.
     public struct Response: Sendable {
-        /// True to skip the record, false to stop the task.
+        /// True if the task skips the failed record and continues, or false if the task stops.
         public var resumes: Bool
         /// The dead letters to produce (KIP-1034). If this is nil, the failed record goes to
         /// ``ProcessingOptions/deadLetterTopic``, provided that the option is set.

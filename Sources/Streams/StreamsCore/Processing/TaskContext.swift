@@ -24,11 +24,9 @@ final class TaskContext: ChangelogWriter {
 
     var wallClockTime: Int64 = 0
     var streamTime: Int64 = -1
-    /// The serialized form of the record that is being processed.
     var input: InputRecord?
-    /// The topic of `input`.
     var inputTopic = ""
-    /// False while processors are created or closed.
+    /// True if processors may forward records. The value is false while the task creates or closes its processors.
     var canForward = false
     var isCommitRequested = false
     var processorMetadata: [String: Int64] = [:]

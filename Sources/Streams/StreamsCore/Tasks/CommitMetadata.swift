@@ -11,7 +11,7 @@ package struct CommitMetadata: Hashable, Sendable {
         self.processorMetadata = processorMetadata
     }
 
-    /// Decodes version 1 or 2. Returns nil for other metadata, such as the empty string after an offset reset.
+    /// Decodes commit metadata of version 1 or 2. Returns nil for other text, such as the empty string after a reset.
     package init?(encoded: String) {
         guard let bytes = SharedBytes(base64: encoded)?.array, bytes.first == 1 || bytes.first == 2
         else { return nil }
@@ -40,7 +40,7 @@ package struct CommitMetadata: Hashable, Sendable {
     }
 }
 
-/// The committed offset of one input topic, in the partition of its task.
+/// The committed offset of one input partition of a task. The task ID supplies the partition number.
 package struct InputOffset: Hashable, Sendable {
     package var topic: String
     /// The offset of the next record to process.

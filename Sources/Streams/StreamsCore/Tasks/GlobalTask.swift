@@ -9,7 +9,7 @@ package final class GlobalTask {
     private var graph = NodeGraph()
     private var inputs: [String: (reader: SourceReader, store: ByteStore)] = [:]
 
-    /// Creates the processors. `subtopology` is `TopologyPlan.global`, and `state` must hold its stores.
+    /// Creates the task and its processors. `subtopology` is `TopologyPlan.global`, and `state` must hold its stores.
     package init(subtopology: Subtopology, state: TaskState, options: ProcessingOptions, now: Int64)
         throws(StreamsError)
     {
@@ -33,18 +33,18 @@ package final class GlobalTask {
     package var topics: [String] { subtopology.sourceTopics }
     package var totals: ProcessingTotals { context.totals }
 
-    /// The callback for each dropped record.
+    /// The callback that the task calls for each record that it drops.
     package var onDrop: ((DroppedRecord) -> Void)? {
         get { context.onDrop }
         set { context.onDrop = newValue }
     }
 
-    /// Returns the next offset to read, or nil to start at the beginning.
+    /// Returns the next offset to read from a global topic's partition, or nil to read from the beginning.
     package func offset(of topic: String, partition: Int32) -> Int64? {
         inputs[topic]?.store.changelogOffset(partition: partition)
     }
 
-    /// Processes committed records of one of `topics`. `position` is the consumer's next offset.
+    /// Processes committed records from one partition of a global topic. `position` is the consumer's next offset.
     package func process(
         _ records: [InputRecord], from topic: String, partition: Int32, position: Int64, now: Int64
     )
@@ -69,7 +69,7 @@ package final class GlobalTask {
         store.setChangelogOffset(position, partition: partition)
     }
 
-    /// Commits the stores with their offsets.
+    /// Commits the global stores together with the input offsets that they have reached.
     package func commit() throws(StreamsError) {
         context.stores.record = RecordContext(timestamp: context.wallClockTime)
         do {

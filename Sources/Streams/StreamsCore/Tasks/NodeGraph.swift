@@ -1,4 +1,4 @@
-/// The connected instances of a sub-topology's nodes in one task.
+/// The sources, processors and sinks of one task, connected as its sub-topology describes.
 struct NodeGraph {
     private var nodes: [any AnyProcessorNode] = []
     private var sources: [String: NodeDefinition.Source] = [:]
@@ -60,7 +60,7 @@ struct NodeGraph {
         }
     }
 
-    /// Closes all processors, and then throws the first error.
+    /// Closes all processors, even if some of them throw, and then rethrows the first error.
     mutating func close(task: TaskContext) throws(StreamsError) {
         task.canForward = false
         task.stores.record = RecordContext(timestamp: task.wallClockTime)

@@ -2,12 +2,12 @@
 final class RecordQueue {
     let topic: String
     let reader: SourceReader
-    /// The timestamp of the first record, which `reader` holds in deserialized form. Nil if the queue is empty.
+    /// The timestamp of the queue's first record, which `reader` has deserialized, or nil if the queue is empty.
     private(set) var headTimestamp: Int64?
     var partitionTime: Int64 = -1
     /// The offset after the last fetched record or control batch, or nil if it is unknown.
     var position: Int64?
-    /// The number of offsets after `position` that can be fetched, or nil if it is unknown.
+    /// The number of offsets after `position` that are available on the broker, or nil if the lag is unknown.
     var lag: Int64?
     /// The wall-clock time at which the task stops waiting for this partition.
     var idleDeadline: Int64?
@@ -67,7 +67,7 @@ struct PartitionGroup {
     var hasRecords: Bool { !heap.isEmpty }
     var hasEmptyQueue: Bool { heap.count < queues.count }
 
-    /// Adds a queue to the heap, unless it is empty.
+    /// Adds the queue with this index to the heap, unless the queue is empty.
     mutating func offer(_ queue: Int) {
         guard let timestamp = queues[queue].headTimestamp else { return }
         var index = heap.count
@@ -78,7 +78,7 @@ struct PartitionGroup {
         }
     }
 
-    /// Removes the queue with the smallest timestamp from the heap.
+    /// Removes and returns the heap entry of the queue whose first record has the smallest timestamp.
     mutating func poll() -> (timestamp: Int64, queue: Int)? {
         guard let last = heap.popLast() else { return nil }
         guard let first = heap.first else { return last }

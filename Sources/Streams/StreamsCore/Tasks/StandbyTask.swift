@@ -3,13 +3,13 @@
 /// The runtime uses this class for standby and warm-up tasks, and for the restoration of an active task. After the
 /// restoration, the runtime passes `state` to a `StreamTask`.
 package final class StandbyTask {
-    /// A changelog of the task, in the partition `id.partition`.
+    /// A changelog topic of the task. The task reads the partition `id.partition` of this topic.
     package struct Changelog: Hashable, Sendable {
         package let topic: String
         package let store: String
         /// The next offset to restore, or nil to start at the beginning.
         package let offset: Int64?
-        /// True for an input topic, which may be restored only up to the group's committed offset.
+        /// True if the changelog is an input topic, from which the task may restore only up to the committed offset.
         package let isSourceTopic: Bool
     }
 

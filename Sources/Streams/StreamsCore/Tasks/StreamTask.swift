@@ -14,7 +14,7 @@ package final class StreamTask {
     /// The latest wall-clock time at which the task is known to have received all records of its inputs. The wall clock
     /// advances stream time only up to this time.
     package var inputCompleteTime = Int64.max
-    /// The largest difference between stream time and the timestamp of a record, in milliseconds.
+    /// The largest amount by which a record's timestamp has been behind stream time, in milliseconds.
     package private(set) var maxLateness: Int64 = 0
 
     private let context: TaskContext
@@ -24,14 +24,14 @@ package final class StreamTask {
     private let quietInputTimeout: Int64?
     /// The wall-clock time and the stream time at which the task last processed a record.
     private var lastActivity: (wallClock: Int64, streamTime: Int64) = (0, -1)
-    /// The earliest wall-clock time at which the task advances stream time although no records arrive.
+    /// The next wall-clock time at which the task checks whether to advance stream time because no records arrive.
     private var nextQuietAdvance = Int64.max
-    /// The stream time to which the wall clock last advanced the task during quiet input, or -1 if it never has.
+    /// The stream time after the task last advanced it because no records arrived, or -1 if that has never happened.
     private var quietStreamTime: Int64 = -1
     /// The input offsets of the commit in progress.
     private var preparedOffsets: [InputOffset] = []
 
-    /// Creates a task over `state`, which must hold `subtopology.stores`.
+    /// Creates an active task that uses the stores in `state`. `state` must contain all of `subtopology.stores`.
     package init(
         id: StreamTaskID, subtopology: Subtopology, state: TaskState, options: ProcessingOptions,
         collector: any RecordCollector
@@ -123,7 +123,6 @@ package final class StreamTask {
         group.queues[input].lag = lag.map { max($0, 0) }
     }
 
-    /// Returns true if the input has no buffered records.
     package func isEmpty(input: Int) -> Bool { group.queues[input].count == 0 }
 
     /// Returns the offset of the input's next record to process, or nil if it is unknown.
@@ -170,7 +169,7 @@ package final class StreamTask {
 
     // MARK: Time
 
-    /// Runs the wall-clock punctuations that are due, and advances stream time if the inputs are quiet.
+    /// Runs the wall-clock punctuations that are due. Also advances stream time if `quietInputTimeout` has expired.
     package func advanceWallClock(to now: Int64) throws(StreamsError) {
         context.wallClockTime = now
         if now >= context.wallClockPunctuations.nextDueTime {
@@ -187,7 +186,7 @@ package final class StreamTask {
         (context.streamTime, quietStreamTime, needsCommit) = (time, time, true)
         for hook in context.quietInputHooks {
             try runCallback(hook, at: time)
-            // The results of this operator must reach the next operator before the next operator closes its windows.
+            // Flush the caches, so that downstream operators receive these results before they close their own windows.
             try flushCaches()
         }
         try punctuate(context.streamTimePunctuations, at: time)
@@ -302,7 +301,7 @@ package final class StreamTask {
         try context.handle(error, record: record)
     }
 
-    /// The callback for each dropped record. The callback should limit the rate of its log messages.
+    /// The callback that the task calls for each record that it drops. The callback should rate-limit its log messages.
     package var onDrop: ((DroppedRecord) -> Void)? {
         get { context.onDrop }
         set { context.onDrop = newValue }

@@ -3,7 +3,7 @@ public struct TopologyNode<Key, Value>: Hashable, Sendable {
     /// The unique name of the node in its topology.
     public let name: String
 
-    /// Refers to a node by name. The topology checks the types when the handle is used as a parent.
+    /// Creates a handle for the node called `name`. The topology checks its types when the handle is used as a parent.
     public init(named name: String) { self.name = name }
 }
 
@@ -31,11 +31,11 @@ public enum SourceTopics: Hashable, Sendable, ExpressibleByArrayLiteral, Express
 
 /// The position at which a source starts in a partition that has no committed offset.
 public enum SourceOffsetReset: Hashable, Sendable {
-    /// The first record that the partition still has.
+    /// The source starts at the oldest record that the partition still has.
     case earliest
-    /// The end of the partition, so that the source reads only new records.
+    /// The source starts at the end of the partition, and reads only new records.
     case latest
-    /// The first record whose age is at most this duration (KIP-1106).
+    /// The source starts at the first record that is no older than this duration (KIP-1106).
     case byDuration(Duration)
     /// The application stops with an error.
     case fail
@@ -43,7 +43,7 @@ public enum SourceOffsetReset: Hashable, Sendable {
 
 /// An error in the definition of a topology.
 public struct TopologyError: Error, Hashable, Sendable, CustomStringConvertible {
-    /// The mistake in the topology, and how to correct it.
+    /// A message that describes the mistake in the topology and how to correct it.
     public let description: String
 
     package init(_ description: String) { self.description = description }
@@ -60,7 +60,7 @@ struct NodeDefinition: Sendable {
     enum Role: Sendable {
         case source(SourceTopics, SourceOffsetReset?, make: @Sendable (TaskContext) -> Source)
         case processor(make: @Sendable (TaskContext, (any ProcessorWrapper)?) throws -> Step)
-        /// A sink. Its topic is nil if the sink has a topic extractor.
+        /// A sink node. The topic is nil if the sink chooses a topic for each record.
         case sink(
             topic: String?, make: @Sendable (TaskContext, _ topic: String?) -> any AnyProcessorNode)
     }

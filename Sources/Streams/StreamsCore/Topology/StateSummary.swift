@@ -1,9 +1,9 @@
 /// The names of a topology's stores and repartition topics, which identify its persistent state.
 ///
-/// Generated names contain the position of their operator, so adding an operator can rename every later store. The new
-/// store would start empty. The runtime saves this summary and rejects a start that would abandon state.
+/// Generated names contain the position of their operator, so adding an operator can rename every later store, and a
+/// renamed store starts empty. The runtime saves this summary and refuses to start a topology that would orphan state.
 package struct StateSummary: Hashable, Sendable {
-    /// One line per item, such as `store counts key-value` or `repartition app-words-repartition`, sorted.
+    /// The sorted lines of the summary, such as `store counts key-value` or `repartition app-words-repartition`.
     package let lines: [String]
 
     private static let header = "martlet-streams-state 1"
@@ -26,7 +26,7 @@ package struct StateSummary: Hashable, Sendable {
 
     package var text: String { ([Self.header] + lines).joined(separator: "\n") + "\n" }
 
-    /// Returns a diff with `-` and `+` lines if this topology lacks an item of `previous`, and nil otherwise.
+    /// Returns a diff with `-` and `+` lines if `previous` has a store or topic that this summary lacks, or else nil.
     package func orphanedState(since previous: StateSummary) -> String? {
         let removed = previous.lines.filter { !lines.contains($0) }
         guard !removed.isEmpty else { return nil }

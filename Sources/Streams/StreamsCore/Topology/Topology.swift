@@ -17,9 +17,9 @@ public struct Topology: Sendable {
 
     private(set) var nodes: [NodeDefinition] = []
     private(set) var stores: [String: ErasedStoreDefinition] = [:]
-    /// For each global store, the name of its source.
+    /// A map from the name of each global store to the name of its source node.
     private(set) var globalSources: [String: String] = [:]
-    /// The input topic of each store that uses an input topic as its changelog.
+    /// A map from store name to input topic, for the stores that use an input topic as their changelog.
     private(set) var sourceChangelogs: [String: String] = [:]
     private(set) var internalTopics: [String: (partitions: Int32?, configs: [String: String])] = [:]
     private(set) var copartitionedSources: [[String]] = []
@@ -206,8 +206,8 @@ public struct Topology: Sendable {
         }
     }
 
-    /// Adds a store that holds all partitions of `topic` on every instance. The processor that `make` returns is its
-    /// only writer, and also runs when the store is restored.
+    /// Adds a global store, which holds all partitions of `topic` on every instance. Only the processor that `make`
+    /// returns writes to the store. That processor also runs when the store is restored.
     /// - Throws: ``TopologyError`` if a name is taken, or the topic already has a source.
     public mutating func addGlobalStore<P: Processor>(
         _ store: any AnyStoreDefinition, names: (source: String, processor: String), topic: String,

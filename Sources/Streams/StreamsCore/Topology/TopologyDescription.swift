@@ -51,8 +51,8 @@ public struct TopologyDescription: Hashable, Sendable, CustomStringConvertible {
     public var mermaid: String {
         var identifiers: [String: String] = [:]
         var lines = ["flowchart TD"]
-        // Returns the identifier of a vertex, and declares the vertex on first use. Names can contain any character, so
-        // identifiers are generated.
+        // Returns the Mermaid identifier of a vertex, and declares the vertex on first use. The identifiers are
+        // generated, because node names can contain any character.
         func mermaidVertex(_ label: String, _ open: String, _ close: String) -> String {
             if let known = identifiers[open + label] { return known }
             let identifier = "n\(identifiers.count)"
@@ -116,8 +116,8 @@ extension Topology {
             })
     }
 
-    /// Orders nodes as Kafka does: by the number of paths that start at them, then by name. Kafka sorts a node's
-    /// neighbours before it has counted all paths, so the order in which the edges are visited matters.
+    /// Orders nodes as Kafka does: by the number of paths that start at each node, then by name. Kafka sorts a node's
+    /// neighbours before it has counted all paths, so the result depends on the order in which the edges are visited.
     private static func describe(_ definitions: [NodeDefinition]) -> [TopologyDescription.Node] {
         var nodes: [String: TopologyDescription.Node] = [:]
         var parents: [String: [String]] = [:]

@@ -1,8 +1,8 @@
 /// A topology for one application ID, divided into sub-topologies. Internal topic names include the application ID.
 package struct TopologyPlan: Sendable {
-    /// The sub-topologies that have tasks, in the order of their IDs. Each global store also occupies an ID.
+    /// The sub-topologies that have tasks, ordered by ID. The IDs can have gaps, because global stores also take IDs.
     package let subtopologies: [Subtopology]
-    /// The nodes of all global stores, or nil if the topology has no global store.
+    /// One sub-topology that contains the nodes of all global stores, or nil if the topology has no global store.
     package let global: Subtopology?
     /// All sub-topologies merged into one, which the test driver runs in a single task, as Kafka's test driver does.
     package let merged: Subtopology
@@ -51,12 +51,12 @@ package struct InternalTopic: Hashable, Sendable {
 /// The nodes that run together in one task, and their topics. Lists of topics are sorted by name.
 package struct Subtopology: Sendable {
     package let id: Int
-    /// The input topics that are not internal.
+    /// The input topics that the sub-topology reads by name, excluding repartition topics.
     package let sourceTopics: [String]
     package let sourcePatterns: [String]
     package let repartitionSourceTopics: [InternalTopic]
     package let repartitionSinkTopics: [String]
-    /// The changelogs to create, which excludes source topics that serve as changelogs.
+    /// The changelog topics to create. The list excludes source topics that serve as changelogs.
     package let changelogTopics: [InternalTopic]
     /// The groups of input topics that must have the same partition count.
     package let copartitionGroups: [[SourceTopics]]
@@ -67,7 +67,7 @@ package struct Subtopology: Sendable {
     package let definitions: [String: ErasedStoreDefinition]
     let wrapper: (any ProcessorWrapper)?
 
-    /// All input topics that are known by name.
+    /// All input topics of the sub-topology, except for topics that only a pattern matches.
     package var inputTopics: [String] {
         (sourceTopics + repartitionSourceTopics.map(\.name)).sorted()
     }
@@ -116,7 +116,7 @@ package struct Subtopology: Sendable {
         copartitionGroups = Self.copartitionGroups(topology.copartitionedSources, in: self.nodes)
     }
 
-    /// Returns the source that reads `topic`. A name takes precedence over a pattern.
+    /// Returns the source that reads `topic`. A source that names the topic takes precedence over a pattern source.
     func source(of topic: String) throws(TopologyError) -> NodeDefinition? {
         if let node = nodes.first(where: { $0.sourceTopics?.names.contains(topic) == true }) {
             return node
@@ -135,7 +135,7 @@ package struct Subtopology: Sendable {
         "segment.bytes": "52428800",
     ]
 
-    /// Merges the copartition groups that share a source. Each element of a result is one topic or one pattern.
+    /// Merges the copartition groups that share a source, and returns the topics and patterns of each merged group.
     private static func copartitionGroups(_ declared: [[String]], in nodes: [NodeDefinition])
         -> [[SourceTopics]]
     {
@@ -167,7 +167,7 @@ extension NodeDefinition {
 }
 
 extension Topology {
-    /// The connected components of the graph, in the order of their first nodes. A shared store connects processors.
+    /// The nodes grouped into connected components, ordered by first node. Processors that share a store are connected.
     var nodeGroups: [[NodeDefinition]] {
         var roots = Array(nodes.indices)
         func findGroupRoot(_ index: Int) -> Int {
@@ -196,8 +196,8 @@ extension Topology {
     }
 }
 
-/// The iteration order of a `java.util.HashSet` of strings. Kafka's topology description and its order of cache flushes
-/// both depend on it.
+/// A reimplementation of the iteration order of a `java.util.HashSet` of strings. In Kafka, this order determines both
+/// the topology description and the order in which caches are flushed.
 enum JavaHashOrder {
     static func sorted(_ names: [String]) -> [String] {
         var capacity = 16

@@ -1,7 +1,7 @@
 import StreamsCore
 
 extension KStream {
-    /// Divides the stream into branches (KIP-418). A record goes to the first branch that accepts it.
+    /// Splits the stream into branches (KIP-418). Each record goes to the first branch whose predicate returns true.
     ///
     ///     let orders = stream.split()
     ///     orders.branch { _, order in order.total > 1000 }.to("large-orders")
@@ -67,7 +67,7 @@ public struct BranchedKStream<Key, Value> {
         return splitter.continuedStream(by: node, serdes: splitter.serdes)
     }
 
-    /// Adds the last branch, which receives all remaining records.
+    /// Adds the default branch, which receives all records that no other branch accepts.
     public func defaultBranch(named: String? = nil) -> KStream<Key, Value> {
         defer { routes.hasDefault = true }
         return branchWithNulls(named: named ?? "0") { _, _ in true }

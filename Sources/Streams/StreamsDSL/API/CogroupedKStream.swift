@@ -18,7 +18,7 @@ extension KGroupedStream {
     }
 }
 
-/// Grouped streams that are aggregated together. Each stream has its own function that adds a value.
+/// A set of grouped streams that are aggregated into one table. Each stream has its own aggregator function.
 public struct CogroupedKStream<Key, Aggregate> {
     fileprivate let graph: LogicalGraph
     fileprivate let keySerde: Serde<Key>?
@@ -95,12 +95,12 @@ public struct CogroupedKStream<Key, Aggregate> {
     }
 }
 
-/// One stream of a cogroup, without its value type.
+/// The type-erased interface of one input stream of a cogroup, which hides the stream's value type.
 private protocol CogroupMember<Key, Aggregate> {
     associatedtype Key
     associatedtype Aggregate
 
-    /// Repartitions the stream if necessary. Returns its sources, and a function that adds its named processor.
+    /// Repartitions the stream if needed. Returns its source names, and a function that adds the aggregation processor.
     func prepareAggregation<ResultKey>(
         _ kind: some AggregationKind<Key, ResultKey>, store: StoreSpec<Key, Aggregate>,
         output: TableOutput, merge: (@Sendable (Key, Aggregate, Aggregate) throws -> Aggregate)?

@@ -2,8 +2,8 @@ public import Serialization
 public import StreamsCore
 
 extension KStream {
-    /// Groups the records by their key. If the key may have changed, an aggregation first repartitions the stream
-    /// with these serdes. `named` then names the repartition topic, and all aggregations of the group share it.
+    /// Groups the records by their key. If an upstream operator may have changed the key, an aggregation repartitions
+    /// the stream with these serdes. If `named` is set, all aggregations share one repartition topic with that name.
     public func groupByKey(named: String? = nil, key: Serde<Key>? = nil, value: Serde<Value>? = nil)
         -> KGroupedStream<Key, Value>
     {
@@ -26,8 +26,8 @@ extension KStream {
 
 /// A stream whose records are grouped by key, ready to be aggregated into a table.
 ///
-/// Aggregations drop records that have no key or no value. An aggregate has the timestamp of its latest record. `as`
-/// configures the store, and `named` names the processor.
+/// Aggregations drop records that have no key or no value. An aggregate has the timestamp of its latest record. In each
+/// method, the `as` parameter configures the store, and the `named` parameter names the processor.
 public struct KGroupedStream<Key, Value> {
     let input: KStream<Key, Value>
     let name: String?
@@ -48,7 +48,7 @@ public struct KGroupedStream<Key, Value> {
         return aggregate(keyed, keyed.makeRecordHandler, .counting, as: materialized, named: named)
     }
 
-    /// Combines the values of each key. The first value of a key is its first aggregate.
+    /// Combines the values of each key into one value. The first value of a key becomes its initial aggregate.
     public func reduce(
         as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
         _ combine: @escaping @Sendable (_ aggregate: Value, _ value: Value) throws -> Value
@@ -87,7 +87,7 @@ public struct KGroupedStream<Key, Value> {
         SessionWindowedKStream(group: self, kind: SessionAggregation(windows: windows, emit: emit))
     }
 
-    /// Advances the name counter if the store has no name, because Kafka's `count(Materialized)` does so.
+    /// Advances the counter for generated names if `materialized` has no name, as Kafka's `count(Materialized)` does.
     fileprivate func skipNameOfUnnamedCount(_ materialized: Materialized<Key, Int64>?) {
         if let materialized, materialized.name == nil { input.graph.storeName("") }
     }
@@ -126,7 +126,7 @@ public struct KGroupedStream<Key, Value> {
             sources: input.sources)
     }
 
-    /// Returns the input, which is repartitioned if necessary.
+    /// Returns the input stream, repartitioned if an upstream operator may have changed its key.
     func repartitionIfNeeded(storeName: String, through shared: SharedRepartition, isShared: Bool)
         -> KStream<Key, Value>
     {

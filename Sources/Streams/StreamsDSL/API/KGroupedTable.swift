@@ -82,7 +82,7 @@ public struct KGroupedTable<Key, Value> {
             subtract: { _, _, count in count &- 1 })
     }
 
-    /// Combines the values of each group. The first value of a group is its first aggregate.
+    /// Combines the values of each group into one value. The first value of a group becomes its initial aggregate.
     public func reduce(
         as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
         add: @escaping @Sendable (_ aggregate: Value, _ value: Value) throws -> Value,

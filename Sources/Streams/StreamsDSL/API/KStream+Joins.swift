@@ -5,7 +5,7 @@ import StreamsCore
 // All joins drop tombstones. Inner joins also drop records without a key, whereas left and outer joins emit them
 // without a match (KIP-962). A joiner that returns nil produces a tombstone.
 extension KStream {
-    // MARK: Streams
+    // MARK: Stream-stream joins
 
     /// Joins the records of two streams that have the same key and lie within `window` of each other. A result has
     /// the later of the two timestamps.
@@ -24,7 +24,7 @@ extension KStream {
         }
     }
 
-    /// Joins two streams, and also emits each record of this stream that has no match when its window closes.
+    /// Joins two streams. A record of this stream that has no match is emitted when its join window closes.
     public func leftJoin<Other, Result>(
         stream other: KStream<Key, Other>, window: JoinWindow,
         with settings: StreamJoined<Key, Value, Other> = StreamJoined(),
@@ -35,7 +35,7 @@ extension KStream {
         }
     }
 
-    /// Joins two streams, and also emits each record of either stream that has no match when its window closes.
+    /// Joins two streams. A record of either stream that has no match is emitted when its join window closes.
     public func outerJoin<Other, Result>(
         stream other: KStream<Key, Other>, window: JoinWindow,
         with settings: StreamJoined<Key, Value, Other> = StreamJoined(),
@@ -44,13 +44,13 @@ extension KStream {
         joinStream(other, .outer, window, settings, joiner)
     }
 
-    // MARK: Tables
+    // MARK: Stream-table joins
 
-    /// Joins each record with the row of its key, and drops the records without a matching row. A versioned table is
-    /// read as of the record's timestamp.
+    /// Joins each record with the table row that has the same key, and drops the records without a matching row. If the
+    /// table is versioned, the join uses the row that was valid at the record's timestamp.
     ///
-    /// `grace` delays and orders the records, so that late updates of the table are seen (KIP-923). A grace period
-    /// needs a versioned table whose history retention is at least as long. The serdes apply to this stream.
+    /// `grace` delays and orders the stream's records, so that the join sees late table updates (KIP-923). The table
+    /// must then be versioned, with a history retention of at least `grace`. The serdes apply to this stream.
     public func join<Row, Result>(
         table: KTable<Key, Row>, grace: Duration? = nil, named: String? = nil,
         key: Serde<Key>? = nil, value: Serde<Value>? = nil,
@@ -148,7 +148,7 @@ extension KStream {
         on tableKey: @escaping @Sendable (Key?, Value) throws -> TableKey?, named: String?,
         _ joiner: @escaping @Sendable (Key?, Value, Row?) throws -> Result?
     ) -> KStream<Key, Result> {
-        // Kafka uses the LEFTJOIN prefix for inner joins with a global table too.
+        // Kafka uses the LEFTJOIN name prefix for all joins with a global table, including inner joins.
         let name = graph.name("KSTREAM-LEFTJOIN-", given: named)
         let join = StreamTableJoin<Key, Value, TableKey, Row, Result>(
             table: .store(table.storeName, history: nil), isLeftJoin: isLeftJoin,

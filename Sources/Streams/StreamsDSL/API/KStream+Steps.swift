@@ -4,7 +4,7 @@ public import StreamsCore
 final class SharedRepartition {
     private var node: GraphNode?
 
-    /// Returns a new node, or the previous node if `isShared`. As in Kafka, the name counter advances in both cases.
+    /// Returns a new repartition node, or the previous node if `isShared`. As in Kafka, both cases generate names.
     func node<Key, Value>(
         for topic: Repartition<Key, Value>, isShared: Bool, in graph: LogicalGraph
     )
@@ -24,7 +24,6 @@ extension KStream {
     typealias Step<NewKey, NewValue> =
         @Sendable (StreamRecord<Key, Value>, ProcessorContext<NewKey, NewValue>) throws -> Void
 
-    /// Adds an operator that changes neither keys nor values.
     @usableFromInline
     func addRecordPreservingStep(
         _ prefix: String, named: String?, _ body: @escaping Step<Key, Value>
@@ -34,7 +33,6 @@ extension KStream {
         continuedStream(by: addStep(prefix, named: named, body), serdes: serdes)
     }
 
-    /// Adds an operator that changes values.
     @usableFromInline
     func addValueStep<NewValue>(
         _ prefix: String, named: String?, _ body: @escaping Step<Key, NewValue>
@@ -46,7 +44,6 @@ extension KStream {
             serdes: SerdePair(serdes.key))
     }
 
-    /// Adds an operator that changes keys and values.
     @usableFromInline
     func addRekeyingStep<NewKey, NewValue>(
         _ prefix: String, named: String?, _ body: @escaping Step<NewKey, NewValue>
@@ -55,7 +52,6 @@ extension KStream {
             by: addStep(prefix, named: named, traits: .changesKey, body), serdes: SerdePair())
     }
 
-    /// Adds an operator that changes keys.
     @usableFromInline
     func addKeySelectingStep<NewKey>(named: String?, _ body: @escaping Step<NewKey, Value>)
         -> KStream<NewKey, Value>

@@ -17,14 +17,14 @@ public struct KStream<Key, Value> {
     let graph: LogicalGraph
     let node: GraphNode
     let serdes: SerdePair<Key, Value>
-    /// The sources of the stream's sub-topology.
+    /// The names of the source nodes from which this stream receives records.
     let sources: [String]
-    /// True if the key may have changed, so that a stateful operator must repartition first.
+    /// True if an upstream operator may have changed the key, so that a stateful operator must repartition first.
     let isRekeyed: Bool
     /// The repartition topic that the unnamed joins of this stream share.
     let joinRepartition = SharedRepartition()
 
-    /// The stateless operators with closures that also receive tombstones, as in Kafka's API.
+    /// A view of this stream whose stateless operators also pass tombstones to their closures, as Kafka's API does.
     public var withNulls: NullableStream<Key, Value> { NullableStream(base: self) }
 
     /// Keeps the records for which `isIncluded` returns true.
@@ -108,7 +108,7 @@ public struct KStream<Key, Value> {
         }
     }
 
-    /// Calls `action` with each record and passes the record on. After a failure, `action` can receive a record again.
+    /// Calls `action` with each record and forwards the record. After a failure, `action` can receive a record again.
     public func peek(
         named: String? = nil, _ action: @escaping @Sendable (Key?, Value) throws -> Void
     )
@@ -137,7 +137,7 @@ public struct KStream<Key, Value> {
         }
     }
 
-    /// Combines two streams. The records of each input keep their order.
+    /// Merges this stream with `other`. The records of each input stream keep their relative order.
     public func merge(_ other: KStream, named: String? = nil) -> KStream {
         let name = graph.name("KSTREAM-MERGE-", given: named)
         let merged = graph.add(name, after: [node, other.node], traits: .merges) { topology, node in
@@ -155,7 +155,7 @@ public struct KStream<Key, Value> {
 
     /// Applies a processor, which each task creates with `make`. A later aggregation or join repartitions the stream.
     ///
-    /// `stores` are added to the topology and connected. `storeNames` connects stores of other operators.
+    /// This method adds `stores` to the topology and connects them. `storeNames` names existing stores to connect.
     @discardableResult
     public func process<P: Processor, NewKey, NewValue>(
         stores: [any AnyStoreDefinition] = [], storeNames: [String] = [], named: String? = nil,
@@ -220,8 +220,8 @@ public struct KStream<Key, Value> {
         }
     }
 
-    /// Passes the stream through an internal topic, so that it is partitioned by its current key (KIP-221). If
-    /// `partitions` is nil, the count follows from the upstream topics.
+    /// Passes the stream through an internal topic, so that the stream is partitioned by its current key (KIP-221). If
+    /// `partitions` is nil, the partition count is derived from the upstream topics.
     public func repartition(
         named: String? = nil, partitions: Int32? = nil, key: Serde<Key>? = nil,
         value: Serde<Value>? = nil, partitioner: StreamPartitioner<Key, Value>? = nil

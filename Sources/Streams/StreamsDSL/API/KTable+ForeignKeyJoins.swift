@@ -38,7 +38,7 @@ extension KTable {
     }
 }
 
-/// The builder of the operators of a foreign-key join. The builder advances the name counter 14 times, as Kafka does.
+/// The builder of the operators of a foreign-key join. The builder generates 14 names, as many as Kafka generates.
 private struct ForeignKeyJoinBuilder<Key, Value, ForeignKey, Other, Result> {
     private let left: KTable<Key, Value>
     private let right: KTable<ForeignKey, Other>

@@ -24,7 +24,7 @@ extension KTable {
         }
     }
 
-    /// Produces a row for each key that is in either table.
+    /// Performs an outer join, which produces a row for each key that is in either table.
     public func outerJoin<Other, Result>(
         _ other: KTable<Key, Other>, as materialized: Materialized<Key, Result>? = nil,
         named: String? = nil, _ joiner: @escaping @Sendable (Key, Value?, Other?) throws -> Result?

@@ -2,8 +2,8 @@ import Model
 public import StreamsCore
 
 extension KTable {
-    /// Limits the rate of updates (KIP-328). The first update of a key starts a timer in stream time, and only the
-    /// latest value is emitted when it expires. The table must not be versioned.
+    /// Limits the rate of updates per key (KIP-328). The first update of a key starts a timer of `delay` in stream
+    /// time. When the timer expires, the operator emits the key's latest value. The table must not be versioned.
     public func suppress(
         for delay: Duration, buffer: SuppressionBuffer = SuppressionBuffer(), named: String? = nil
     ) -> KTable {

@@ -3,23 +3,23 @@ public import StreamsCore
 
 /// A table that changes over time. Each update replaces or deletes the row of one key.
 ///
-/// Closures receive only rows that exist, and a closure that returns nil deletes the row. With `as`, a named store
-/// keeps the result. Without a store, joins compute the result from the input table for each lookup.
+/// Closures receive only rows that exist, and a closure that returns nil deletes the row. If the `as` parameter names a
+/// store, that store keeps an operator's result. Otherwise, each lookup by a join recomputes the result.
 public struct KTable<Key, Value> {
     let graph: LogicalGraph
     let node: GraphNode
     let serdes: SerdePair<Key, Value>
-    /// The sources of the table's sub-topology.
+    /// The names of the source nodes from which this table receives updates.
     let sources: [String]
-    /// The name under which the table's store can be queried, or nil if it has none.
+    /// The name under which the table's store can be queried, or nil if the table has no queryable store.
     public let storeName: String?
     let output: TableOutput
-    /// Returns the view through which joins look up rows. The call materializes the source tables that the view reads.
+    /// Returns the view through which joins look up rows. Calling it gives a store to each source table of the view.
     let view: () -> TableView<Key, Value>
-    /// Prepares the upstream operators to supply old values. Returns false if that needs a store and `force` is false.
+    /// Makes upstream operators supply old values. Returns false if they would need a new store and `force` is false.
     let provideOldValues: (_ force: Bool) -> Bool
 
-    /// Requests old values with each update. Returns false if that needs a store and `force` is false.
+    /// Makes updates include the row's old value. Returns false if a new store would be needed and `force` is false.
     @discardableResult
     func enableOldValues(force: Bool = true) -> Bool {
         if !output.sendsOldValues { output.sendsOldValues = provideOldValues(force) }
@@ -35,7 +35,7 @@ public struct KTable<Key, Value> {
             "KTABLE-FILTER-", as: materialized, named: named, serdes: serdes,
             skipsEmptyUpdates: true
         ) { _ in { key, value in try value.flatMap { try isIncluded(key, $0) ? $0 : nil } } }
-        // Old values let the filter omit the deletion of a row that it never emitted.
+        // With old values, the filter can avoid forwarding a deletion for a row that it never emitted.
         table.output.sendsOldValues = enableOldValues(force: false)
         return table
     }
@@ -104,7 +104,7 @@ public struct KTable<Key, Value> {
         skipsEmptyUpdates: Bool = false,
         _ make: @escaping DerivedTable<Key, Value, NewValue>.Factory
     ) -> KTable<Key, NewValue> {
-        // As in Kafka, unnamed settings create no store, but advance the name counter except in `transformValues`.
+        // As in Kafka, an unnamed `Materialized` creates no store, but uses up a name except in `transformValues`.
         if let materialized, materialized.name == nil, prefix != Self.transformPrefix {
             graph.storeName(prefix)
         }
@@ -117,7 +117,7 @@ public struct KTable<Key, Value> {
         let next = graph.add(name, after: [node]) { [input = node] topology, node in
             let owned = try store.map { [try $0.tableDefinition()] } ?? []
             let sendsOld = output.sendsOldValues
-            // A versioned table needs every deletion, because each deletion is a version.
+            // A versioned table must forward every deletion, because its store records each deletion as a version.
             let skipsEmpty = skipsEmptyUpdates && sendsOld && !input.isVersioned
             try topology.addOperator(name, parents: node.parentNames, stores: owned + stores) {
                 try derived.makeRecordHandler(

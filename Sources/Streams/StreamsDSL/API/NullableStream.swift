@@ -30,7 +30,7 @@ public struct NullableStream<Key, Value> {
         }
     }
 
-    /// Replaces each record with one record for each returned value.
+    /// Replaces each record with one record per value that the closure returns. The key stays the same.
     @inlinable
     public func flatMapValues<NewValue>(
         named: String? = nil, _ transform: @escaping @Sendable (Key?, Value?) throws -> [NewValue?]

@@ -3,7 +3,7 @@ import StreamsCore
 
 /// The names and stores of a stream-stream join (Kafka's `KStreamImplJoin`).
 struct StreamJoinPlan<Key, Left, Right> {
-    /// The names of the two processors and the store of one input.
+    /// The names of the two processors and of the window store that belong to one side of the join.
     struct JoinSide {
         let window: String
         let join: String
@@ -18,7 +18,7 @@ struct StreamJoinPlan<Key, Left, Right> {
     private let changelog: Changelog
     private let isInMemory: Bool
 
-    /// Generates the join's names, which advances the name counter five times.
+    /// Generates the names of the join's processors and stores. The counter for generated names advances five times.
     init(
         type: JoinType, window: JoinWindow, settings: StreamJoined<Key, Left, Right>,
         graph: LogicalGraph

@@ -44,8 +44,8 @@ public final class StreamsBuilder {
         return KStream(graph: graph, node: node, serdes: serdes, sources: [name], isRekeyed: false)
     }
 
-    /// Reads a topic as a table. A record replaces the row of its key, and a tombstone deletes it. Records without
-    /// a key are dropped. The table has a store only if it is named or a downstream operator needs it.
+    /// Reads a topic as a table. A record replaces the row of its key, and a tombstone deletes the row. Records without
+    /// a key are dropped. The table has a store only if the store is named or a downstream operator needs a store.
     public func table<Key, Value>(
         _ topic: String, key: Serde<Key>? = nil, value: Serde<Value>? = nil,
         as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
@@ -71,7 +71,7 @@ public final class StreamsBuilder {
         return table.makeTable(graph: graph, node: node, serdes: serdes, sources: [source])
     }
 
-    /// Reads all partitions of a topic into a table on every instance. A stream can join it on any key.
+    /// Reads all partitions of a topic into a table on every instance. Joins with the table need no repartitioning.
     public func globalTable<Key, Value>(
         _ topic: String, key: Serde<Key>? = nil, value: Serde<Value>? = nil,
         as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
@@ -99,8 +99,8 @@ public final class StreamsBuilder {
         return GlobalKTable(storeName: store.name)
     }
 
-    /// Adds a store that holds all partitions of `topic` on every instance. The processor that `make` returns is
-    /// its only writer. All other processors can read it.
+    /// Adds a global store, which holds all partitions of `topic` on every instance. Only the processor that `make`
+    /// returns can write to the store. All other processors can read the store.
     public func addGlobalStore<P: Processor>(
         _ store: any AnyStoreDefinition, topic: String, key: Serde<P.Key>? = nil,
         value: Serde<P.Value>? = nil, named: String? = nil,

@@ -15,7 +15,7 @@ struct BufferedRecord {
     /// The special length that is encoded instead of the old value if the old value equals `prior`.
     private static var sameAsPrior: Int32 { -2 }
 
-    /// Kafka's estimate of the entry's memory, without its key. The byte limit of a buffer refers to this number.
+    /// The entry's size in memory, excluding its key, as Kafka estimates it. A buffer's byte limit uses this estimate.
     var estimatedSize: Int {
         let values = (prior?.count ?? 0) + (old == prior ? 0 : old?.count ?? 0) + (new?.count ?? 0)
         let headers = context.headers.reduce(0) { $0 + $1.key.utf16.count + ($1.value?.count ?? 0) }

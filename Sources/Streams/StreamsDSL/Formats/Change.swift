@@ -1,11 +1,11 @@
 import Serialization
 
-/// An update of one row of a table. Tables forward records of this type, whose value is never nil.
+/// An update of one row of a table. A table's processors forward a `Change` as the record value, even for a deletion.
 struct Change<Value> {
     var new: Value?
     /// The previous value, if a downstream operator requested old values.
     var old: Value?
-    /// False for an out-of-order update of a versioned table.
+    /// True unless the change is an out-of-order update of a versioned table.
     var isLatest = true
 
     /// Returns the serde of a table's repartition topic (Kafka's `ChangedSerializer`). The layouts are `old ‖ 0`,

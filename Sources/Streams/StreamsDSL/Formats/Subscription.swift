@@ -11,7 +11,7 @@ struct Subscription {
     }
 
     var instruction: Instruction
-    /// The hash of the left value, or nil if the row was deleted.
+    /// The hash of the left table's row value, or nil if the row was deleted.
     var hash: [UInt8]?
     var primaryKey: [UInt8]
     var primaryPartition: Int32?

@@ -3,8 +3,8 @@ public import Serialization
 public import StreamsCore
 
 extension Serde {
-    /// Returns the serde of time-windowed keys: the key, then the window's start. `size` restores the window's end.
-    /// A sink partitions such keys by the inner key alone.
+    /// Returns a serde that encodes a windowed key as the inner key followed by the window start. The deserializer
+    /// computes the window end from `size`. A sink partitions windowed keys by the inner key alone.
     public static func timeWindowed<Key>(_ inner: Serde<Key>, size: Duration) -> Serde
     where Value == Windowed<Key> {
         let size = size.inMilliseconds
@@ -16,8 +16,8 @@ extension Serde {
         }
     }
 
-    /// Returns the serde of session keys: the key, then the session's end, then its start. A sink partitions such
-    /// keys by the inner key alone.
+    /// Returns a serde that encodes a session key as the inner key, the session end and the session start. A sink
+    /// partitions session keys by the inner key alone.
     public static func sessionWindowed<Key>(_ inner: Serde<Key>) -> Serde
     where Value == Windowed<Key> {
         windowedSerde(inner, suffix: 16) { bytes, window in

@@ -8,7 +8,7 @@ final class GraphNode {
         static let changesKey = Traits(rawValue: 1)
         static let changesValue = Traits(rawValue: 2)
         static let merges = Traits(rawValue: 4)
-        /// A left or outer join. The repartition topics that precede it keep records without a key.
+        /// The operator is a left or outer join, so upstream repartition topics must keep records with a null key.
         static let acceptsNullKeys = Traits(rawValue: 8)
     }
 
@@ -16,15 +16,15 @@ final class GraphNode {
     enum Role {
         case processor
         case source(SourceTopics, SourceOffsetReset?)
-        /// A repartition topic that may be merged with others. `recreate` returns a new node for the same topic.
+        /// A repartition topic that the optimizer may merge with other topics. `recreate` returns a copy of the node.
         case implicitRepartition(recreate: (LogicalGraph) -> GraphNode)
-        /// A stream-stream join, with the node that writes the store of its right side.
+        /// A stream-stream join. `rightWindow` is the node that writes the right stream's records to a window store.
         case streamJoin(rightWindow: GraphNode)
     }
 
     typealias TopologyWriter = (inout Topology, GraphNode) throws -> Void
 
-    /// The name of the topology node whose output is the operator's output.
+    /// The name of the topology node that emits this operator's output records.
     let name: String
     var write: TopologyWriter
     var traits: Traits = []
@@ -35,9 +35,9 @@ final class GraphNode {
     var priority = 0
     /// Whether the operator's table is versioned, or nil if the operator inherits this property from its parents.
     var isOutputVersioned: Bool?
-    /// For a windowed aggregation, the time in milliseconds between the end of a window and its closing.
+    /// The grace period in milliseconds if the operator is a windowed aggregation, or nil otherwise.
     var grace: Int64?
-    /// True for a stream-stream join that the optimizer has reduced to one store.
+    /// True for a join of a stream with itself that the optimizer has rewritten to use a single store.
     var isSelfJoin = false
     private(set) var parents: [GraphNode] = []
     private(set) var children: [GraphNode] = []
@@ -49,12 +49,12 @@ final class GraphNode {
 
     var parentNames: [String] { parents.map(\.name) }
 
-    /// True if out-of-order updates of the operator's table are marked as such (KIP-914).
+    /// True if the operator's table is versioned, either explicitly or because all its parents are versioned (KIP-914).
     var isVersioned: Bool {
         isOutputVersioned ?? (!parents.isEmpty && parents.allSatisfy(\.isVersioned))
     }
 
-    /// The largest grace period of the nearest windowed aggregations, or nil if an input is not windowed.
+    /// The largest grace period of the nearest upstream windowed aggregations, or nil if any input is not windowed.
     var inheritedGrace: Int64? {
         if let grace { return grace }
         let inherited = parents.compactMap(\.inheritedGrace)
@@ -90,14 +90,13 @@ final class GraphNode {
         return nil
     }
 
-    /// Removes the node's references, which form cycles.
+    /// Removes the node's references to other nodes, to break the reference cycles between parents and children.
     func removeReferences() {
         (parents, children, role) = ([], [], .processor)
         write = { _, _ in }
     }
 }
 
-/// The function with which a processor handles one record.
 typealias RecordHandler<Key, Value> = (StreamRecord<Key, Value>) throws -> Void
 
 extension Topology {
@@ -116,7 +115,6 @@ extension Topology {
         try connect(processor: name, toStores: reading)
     }
 
-    /// Adds a processor that forwards every record unchanged.
     mutating func addPassThrough<Key, Value>(
         _ name: String, parents: [String], of type: StreamRecord<Key, Value>.Type
     ) throws {

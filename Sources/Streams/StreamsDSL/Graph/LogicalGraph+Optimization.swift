@@ -1,12 +1,12 @@
 import StreamsCore
 
 extension LogicalGraph {
-    /// A group of repartition nodes that a single node directly after `origin` can replace.
+    /// A group of repartition nodes that the optimizer can replace with a single repartition node after `origin`.
     private typealias RepartitionGroup = (origin: GraphNode, repartitions: [GraphNode])
 
-    /// Rewrites the graph in the same order as Kafka does, because the result determines the internal topics.
+    /// Applies the optimizations in the same order as Kafka, because the order affects which internal topics exist.
     func optimize() {
-        // Kafka collects the candidates while the graph is built, before any rewrite.
+        // Kafka collects the repartition nodes to merge before it rewrites the graph, so this method does the same.
         let candidates = repartitionCandidates()
         mergeDuplicateSources()
         if options.optimizations.contains(.mergeRepartitionTopics) {
@@ -52,7 +52,7 @@ extension LogicalGraph {
         return candidates
     }
 
-    /// Makes a merge the origin of the repartition nodes that follow it, so that they cover all of its inputs.
+    /// Combines the groups whose repartition nodes all follow a `merge` operator, and makes that operator their origin.
     private func moveOriginsToMerges(_ candidates: [RepartitionGroup]) -> [RepartitionGroup] {
         var moved: [RepartitionGroup] = []
         var replaced: [GraphNode] = []
@@ -69,7 +69,7 @@ extension LogicalGraph {
 
     private func mergeRepartitions(_ candidate: RepartitionGroup) {
         let origin = candidate.origin
-        // A repartition node that an earlier merge has replaced is no longer a descendant of the origin.
+        // Skip the repartition nodes that an earlier call has replaced. They are no longer descendants of the origin.
         let repartitions = candidate.repartitions.filter {
             $0.outputType == origin.outputType && $0.ancestor(childOf: origin) != nil
         }
@@ -102,7 +102,7 @@ extension LogicalGraph {
 }
 
 extension GraphNode {
-    /// Returns this node or the first of its ancestors that is a child of `node`.
+    /// Returns the child of `node` through which this node descends from `node`. The result can be this node itself.
     fileprivate func ancestor(childOf node: GraphNode) -> GraphNode? {
         firstReachableNode(along: \.parents) { $0.isChild(of: node) }
     }

@@ -8,7 +8,7 @@ final class LogicalGraph {
     let root = GraphNode("root") { _, _ in }
     /// All operators in the order of their creation, including operators that the optimizer has removed.
     private(set) var nodes: [GraphNode] = []
-    /// The names of the sources that must have the same partition count.
+    /// The groups of source nodes whose topics must have the same partition count.
     private var copartitionGroups: [[String]] = []
     /// The partition counts that the user set for repartition topics. The key is the name of the source node.
     var explicitPartitions: [String: Int32] = [:]
@@ -25,7 +25,7 @@ final class LogicalGraph {
 
     // MARK: Names
 
-    /// Advances the name counter. Returns `given` with `suffix`, or `prefix` with the counter if `given` is nil.
+    /// Returns `given` plus `suffix`, or a generated name if `given` is nil. The name counter advances in both cases.
     @discardableResult
     func name(_ prefix: String, given: String? = nil, suffix: String = "") -> String {
         let digits = String(nextNumber)

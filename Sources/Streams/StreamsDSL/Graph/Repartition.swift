@@ -3,7 +3,7 @@ import StreamsCore
 
 /// The definition of a repartition topic of a stream.
 struct Repartition<Key, Value> {
-    /// The name of the topic, to which "-repartition" is appended unless it is already there.
+    /// The name of the topic. `makeNode` appends "-repartition" unless the name already has that suffix.
     var baseName: String
     var serdes: SerdePair<Key, Value>
     var partitioner: StreamPartitioner<Key, Value>?
@@ -11,7 +11,7 @@ struct Repartition<Key, Value> {
     /// True if the user requested the topic, so that the optimizer must keep it.
     var isExplicit = false
 
-    /// Returns a node without parents for the topic's filter, sink and source. The name counter advances three times.
+    /// Returns an unconnected graph node that adds the topic's filter, sink and source, and generates their names.
     func makeNode(in graph: LogicalGraph) -> GraphNode {
         let topic = baseName.hasSuffix("-repartition") ? baseName : baseName + "-repartition"
         let given = hasGeneratedName ? nil : topic

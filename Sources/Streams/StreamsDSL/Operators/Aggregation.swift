@@ -4,7 +4,7 @@ import StreamsCore
 
 /// The functions of a count, a reduction or an aggregation of a stream.
 struct Aggregator<Key, Value, Aggregate>: Sendable {
-    /// Returns the initial aggregate, or nil for a reduction, which starts with its first value.
+    /// Returns the initial aggregate. A reduction returns nil, because its first value becomes the aggregate.
     var initial: @Sendable () throws -> Aggregate?
     /// Adds a value to an aggregate. The value is nil for a tombstone, and a result of nil deletes the aggregate.
     var add: @Sendable (Key, Value?, Aggregate?) throws -> Aggregate?
@@ -49,7 +49,7 @@ protocol AggregationKind<Key, ResultKey>: Sendable {
     associatedtype Key
     associatedtype ResultKey
 
-    /// The time in milliseconds between the end of a window and its closing, or nil without windows.
+    /// The grace period of the windows in milliseconds, or nil if the aggregation is not windowed.
     var grace: Int64? { get }
     func resultKeySerde(_ key: Serde<Key>) -> Serde<ResultKey>
     func storeDefinition<Aggregate>(_ store: StoreSpec<Key, Aggregate>) throws
@@ -104,7 +104,7 @@ struct KeyedAggregation<Key>: AggregationKind {
     }
 }
 
-/// The limit on how often an operator searches its store for closed windows.
+/// A rate limiter for the scans with which an operator finds the closed windows in its store.
 struct EmitThrottle {
     private let interval: Int64
     private var nextTime: Int64 = 0
@@ -113,7 +113,7 @@ struct EmitThrottle {
         interval = context.options.windowEmitInterval.inMilliseconds
     }
 
-    /// Returns true at most once per interval of wall-clock time.
+    /// Returns true if the operator may scan now, which happens at most once per `windowEmitInterval`.
     mutating func permitsEmission(at now: Int64) -> Bool {
         guard now >= nextTime else { return false }
         nextTime = now.saturatingAdd(interval)

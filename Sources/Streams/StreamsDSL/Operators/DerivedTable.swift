@@ -8,7 +8,7 @@ struct DerivedTable<Key, Value, NewValue>: Sendable {
     let store: StoreSpec<Key, NewValue>?
     let make: Factory
 
-    /// Returns the table's processor. With `skipsEmptyUpdates`, it does not forward the deletion of an absent row.
+    /// Returns the table's record handler. If `skipsEmptyUpdates` is true, the handler drops deletions of absent rows.
     func makeRecordHandler(
         _ context: ProcessorContext<Key, Change<NewValue>>, sendsOldValues: Bool,
         skipsEmptyUpdates: Bool
@@ -31,7 +31,7 @@ struct DerivedTable<Key, Value, NewValue>: Sendable {
         }
     }
 
-    /// Returns a view that applies the function for each lookup. The function uses `stores`.
+    /// Returns a view that computes each row from `parent` on lookup. `stores` names the stores that the function uses.
     func makeTableView(over parent: TableView<Key, Value>, stores: [String]) -> TableView<
         Key, NewValue
     > {

@@ -4,8 +4,8 @@ import StreamsCore
 /// The processors of a foreign-key join (KIP-213).
 ///
 /// The left table sends a subscription to the task that owns each row's foreign key. That task responds with the
-/// right row, and again whenever that row changes. A response carries the hash of the left value, so that a response
-/// to an outdated subscription can be dropped.
+/// matching row of the right table, and responds again whenever that row changes. Each response carries the hash of the
+/// left value, so that the join can drop a response to an outdated subscription.
 struct ForeignKeyJoin<Key, Value, ForeignKey, ForeignValue, Result>: Sendable {
     typealias Response = SubscriptionResponse<ForeignValue>
 
@@ -59,7 +59,7 @@ struct ForeignKeyJoin<Key, Value, ForeignKey, ForeignValue, Result>: Sendable {
         }
     }
 
-    /// Returns the processor that stores subscriptions.
+    /// Returns the processor that saves incoming subscriptions in the subscription store.
     func makeSubscriptionReceiver(_ context: ProcessorContext<ForeignKey, Subscription>) throws
         -> RecordHandler<ForeignKey, Subscription>
     {
@@ -81,7 +81,7 @@ struct ForeignKeyJoin<Key, Value, ForeignKey, ForeignValue, Result>: Sendable {
         }
     }
 
-    /// Returns the processor that responds to a new subscription.
+    /// Returns the processor that responds to a new subscription with the matching row of the right table.
     func makeSubscriptionResponder(
         _ context: ProcessorContext<Key, Response>, from table: TableView<ForeignKey, ForeignValue>
     )
@@ -164,7 +164,7 @@ struct ForeignKeyJoin<Key, Value, ForeignKey, ForeignValue, Result>: Sendable {
         return bytes
     }
 
-    /// Returns the serdes with Kafka's pseudo-topics, which give each serde its own subject in a schema registry.
+    /// Returns the serdes, each bound to its own pseudo-topic as in Kafka, so that each has its own schema subject.
     private func makeTopicSerdes(in context: ProcessingContext) throws -> (
         keys: TopicSerde<Key>, foreignKeys: TopicSerde<ForeignKey>, values: TopicSerde<Value>
     ) {

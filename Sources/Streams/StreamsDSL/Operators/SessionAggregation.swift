@@ -57,7 +57,7 @@ private final class SessionProcessor<Key, Value, Aggregate> {
     private var forwardsUpdates = false
     private var throttle: EmitThrottle
     private var streamTime: Int64 = -1
-    /// The earliest session end that has not been emitted as final.
+    /// The earliest session end time for which the processor has not emitted final results yet.
     private var firstPendingEnd: Int64
 
     init(
@@ -127,7 +127,7 @@ private final class SessionProcessor<Key, Value, Aggregate> {
         }
     }
 
-    /// Advances stream time while the input is quiet, and emits the sessions that close.
+    /// Advances stream time when no input arrives. With `onWindowClose`, also emits the sessions that have closed.
     func advanceStreamTime(to time: Int64) throws {
         streamTime = max(streamTime, time)
         if kind.emit == .onWindowClose { try emitClosedSessions(headers: []) }

@@ -1,8 +1,8 @@
 import StreamsCore
 
-// The algorithm of KIP-450. A record at time t has a left window that ends at t, and a right window that starts at t +
-// 1 and exists only if it contains a record. A stored window has the timestamp of its latest record. Windows are
-// updated in the same order as in Kafka's `KStreamSlidingWindowAggregate`.
+// Sliding window aggregation (KIP-450). A record at time `t` has a left window that ends at `t`, and a right window
+// that starts at `t + 1`. The right window exists only if it contains a record. A stored window has the timestamp of
+// its latest record. Windows are updated in the same order as in Kafka's `KStreamSlidingWindowAggregate`.
 extension TimeWindowProcessor {
     private typealias StoredWindow = StoreEntry<Windowed<Key>, Aggregate>
 

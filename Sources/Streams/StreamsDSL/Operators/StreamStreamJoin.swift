@@ -134,7 +134,7 @@ struct StreamStreamJoin<Key, Left, Right, Result>: Sendable {
 
 /// The records of a left or outer join that wait for a match. Both sides of the join share one instance per task.
 ///
-/// A key of the store is `time ‖ side ‖ key`, and a value is a list of `side ‖ value`. The left side is 1.
+/// A store key is `time ‖ side ‖ key`, and a store value is a list of `side ‖ value`. `side` is 1 for the left stream.
 private final class UnmatchedRecords<Key, Left, Right, Result> {
     private(set) var streamTime: Int64 = -1
     private let join: StreamStreamJoin<Key, Left, Right, Result>
@@ -143,7 +143,7 @@ private final class UnmatchedRecords<Key, Left, Right, Result> {
     private let leftValues: TopicSerde<Left>
     private let rightValues: TopicSerde<Right>
     private var throttle: EmitThrottle
-    /// The estimated earliest timestamp of an unmatched record. As in Kafka, it determines when the store is scanned.
+    /// An estimate of the earliest unmatched record's timestamp. As in Kafka, the estimate decides when to scan.
     private var minTime = Int64.max
 
     init(_ join: StreamStreamJoin<Key, Left, Right, Result>, context: ProcessorContext<Key, Result>)
@@ -180,7 +180,7 @@ private final class UnmatchedRecords<Key, Left, Right, Result> {
         at time: Int64, after: Int64, headers: [RecordHeader],
         to context: ProcessorContext<Key, Result>
     ) throws {
-        // As in Kafka, the sum overflows while `minTime` is unknown. The resulting scan finds restored records.
+        // As in Kafka, the sum overflows while `minTime` is unknown, which forces a scan that finds restored records.
         guard time == streamTime, minTime &+ after &+ join.window.grace < streamTime,
             throttle.permitsEmission(at: context.wallClockTime)
         else { return }

@@ -1,7 +1,7 @@
 import Serialization
 import StreamsCore
 
-/// The entries that a suppression holds in one task, ordered by buffer time and key.
+/// The buffered updates of one `suppress` operator in one task, ordered by buffer time and then by key.
 ///
 /// Changes reach the store and its changelog only at a commit, as in Kafka's
 /// `InMemoryTimeOrderedKeyValueChangeBuffer`.
@@ -12,7 +12,7 @@ final class SuppressionState {
     /// The changes since the last commit. A nil value represents a removal.
     private var changes: [[UInt8]: BufferedRecord?] = [:]
     private let order = OrderedByteMap<(time: Int64, key: [UInt8])>()
-    /// The earliest buffer time, or `Int64.max` if there is no entry.
+    /// The earliest buffer time of any entry, or `Int64.max` if the buffer is empty.
     private(set) var earliestTime = Int64.max
 
     static func storeDefinition(_ name: String, changelog: Changelog) -> any AnyStoreDefinition {
@@ -35,7 +35,7 @@ final class SuppressionState {
 
     func entry(for key: [UInt8]) throws -> BufferedRecord? { try changes[key] ?? store.get(key) }
 
-    /// Adds an entry. An update keeps the buffer time and the prior value of the existing entry.
+    /// Buffers an entry. If the key is already buffered, the new entry keeps the existing buffer time and prior value.
     func put(_ entry: BufferedRecord, for key: [UInt8]) throws {
         var entry = entry
         if let existing = try self.entry(for: key) {
@@ -81,9 +81,10 @@ final class SuppressionState {
 struct Suppression<Key, Value>: Sendable {
     let storeName: String
     let buffer: SuppressionBuffer
-    /// The milliseconds of stream time for which an entry is held.
+    /// The stream time for which the operator buffers an entry before emitting it, in milliseconds.
     let delay: Int64
-    /// For final results, the end of a key's window. The delay then starts at that time, and tombstones are dropped.
+    /// Returns the end of a key's window, where the delay starts. The function is set only if the operator emits final
+    /// results, and the operator then drops tombstones.
     let windowEnd: (@Sendable (Key) -> Int64)?
     let serdes: SerdePair<Key, Value>
 

@@ -3,10 +3,10 @@ import StreamsCore
 
 /// The interface through which joins look up the rows of a table (Kafka's `KTableValueGetterSupplier`).
 struct TableView<Key, Value>: Sendable {
-    /// Returns a row as of a time. Tables that are not versioned ignore the time, and `Int64.max` is the latest.
+    /// Returns the row that was valid at `asOf`, or the latest row for `Int64.max`. Unversioned tables ignore `asOf`.
     typealias Lookup = (Key, _ asOf: Int64) throws -> Timestamped<Value>?
 
-    /// The stores to which a reader must be connected.
+    /// The names of the stores that a processor must be connected to before it can use this view.
     var stores: [String]
     /// The history retention in milliseconds, or nil if the table is not versioned.
     var history: Int64?
@@ -117,7 +117,7 @@ final class TableStore<Key, Value> {
             headers: headers)
     }
 
-    /// Replaces an aggregate. The result has the later of `timestamp` and the previous aggregate's timestamp.
+    /// Updates the aggregate of `key`. The new aggregate has the later of `timestamp` and its previous timestamp.
     func aggregate(
         _ key: Key, at timestamp: Int64, headers: [RecordHeader],
         _ transform: (Value?) throws -> Change<Value>
@@ -143,7 +143,6 @@ extension ProcessingContext {
 
     func dropForMissingKeyOrValue() { recordDropped("The record's key or value is null.") }
 
-    /// Calls `body` with `context` as the current record.
     func withRecordContext<Result>(_ context: RecordContext, _ body: () throws -> Result) rethrows
         -> Result
     {

@@ -3,9 +3,9 @@ import StreamsCore
 /// One side of a join of two tables on their keys (Kafka's `KTableKTableAbstractJoin` and its subclasses).
 struct TableJoinSide<Key, Value, Other, Result>: Sendable {
     let other: TableView<Key, Other>
-    /// True if a result needs a row on this side.
+    /// True if the join produces a result only for keys that have a row in this table.
     let requiresThis: Bool
-    /// True if a result needs a row on the other side.
+    /// True if the join produces a result only for keys that have a row in the other table.
     let requiresOther: Bool
     let joiner: @Sendable (Key, Value?, Other?) throws -> Result?
 

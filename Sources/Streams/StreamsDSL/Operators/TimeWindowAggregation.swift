@@ -67,7 +67,7 @@ final class TimeWindowProcessor<Key, Value, Aggregate> {
     var streamTime: Int64 = -1
     private let storeName: String
     private var throttle: EmitThrottle
-    /// The earliest window start that has not been emitted as final.
+    /// The earliest window start time for which the processor has not emitted final results yet.
     private var firstPendingStart: Int64 = 0
 
     init(
@@ -114,7 +114,7 @@ final class TimeWindowProcessor<Key, Value, Aggregate> {
         try emitClosedWindowsIfDue(headers: record.headers)
     }
 
-    /// Advances stream time while the input is quiet, and emits the windows that close.
+    /// Advances stream time when no input arrives. With `onWindowClose`, also emits the windows that have closed.
     func advanceStreamTime(to time: Int64) throws {
         streamTime = max(streamTime, time)
         if forwarder == nil { try emitClosedWindows(headers: []) }
@@ -151,7 +151,7 @@ final class TimeWindowProcessor<Key, Value, Aggregate> {
     }
 
     private func lastClosedWindowStart(at closeTime: Int64) -> Int64 {
-        // A sliding window includes its end.
+        // A sliding window includes its end timestamp, so it closes one millisecond later than other windows.
         closeTime.saturatingSubtract(windows.size).saturatingSubtract(
             windows.kind == .sliding ? 1 : 0)
     }
@@ -159,7 +159,7 @@ final class TimeWindowProcessor<Key, Value, Aggregate> {
     private func emitClosedWindows(headers: [RecordHeader]) throws {
         let last = lastClosedWindowStart(at: closeTime)
         guard last >= firstPendingStart else { return }
-        // The search reads whole segments, so it is skipped if no window starts in the range.
+        // A scan reads whole store segments, so skip the scan if no window can start in the pending time range.
         if case .hopping(let advance) = windows.kind, last / advance * advance < firstPendingStart {
             return
         }

@@ -9,18 +9,18 @@ public import Serialization
 public struct Materialized<Key, Value>: Sendable, ExpressibleByStringInterpolation {
     /// The name of the store, or nil for a generated name.
     public var name: String?
-    /// The serde of the store's keys. Nil selects the serde of the input, or else the default of the type.
+    /// The serde of the store's keys. If nil, the store uses the input's serde, or else the key type's default serde.
     public var keySerde: Serde<Key>?
-    /// The serde of the store's values. Nil selects the serde of the input, or else the default of the type.
+    /// The serde of the store's values. If nil, the store uses the input's serde, or else the type's default serde.
     public var valueSerde: Serde<Value>?
-    /// The type of store to use. Nil selects ``StreamsBuilderOptions/storeType``.
+    /// The type of the store. If nil, the operator uses ``StreamsBuilderOptions/storeType``.
     public var storeType: StoreType?
-    /// True to combine the updates of a key until the next commit. Downstream operators then receive only the last
-    /// update.
+    /// True if a record cache combines the updates of a key until the next commit. Downstream operators then receive
+    /// only the last update.
     public var isCached: Bool
     /// The settings of the store's changelog topic.
     public var changelog: Changelog
-    /// The time for which windows or sessions can be queried. Nil selects the minimum that the operator needs.
+    /// The time for which the store keeps windows or sessions. If nil, the store uses the minimum for the operator.
     public var retention: Duration?
     /// The history retention of a versioned table (KIP-889), or nil for a table that has only the latest values.
     public var history: Duration?
@@ -44,7 +44,7 @@ public struct Materialized<Key, Value>: Sendable, ExpressibleByStringInterpolati
     /// Creates the default settings for a store with this name.
     public init(stringLiteral name: String) { self.init(name, key: nil) }
 
-    /// Returns the settings of a versioned table, which joins read as of the time of each record (KIP-914).
+    /// Returns the settings of a versioned table. A join reads the row that was valid at each record's time (KIP-914).
     public static func versioned(
         _ name: String, history: Duration, key: Serde<Key>? = nil, value: Serde<Value>? = nil
     ) -> Self {
@@ -66,13 +66,13 @@ public struct StreamJoined<Key, Left, Right>: Sendable {
     public var name: String?
     /// The prefix of the names of the stores and their changelogs.
     public var storeName: String?
-    /// The serde of the keys. Nil selects the serde of the streams, or else the default of the type.
+    /// The serde of the keys. If nil, the join uses the streams' key serde, or else the key type's default serde.
     public var keySerde: Serde<Key>?
-    /// The serde of the left stream's values. Nil selects the stream's own serde.
+    /// The serde of the left stream's values. If nil, the join uses the left stream's own serde.
     public var leftSerde: Serde<Left>?
-    /// The serde of the right stream's values. Nil selects the stream's own serde.
+    /// The serde of the right stream's values. If nil, the join uses the right stream's own serde.
     public var rightSerde: Serde<Right>?
-    /// The type of store to use. Nil selects ``StreamsBuilderOptions/storeType``.
+    /// The type of the join's stores. If nil, the join uses ``StreamsBuilderOptions/storeType``.
     public var storeType: StoreType?
     /// The settings of the changelog topics of the join's stores.
     public var changelog: Changelog

@@ -67,10 +67,9 @@ struct StoreSpec<Key, Value>: Sendable {
 
     var isInMemory: Bool { (settings.storeType ?? options.storeType) == .inMemory }
 
-    /// True if the store keeps record headers. As in Kafka, only persistent stores can keep them.
+    /// True if the store keeps record headers. As in Kafka, only persistent stores can keep headers.
     var storesHeaders: Bool { options.storesHeaders && !isInMemory }
 
-    /// Returns the definition of a key-value or versioned store.
     func tableDefinition() throws -> any AnyStoreDefinition {
         let (key, value) = try serdes.requireSerde(by: "Store \(name)")
         guard let history = settings.history else {

@@ -3,8 +3,8 @@ import StreamsCore
 
 /// The time windows of an aggregation. Durations are truncated to milliseconds.
 ///
-/// A window closes when the operator's stream time passes its end by the grace period. Later records for that window
-/// are dropped and counted.
+/// A window closes when the operator's stream time reaches the window end plus the grace period. The operator drops
+/// later records for that window, and counts them in the dropped records metric.
 public struct TimeWindows: Hashable, Sendable {
     enum Kind: Hashable {
         case hopping(advance: Int64)
@@ -16,7 +16,7 @@ public struct TimeWindows: Hashable, Sendable {
     let size: Int64
     let grace: Int64
 
-    /// Returns adjacent windows that are aligned to the epoch and exclude their end.
+    /// Returns fixed-size windows that do not overlap. The windows are aligned to the Unix epoch and exclude their end.
     public static func tumbling(_ size: Duration, grace: Duration = .zero) -> Self {
         hopping(size, advance: size, grace: grace)
     }
@@ -52,7 +52,7 @@ public struct TimeWindows: Hashable, Sendable {
     }
 }
 
-/// The sessions of an aggregation. Records of a key belong to one session if they are at most `gap` apart.
+/// The session windows of an aggregation. Records of a key belong to one session if they are at most `gap` apart.
 public struct SessionWindows: Hashable, Sendable {
     let gap: Int64
     let grace: Int64
@@ -69,7 +69,7 @@ public struct JoinWindow: Hashable, Sendable {
     let after: Int64
     let grace: Int64
 
-    /// Matches right records from `before` earlier through `after` later than the left record.
+    /// Creates a window in which a right record may be up to `before` earlier or `after` later than the left record.
     public init(before: Duration, after: Duration, grace: Duration = .zero) {
         self.before = before.inMilliseconds
         self.after = after.inMilliseconds
@@ -87,13 +87,13 @@ public struct JoinWindow: Hashable, Sendable {
 
 /// The time at which a windowed aggregation emits results (KIP-825).
 public enum EmitStrategy: Hashable, Sendable {
-    /// Emits every update, subject to the record cache.
+    /// Emits a result for every update. The record cache can combine several updates of a window into one result.
     case onUpdate
-    /// Emits each window once, after it has closed.
+    /// Emits only the final result of each window, after the window has closed.
     case onWindowClose
 }
 
-/// The limits of the buffer of a suppression (KIP-328). The buffer is in memory.
+/// The limits of the in-memory buffer in which a `suppress` operator holds updates (KIP-328).
 public struct SuppressionBuffer: Hashable, Sendable {
     /// The action that a suppression takes when its buffer exceeds a limit.
     public enum Overflow: Hashable, Sendable {

@@ -67,8 +67,8 @@ final class InputReader {
     private let fetchWait: Duration
     private var buffers: [InputBuffer] = []
     private var buffersByPartition: [TopicPartition: InputBuffer] = [:]
-    /// The time until which partitions without lag stay paused. A fetch that contains only such partitions would wait
-    /// at the broker, and would delay the next fetch of a full partition.
+    /// The time until which partitions without lag stay paused. A fetch for only these partitions would wait at the
+    /// broker for new records, and would delay the next fetch for a partition whose buffer was full.
     private var idlePartitionsPausedUntil = Instant.zero
 
     init(
@@ -86,7 +86,7 @@ final class InputReader {
 
     var bufferedBytes: Int { buffers.reduce(0) { $0 + $1.byteCount } }
 
-    /// Replaces the partitions to read. A new buffer starts at its position, or else according to its reset policy.
+    /// Replaces the assigned partitions. A new partition starts at its buffer's position, or uses its reset policy.
     func assign(_ new: [InputBuffer]) {
         consumer.assign(
             new.map { buffer in

@@ -4,7 +4,7 @@ internal import WireMessages
 
 /// The admin requests of a Streams application. Each method makes one attempt, and its caller retries.
 extension LoopAdmin {
-    /// Creates a client whose requests time out quickly at first, because their destination may have failed over.
+    /// Creates an admin client with a short timeout per attempt, so that it retries soon after a broker failover.
     package static func forStreams(_ client: ClientConfiguration, runtime: ClientRuntime)
         -> LoopAdmin
     {

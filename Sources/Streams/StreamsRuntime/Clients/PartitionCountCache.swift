@@ -27,8 +27,8 @@ final class PartitionCountCache {
         self.wake = wake
     }
 
-    /// Returns a topic's partition count, or nil while it is being fetched. Throws if it stays unknown for
-    /// `max.block.ms`.
+    /// Returns a topic's partition count, or nil while the count is being fetched. Throws if the fetch has failed or
+    /// the count is still unknown after `max.block.ms`.
     func count(of topic: String) throws(ClientError) -> Int? {
         var entry = entries[topic] ?? Entry(missingSince: loop.now)
         if entry.count == nil,

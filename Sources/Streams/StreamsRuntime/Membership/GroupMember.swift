@@ -35,13 +35,12 @@ final class GroupMember {
         sendNextRequestIfDue()
     }
 
-    /// Passes an event that returns no effects to the state machine.
+    /// Passes an event to the state machine. Use this method for events that produce no effects.
     func notify(_ event: (inout MembershipStateMachine) -> Void) {
         event(&machine)
         sendNextRequestIfDue()
     }
 
-    /// Passes an event to the state machine and performs its effects.
     func handle(_ event: (inout MembershipStateMachine, _ now: Instant) -> [Effect]) {
         for effect in event(&machine, loop.now) { onEffect(effect) }
         sendNextRequestIfDue()
@@ -56,7 +55,7 @@ final class GroupMember {
         }
     }
 
-    /// Sends the request that is due, or sets a timer for it.
+    /// Sends the state machine's next request if it is due. Otherwise, sets a timer for the request's deadline.
     private func sendNextRequestIfDue() {
         guard hasStarted else { return }
         if let pending = timer.take() { loop.cancelTimer(pending) }

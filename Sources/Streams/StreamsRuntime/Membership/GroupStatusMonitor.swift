@@ -2,14 +2,14 @@ internal import ClientRuntime
 internal import Model
 internal import WireMessages
 
-/// The policy for the statuses in heartbeat responses: which statuses cause a warning, and when they stop the instance.
+/// A monitor of the status codes in heartbeat responses, which decides when to log a warning or stop the instance.
 struct GroupStatusMonitor {
     private enum GroupStatusCode: Int8 {
         case staleTopology, missingSourceTopics, incorrectlyPartitionedTopics, missingInternalTopics
         case shutdownApplication, assignmentDelayed
     }
 
-    /// The time that the creation of internal topics may take without a warning.
+    /// The time that the brokers may take to create the internal topics before the monitor returns a warning.
     private static let topicCreationTime = Duration.seconds(15)
 
     private let options: RuntimeOptions

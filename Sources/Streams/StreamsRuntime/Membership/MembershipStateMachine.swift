@@ -6,7 +6,7 @@ package import WireMessages
 /// The sans-I/O state machine of one member of a streams group (KIP-1071). Each processing thread is a member.
 ///
 /// The member reports a task as owned from the moment it passes the task to its thread until the thread confirms an
-/// assignment without it. The coordinator therefore never gives a task to two threads.
+/// assignment that lacks the task. The coordinator therefore never assigns a task to two threads at once.
 package struct MembershipStateMachine {
     /// The legal transitions are:
     ///
@@ -16,7 +16,7 @@ package struct MembershipStateMachine {
     ///     joining, stable → left (a permanent error)
     package enum State: Hashable {
         case joining, stable
-        /// The member has lost its tasks, and rejoins once its thread has closed them.
+        /// The member has lost its tasks, and rejoins the group once its thread has closed those tasks.
         case fenced
         case leaving(rejoins: Bool)
         case left
@@ -24,7 +24,7 @@ package struct MembershipStateMachine {
 
     package enum Request {
         case heartbeat(StreamsGroupHeartbeatRequest)
-        /// A request for the member's assignment. Kafka sends each assignment once, even if that response is lost.
+        /// Fetches the member's assignment. Kafka does not resend an assignment whose heartbeat response was lost.
         case describe
     }
 
@@ -49,7 +49,7 @@ package struct MembershipStateMachine {
     private var current = MembershipUpdate(
         epoch: 0, assignment: [:], version: 0, isGroupReady: false)
     private var owned: TaskAssignment = [:]
-    /// The owned tasks that the coordinator has received, or nil if they must be sent again.
+    /// The owned tasks that the member last reported to the coordinator, or nil if the member must report them again.
     private var reported: TaskAssignment?
     private var endpointEpoch: Int32 = 0
     /// The member's state when it sent the in-flight request, or nil if no request is in flight.
@@ -75,7 +75,7 @@ package struct MembershipStateMachine {
 
     // MARK: Requests
 
-    /// The time at which `nextRequest` returns a request, unless an event occurs first.
+    /// The earliest time at which `nextRequest` returns a request. An event can change this time.
     package var nextDeadline: Instant {
         inFlight != nil || state == .fenced || state == .left ? .distantFuture : notBefore
     }
@@ -100,7 +100,7 @@ package struct MembershipStateMachine {
 
     // MARK: Responses
 
-    /// Handles a heartbeat response. `isRetry` is true if the coordinator may have responded to an earlier copy.
+    /// Handles a heartbeat response. `isRetry` is true if the response to an earlier attempt may have been lost.
     package mutating func handleHeartbeatResponse(
         _ response: StreamsGroupHeartbeatResponse, version: Int16, isRetry: Bool, now: Instant
     ) -> [Effect] {
@@ -214,7 +214,7 @@ package struct MembershipStateMachine {
         return [loseTasks()]
     }
 
-    /// Ends the membership. Without `leavesGroup`, the member keeps its tasks until its session expires.
+    /// Ends the membership. If `leavesGroup` is false, the tasks stay assigned to the member until its session expires.
     package mutating func close(leavesGroup: Bool, stopsApplication: Bool) -> [Effect] {
         guard state != .left, leavesGroup || stopsApplication else {
             state = .left

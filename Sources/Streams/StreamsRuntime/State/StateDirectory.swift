@@ -32,7 +32,7 @@ package struct StateDirectory {
 
     package func unlock() { lock.release() }
 
-    /// Returns the process ID in the format of Java's `UUID`, and creates it at the first start.
+    /// Returns the saved process ID in the format of Java's `UUID`. The first start generates and saves the ID.
     func loadProcessID(entropy: any RandomSource) throws(ApplicationError) -> String {
         if let text = try readFile(Self.processIDFile) {
             let groups = text.split(whereSeparator: { $0 == "-" || $0 == "\n" })
@@ -53,8 +53,8 @@ package struct StateDirectory {
         return id
     }
 
-    /// Compares the topology's stores and repartition topics with the saved summary. If the topology abandons state,
-    /// this method throws, or returns the difference if `allowsOrphans` is true.
+    /// Compares the topology's stores and repartition topics with the saved summary. If the topology no longer uses
+    /// some of the saved state, this method throws, or returns the difference if `allowsOrphans` is true.
     func checkTopology(_ summary: StateSummary, allowsOrphans: Bool) throws(ApplicationError)
         -> String?
     {
@@ -84,7 +84,7 @@ package struct StateDirectory {
         }
     }
 
-    /// Deletes all local state. The process ID stays, so that the next start fences this instance's producers.
+    /// Deletes all local state except the process ID, which the next start needs to fence the old producers.
     package func removeState() throws(ApplicationError) {
         do {
             for entry in try fileSystem.list(path)

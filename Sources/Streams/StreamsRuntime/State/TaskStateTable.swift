@@ -5,8 +5,8 @@ internal import StreamsCore
 /// The task states that one thread has opened. The table ensures that only one thread of the instance opens each
 /// directory.
 ///
-/// A state stays open for a while after its task is closed. A promoted standby and a recovering task then keep their
-/// in-memory stores, although the coordinator revokes a task before it assigns it in another role.
+/// The coordinator revokes a task before it assigns the task in another role. The table keeps a closed task's state
+/// open for a while, so that a promoted standby or a recovering task does not lose its in-memory stores.
 final class TaskStateTable {
     private static let idleTimeMax = Duration.seconds(60)
 
@@ -103,7 +103,7 @@ final class TaskStateTable {
         }
     }
 
-    /// Closes and deletes an unused state, so that its task restores it from the changelogs.
+    /// Closes and deletes the local state of a task that is not running, so that the task must restore its stores.
     func delete(_ id: StreamTaskID) throws {
         guard entries[id] != nil else { return }
         closeTaskState(id)

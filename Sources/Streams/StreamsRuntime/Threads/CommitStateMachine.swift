@@ -21,7 +21,7 @@ package struct CommitStateMachine {
     package private(set) var startTime = Instant.zero
     /// The time at which the next periodic commit is due.
     package private(set) var nextCommit: Instant
-    /// The time at which the current step may be sent, or nil while it is in flight.
+    /// The earliest time at which the thread may perform the current step, or nil while the step is in flight.
     private var notBefore: Instant?
     private let options: RuntimeOptions
 
@@ -56,10 +56,10 @@ package struct CommitStateMachine {
 
     /// Schedules a retry of the step and returns true, or returns false if the commit has failed.
     ///
-    /// A transaction is never resumed, even if its outcome is unknown. A new producer commits or aborts the
-    /// transaction, and the tasks then restore their stores to the offsets that were actually committed.
+    /// A failed transaction step is never retried, even if its outcome is unknown. Instead, a new producer completes or
+    /// aborts the transaction, and the tasks restore their stores to the offsets that were actually committed.
     package mutating func stepFailed(_ error: ClientError, now: Instant) -> Bool {
-        // A stale epoch only means that the latest heartbeat response has not reached the thread yet.
+        // A stale member epoch is transient: the latest heartbeat response has not reached the thread yet.
         let isTransient = error.isTransient || error == .rejected(.staleMemberEpoch, message: nil)
         guard step == .commitOffsets, isTransient, now < startTime + options.taskTimeout else {
             return false
@@ -81,7 +81,7 @@ package struct RecoveryPolicy {
 
     package init(timeout: Duration) { self.timeout = timeout }
 
-    /// Returns the backoff before the next attempt, or nil if failures have prevented every commit for the timeout.
+    /// Records a failure and returns the backoff, or nil if the thread has failed for `timeout` without a commit.
     package mutating func failed(now: Instant) -> Duration? {
         // An idle thread does not commit, so a long time without failures also resets the backoff and the time limit.
         guard let previous = failures, now - previous.last <= max(timeout, .seconds(300)) else {

@@ -2,14 +2,14 @@ internal import ClientRuntime
 internal import Model
 internal import StreamsCore
 
-/// A task that is assigned to a thread, with its position in the life cycle.
+/// A task that is assigned to a thread, together with its current life cycle phase.
 final class ManagedTask {
     /// An active task passes through all phases in order. A standby task stays in `restoring`.
     enum Phase {
         case awaitingMetadata
         case awaitingCommittedOffsets
-        /// The end offsets are requested after the committed offsets are stable. The end offsets then cover every
-        /// record of the previous owner's last transaction.
+        /// The task requests the changelog end offsets only after its committed offsets are stable. This order ensures
+        /// that the end offsets include every record of the previous owner's last transaction.
         case awaitingEndOffsets
         case restoring
         case running
@@ -31,11 +31,11 @@ final class ManagedTask {
     var buffers: [InputBuffer] = []
     /// The input offsets of the commit in progress.
     var prepared: [InputOffset]?
-    /// True if the task's input partitions have changed, so that it must commit and be opened again.
+    /// True if the task's input partitions have changed, so that the thread must commit, close and reopen the task.
     var needsReopening = false
     /// True once the topic IDs saved in the task's stores have been checked, to detect recreated changelogs.
     var hasCheckedTopicIDs = false
-    /// The number of records to process before the thread checks its clock. The number shrinks if processing is slow.
+    /// The number of records that the task processes between two clock checks. Slow processing reduces the number.
     var sliceSize = 1
     var endToEndLatency: Duration?
 
@@ -83,7 +83,7 @@ final class ManagedTask {
         }
     }
 
-    /// Passes buffered batches to each empty input, and returns true if there were any.
+    /// Passes buffered batches to each of the task's empty input queues. Returns true if any batch was passed.
     func addBatches(to task: StreamTask, options: ProcessingOptions, now: Int64) throws -> Bool {
         var hasAdded = false
         for (input, buffer) in buffers.enumerated()

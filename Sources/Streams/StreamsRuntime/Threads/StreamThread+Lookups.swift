@@ -3,7 +3,7 @@ internal import Model
 internal import Ports
 internal import StreamsCore
 
-/// The times at which a thread may send each kind of request. One request of each kind can be in flight.
+/// The schedule of a thread's metadata, offset and purge requests. At most one request of each kind is in flight.
 struct RequestSchedule {
     enum Kind { case metadata, committedOffsets, standbyLimits, endOffsets, inputEnds, purge }
 
@@ -160,7 +160,7 @@ extension StreamThread {
             of: groupID, partitions: waiting.flatMap(\.partitions), requireStable: true, then: done)
     }
 
-    /// Fetches the offsets up to which standby tasks may apply source topics.
+    /// Fetches the committed offsets that limit how far standby tasks may restore stores from source topics.
     private func fetchStandbyLimits() {
         let standbys = tasks.filter { $0.role != .active }
         let partitions = standbys.flatMap(\.cursors).filter(\.isBounded).map(\.partition)

@@ -5,8 +5,8 @@ internal import StreamsCore
 
 /// The methods with which a thread processes records and commits its tasks.
 extension StreamThread {
-    /// The limits on one iteration of the thread's loop, after which the event loop handles network events. A slice is
-    /// a run of records from one task.
+    /// The limits on one iteration of the thread's loop, which ensure that the event loop can handle network events in
+    /// between. A slice is a sequence of records that one task processes without interruption.
     private static let turnTimeMax = Duration.milliseconds(10)
     private static let turnSlicesMax = 256
     private static let sliceSizeMax = 512
@@ -23,8 +23,8 @@ extension StreamThread {
         }
     }
 
-    /// Processes slices of the running tasks in rotation, until no task can proceed or the iteration's limit is
-    /// reached.
+    /// Lets the running tasks process records in round-robin order, until no task can proceed or the loop iteration
+    /// reaches its limit.
     func processActiveTasks(_ producer: ThreadProducer) throws {
         guard !isPaused, !tasks.isEmpty,
             !tasks.contains(where: { $0.phase == .running && isRevoked($0) })
@@ -166,7 +166,7 @@ extension StreamThread {
         case .commitTransaction: producer.client.perform(.commit, then: commitCompletion(producer))
         case .commitStores: try commitStores(producer)
         case nil:
-            // Flush again, so that records that have just left the backlog do not wait for `linger.ms`.
+            // Flush again, so that records that were only just passed to the producer do not wait for `linger.ms`.
             if commit.step == .flush { producer.client.flush() }
         }
     }

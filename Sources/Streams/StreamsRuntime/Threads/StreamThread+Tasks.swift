@@ -3,9 +3,9 @@ internal import Model
 internal import Ports
 internal import StreamsCore
 
-/// The life cycle of a thread's tasks: opening, restoring, starting and closing.
+/// The methods with which a thread opens, restores, starts and closes its tasks.
 extension StreamThread {
-    /// The uncommitted bytes at which a restoring task commits its stores.
+    /// The size of uncommitted store writes, in bytes, at which a restoring task commits its stores.
     var restoreBatchBytes: Int { min(options.uncommittedBytes / threadCount, 4 << 20) }
 
     /// True if the thread has its assignment, and all its active tasks are running.
@@ -220,7 +220,7 @@ extension StreamThread {
         emitChangelogEvents(StreamsEvent.restoreCompleted, for: global.cursors)
     }
 
-    /// Closes the global task. No active task may be running.
+    /// Closes the global task. No active task may be running, because active tasks read the global stores.
     func closeGlobalTask() {
         guard let task = global.take()?.task else { return }
         assignChangelogs()

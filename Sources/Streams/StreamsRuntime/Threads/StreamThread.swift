@@ -5,14 +5,14 @@ internal import StreamsCore
 
 /// A message from a processing thread to its instance.
 enum ThreadReport: Sendable {
-    /// The thread runs only the tasks of the assignment with this version.
+    /// The thread has applied the assignment with this version, and has closed all tasks that were revoked.
     case reconciled(version: Int)
     case tasksAbandoned
     /// The thread has failed to commit, and opens no task before the next heartbeat has confirmed its assignment.
     case needsHeartbeat
-    /// The periodic report, which also shows that the thread is not blocked.
+    /// A periodic report of metrics and task offsets. The report also shows that the thread is not blocked.
     case progress(ThreadMetrics, [TaskOffsets])
-    /// The thread has closed its tasks, and waits for `resume` or `stop`.
+    /// The thread has closed its tasks because of an error, and waits for a call to `resume` or `stop`.
     case failed(any Error)
     case stopped
 }
@@ -22,14 +22,14 @@ enum ThreadReport: Sendable {
 /// All work happens in `runLoopIteration`. Network callbacks only store their results and call `wake`, so a callback
 /// never sees a task in the middle of a record or a commit.
 final class StreamThread {
-    /// The legal transitions are `running ⇄ failed`, and from both to `stopping → stopped`.
+    /// The phase can change between `running` and `failed`. From either phase, it moves to `stopping`, then `stopped`.
     enum Phase { case running, failed, stopping, stopped }
 
     /// The longest time between two calls of `runLoopIteration`.
     private static let tickInterval = Duration.milliseconds(100)
     private static let reportInterval = Duration.milliseconds(500)
     private static let cleanupInterval = Duration.seconds(10)
-    /// The time for aborting a transaction or for delivering buffered records when the producer is closed.
+    /// The time that a closing producer may take to abort its transaction or to deliver its buffered records.
     private static let producerCloseTimeout = Duration.seconds(5)
 
     let index: Int
@@ -48,7 +48,6 @@ final class StreamThread {
     private(set) var producer: ThreadProducer?
 
     private(set) var phase = Phase.running
-    /// The tasks in order of their IDs.
     var tasks: [ManagedTask] = []
     var global: ManagedGlobalTask?
     /// The last heartbeat result, or nil while the thread is not a confirmed member of the group.
@@ -59,7 +58,7 @@ final class StreamThread {
     var recovery: RecoveryPolicy
     var lookups = RequestSchedule()
     var metrics: ThreadMetrics
-    /// The totals of the tasks that have been closed.
+    /// The summed record and byte counts of the tasks that this thread has closed.
     var closedTaskTotals = ProcessingTotals()
     /// The index in `tasks` at which the next loop iteration starts processing.
     var nextTask = 0
@@ -108,7 +107,7 @@ final class StreamThread {
         wake()
     }
 
-    /// Closes all tasks without a commit, because the member has lost them.
+    /// Closes all tasks without a commit, because the thread's group member no longer owns the tasks.
     func handleMembershipLost() {
         if phase != .stopped { abandonTasks()?.client.close() }
         report(.tasksAbandoned)
@@ -228,11 +227,11 @@ final class StreamThread {
         producer.close(within: Self.producerCloseTimeout) { [report] in report(.failed(fatal)) }
     }
 
-    /// Returns true if the thread can recover by itself, and deletes the state that the error shows to be corrupt.
+    /// Returns true if the thread can recover from `error`. If a store is corrupt, this method deletes local state.
     private func prepareRecovery(from error: any Error) throws -> Bool {
         if let error = error as? StreamsError, (error.cause as? StateStoreError)?.kind == .corrupt {
             let isGlobal = error.taskID.subtopology < 0
-            // The global state is always deleted, because a global store can also cause an active task's error.
+            // Also delete the global state, because a corrupt global store can be the cause of an active task's error.
             closeGlobalTask()
             try states.delete(states.globalID)
             if !isGlobal { try states.delete(error.taskID) }

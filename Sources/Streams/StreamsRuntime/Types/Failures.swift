@@ -11,7 +11,7 @@ struct RecoverableError: Error, CustomStringConvertible {
 }
 
 extension ClientError {
-    /// The underlying error, without the cases that mark a transaction as abortable or failed.
+    /// The original error, with any `transactionAbortable` or `transactionFatal` wrappers removed.
     var rootCause: ClientError {
         switch self {
         case .transactionAbortable(let cause), .transactionFatal(let cause): cause.rootCause
@@ -35,7 +35,7 @@ extension ClientError {
         .groupIdNotFound,
     ]
 
-    /// Returns the error for a thread whose `action`, such as "commit", has failed with this error.
+    /// Converts this client error into the error that a thread throws. `action` names what failed, such as "commit".
     func threadError(failingTo action: String) -> any Error {
         let text = "Failed to \(action): \(rootCause)"
         return isRecoverable ? RecoverableError(text) : ApplicationError(.broker, text)

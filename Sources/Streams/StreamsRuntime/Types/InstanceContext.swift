@@ -151,7 +151,6 @@ struct InstanceContext: Sendable {
     let settings: InstanceSettings
     let environment: InstanceEnvironment
     let status: InstanceStatus
-    /// The application's state directory.
     let directory: String
     let processID: String
 

@@ -1,13 +1,13 @@
 public import StreamsCore
 
-/// The freshness that an interactive query requires (KIP-535, KIP-796).
+/// The options of an interactive query, which set its timeout and how stale its result may be (KIP-535, KIP-796).
 public struct QueryOptions: Hashable, Sendable {
     /// Whether a standby task or an active task that is still restoring may serve the query.
     public var allowsStaleReads: Bool
-    /// The largest changelog lag, in offsets, at which a stale read is served. A nil limit accepts any lag.
+    /// The largest changelog lag, in offsets, that a task may have to serve a stale read. If nil, any lag is allowed.
     public var maxLag: Int64?
-    /// Input records whose effects the result must include. Only a running active task can satisfy a bound. A bound on
-    /// a partition that the task does not read is ignored.
+    /// The positions of input records that the task must have processed before it serves the query. Only a running
+    /// active task can satisfy this bound. The query ignores positions in partitions that the task does not read.
     public var positionBound: [InputPosition]
     /// The time for which the query waits for a busy processing thread.
     public var timeout: Duration
@@ -28,9 +28,9 @@ public struct QueryOptions: Hashable, Sendable {
 public struct QueryResult<Value: Sendable>: Sendable {
     /// The value that the query read from the store.
     public let value: Value
-    /// The partition, or -1 for a global store.
+    /// The partition of the store that the query read, or -1 for a global store.
     public let partition: Int32
-    /// True if the task is a standby or is still restoring.
+    /// True if a standby task or a restoring task served the query, so that the value may be out of date.
     public let isStale: Bool
     /// The last input offsets that the result reflects. The list is empty for a stale read and for a global store.
     public let position: [InputPosition]
@@ -44,7 +44,7 @@ public struct QueryError: Error, Hashable, Sendable, CustomStringConvertible {
         case unknownStore
         /// The application is not running, or has not loaded its metadata yet.
         case notRunning
-        /// This instance does not have the partition. Locate the key, and query its host.
+        /// This instance does not host the partition. Find the key's host with `locate`, and query that host.
         case notPresent
         /// The local task is a standby, and the query does not allow stale reads.
         case standby
@@ -58,7 +58,7 @@ public struct QueryError: Error, Hashable, Sendable, CustomStringConvertible {
 
     /// The category of the failure.
     public let kind: Kind
-    /// The reason why the query failed, and what to do.
+    /// A message that states why the query failed and what the caller can do.
     public let description: String
 
     package init(_ kind: Kind, _ description: String) {
@@ -67,7 +67,7 @@ public struct QueryError: Error, Hashable, Sendable, CustomStringConvertible {
     }
 }
 
-/// The partition of a key and the instances that have it (Kafka's `KeyQueryMetadata`).
+/// The partition of a key, and the instances that host the partition (Kafka's `KeyQueryMetadata`).
 public struct KeyLocation: Hashable, Sendable {
     /// The partition that contains the key, or -1 for a global store.
     public let partition: Int32

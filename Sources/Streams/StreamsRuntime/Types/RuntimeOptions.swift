@@ -8,7 +8,7 @@ public enum ProcessingGuarantee: Hashable, Sendable {
     case exactlyOnce
 }
 
-/// The reaction to an error that no error handler has skipped (KIP-671).
+/// The action that an instance takes when a thread fails with an error that no error handler skipped (KIP-671).
 public enum UncaughtErrorResponse: Hashable, Sendable {
     /// Restarts the thread's tasks from their last commit, after a backoff.
     case replaceThread
@@ -40,22 +40,23 @@ public struct HostInfo: Hashable, Comparable, Sendable, CustomStringConvertible 
 
 /// The settings that determine how an instance runs its tasks. Memory limits apply to the whole instance.
 ///
-/// The closures run on the application's threads, so they must not block.
+/// The application's own threads call the closures in these settings, so the closures must not block.
 public struct RuntimeOptions: Sendable {
-    /// The processing guarantee (`processing.guarantee`).
+    /// Whether the application processes records at least once or exactly once (`processing.guarantee`).
     public var guarantee = ProcessingGuarantee.atLeastOnce
     /// The initial number of processing threads, from 1 to 1,000 (`num.stream.threads`).
     public var threadCount = 1
-    /// The time between commits (`commit.interval.ms`). Nil means 30 seconds, or 100 milliseconds for exactly-once.
+    /// The time between commits (`commit.interval.ms`). The default is 30 seconds, or 100 ms with exactly-once.
     public var commitInterval: Duration?
-    /// The directory that contains one subdirectory per application ID (`state.dir`). Each instance needs its own.
+    /// The directory for local state (`state.dir`). Instances of the same application must use different directories.
     public var stateDirectory = "/tmp/kafka-streams"
-    /// The time after which the local state of a task that runs elsewhere is deleted (`state.cleanup.delay.ms`).
+    /// The time for which an instance keeps the local state of a task that it no longer runs
+    /// (`state.cleanup.delay.ms`).
     public var stateCleanupDelay = Duration.seconds(600)
-    /// Whether the application starts although its topology no longer uses some of its earlier state.
+    /// Whether the application may start if its topology no longer uses some of its existing stores or internal topics.
     public var allowsOrphanedState = false
-    /// The start position in an input that has no valid offset. A source can override this default
-    /// (`auto.offset.reset`).
+    /// The position at which the application starts to read an input partition that has no valid committed offset
+    /// (`auto.offset.reset`). Each source can override this default.
     public var offsetReset = SourceOffsetReset.earliest
     /// The replication factor of internal topics, or nil for the broker's default (`replication.factor`).
     public var replicationFactor: Int16?
@@ -64,9 +65,10 @@ public struct RuntimeOptions: Sendable {
 
     /// The memory limit of the record caches in bytes (`statestore.cache.max.bytes`). Zero disables caching.
     public var cacheBytes = 10 << 20
-    /// The bytes of fetched input at which fetching pauses (`input.buffer.max.bytes`).
+    /// The size of buffered input, in bytes, at which the instance pauses fetching (`input.buffer.max.bytes`).
     public var inputBufferBytes = 32 << 20
-    /// The bytes of uncommitted store writes that cause an early commit (`statestore.uncommitted.max.bytes`).
+    /// The size of uncommitted store writes, in bytes, that triggers an early commit
+    /// (`statestore.uncommitted.max.bytes`).
     public var uncommittedBytes = 32 << 20
     /// The memory limit in bytes for RocksDB's caches and write buffers (`statestore.memory.max.bytes`).
     public var storeMemoryBytes = 64 << 20

@@ -18,7 +18,7 @@ public enum ApplicationState: String, Hashable, Sendable {
     case failed
 }
 
-/// The progress of one task in one changelog partition.
+/// The progress that one task has made in restoring a store from one changelog partition.
 public struct ChangelogProgress: Hashable, Sendable {
     /// The task that reads the changelog.
     public let task: StreamTaskID
@@ -35,7 +35,7 @@ public struct ChangelogProgress: Hashable, Sendable {
     /// The number of records that the task has applied since it was opened.
     public let restoredRecords: Int
 
-    /// The number of offsets that remain, or nil if it is not known yet.
+    /// The number of changelog offsets that the task has not applied yet, or nil if the end offset is not known yet.
     public var lag: Int64? { endOffset.map { max($0 - (offset ?? 0), 0) } }
 }
 
@@ -81,7 +81,7 @@ public struct ApplicationError: Error, Hashable, Sendable, CustomStringConvertib
         case missingTopics
         /// Topics that must be copartitioned have different partition counts.
         case incorrectlyPartitionedTopics
-        /// An input has no valid offset, and its reset policy is `fail`.
+        /// An input partition has no valid offset, and its offset reset policy is `fail`.
         case invalidOffset
         /// A broker rejected a request, or sent corrupt data.
         case broker
@@ -93,7 +93,7 @@ public struct ApplicationError: Error, Hashable, Sendable, CustomStringConvertib
 
     /// The category of the failure.
     public let kind: Kind
-    /// The reason why the application failed, and what to do.
+    /// A message that states why the application failed and how to fix the problem.
     public let description: String
 
     package init(_ kind: Kind, _ description: String) {

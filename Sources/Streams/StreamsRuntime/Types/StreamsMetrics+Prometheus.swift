@@ -40,23 +40,27 @@ extension StreamsMetrics {
             (name, help, threads.map { ([("thread", String($0.index))], value($0)) })
         }
         return [
-            metricFamily("processed_records_total", "Processed input records.") {
+            metricFamily("processed_records_total", "The number of input records processed.") {
                 $0.totals.processedRecords
             },
-            metricFamily("consumed_bytes_total", "Bytes in input keys and values.") {
+            metricFamily("consumed_bytes_total", "The total size of processed keys and values.") {
                 $0.totals.consumedBytes
             },
-            metricFamily("produced_records_total", "Output and changelog records.") {
+            metricFamily("produced_records_total", "The number of output and changelog records.") {
                 $0.totals.producedRecords
             },
-            metricFamily("produced_bytes_total", "Bytes in output keys and values.") {
+            metricFamily("produced_bytes_total", "The total size of produced keys and values.") {
                 $0.totals.producedBytes
             },
-            metricFamily("dropped_records_total", "Late, invalid and skipped records.") {
+            metricFamily("dropped_records_total", "The number of late, invalid or skipped records.")
+            {
                 $0.totals.droppedRecords
             },
-            metricFamily("dead_letters_total", "Dead-letter records.") { $0.totals.deadLetters },
-            metricFamily("punctuations_total", "Punctuator calls.") { $0.totals.punctuations },
+            metricFamily("dead_letters_total", "The number of records sent to dead-letter topics.")
+            { $0.totals.deadLetters },
+            metricFamily("punctuations_total", "The number of calls to punctuation callbacks.") {
+                $0.totals.punctuations
+            },
             metricFamily(
                 "enforced_processing_total", "Records processed while another input was empty."
             ) {
@@ -76,8 +80,10 @@ extension StreamsMetrics {
             metricFamily("input_buffer_bytes", "Fetched input that is not decoded yet.") {
                 $0.bufferedInputBytes
             },
-            metricFamily("cache_bytes", "Memory in record caches.") { $0.cacheBytes },
-            metricFamily("uncommitted_bytes", "Memory in uncommitted store writes.") {
+            metricFamily("cache_bytes", "The estimated size of the thread's record caches.") {
+                $0.cacheBytes
+            },
+            metricFamily("uncommitted_bytes", "The estimated size of uncommitted store writes.") {
                 $0.uncommittedBytes
             },
         ]
@@ -98,14 +104,15 @@ extension StreamsMetrics {
             return (name, help, all)
         }
         return [
-            metricFamily("task_processed_records_total", "Processed input records.") {
+            metricFamily("task_processed_records_total", "The number of input records processed.") {
                 [([], $0.totals.processedRecords)]
             },
-            metricFamily("task_dropped_records_total", "Late, invalid and skipped records.") {
+            metricFamily("task_dropped_records_total", "The number of records the task dropped.") {
                 [([], $0.totals.droppedRecords)]
             },
             metricFamily(
-                "task_max_lateness_seconds", "The most that a record was behind stream time."
+                "task_max_lateness_seconds",
+                "The longest time by which a record was behind stream time."
             ) {
                 [([], $0.maxLateness / .seconds(1))]
             },
@@ -113,11 +120,11 @@ extension StreamsMetrics {
                 task in
                 task.endToEndLatency.map { [([], $0 / .seconds(1))] } ?? []
             },
-            metricFamily("task_input_lag", "Input offsets that the task has not processed yet.") {
+            metricFamily("task_input_lag", "The number of input offsets not yet processed.") {
                 task in
                 task.inputLag.sorted { $0.key < $1.key }.map { ([("topic", $0.key)], $0.value) }
             },
-            metricFamily("task_changelog_lag", "Changelog offsets that are not applied yet.") {
+            metricFamily("task_changelog_lag", "The number of changelog offsets not yet applied.") {
                 task in
                 task.changelogs.compactMap { log in
                     log.lag.map {

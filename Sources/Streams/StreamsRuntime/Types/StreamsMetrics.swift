@@ -34,29 +34,29 @@ public struct ThreadMetrics: Hashable, Sendable {
     public internal(set) var processingTime = Duration.zero
     /// The number of successful commits.
     public internal(set) var commits = 0
-    /// The total duration of the successful commits.
+    /// The total time that the thread has spent in successful commits.
     public internal(set) var commitTime = Duration.zero
     /// The number of times that the thread restarted its tasks from their last commit.
     public internal(set) var recoveries = 0
-    /// The bytes of fetched input that the thread has not decoded yet.
+    /// The size in bytes of the input that the thread has fetched but not decoded yet.
     public internal(set) var bufferedInputBytes = 0
-    /// The estimated bytes in the thread's record caches.
+    /// The estimated size in bytes of the entries in the thread's record caches.
     public internal(set) var cacheBytes = 0
     /// The estimated bytes of store writes that the thread has not committed yet.
     public internal(set) var uncommittedBytes = 0
 }
 
-/// A snapshot of the metrics of an instance (KIP-444). Each thread updates its part twice per second.
+/// A snapshot of the metrics of an instance (KIP-444). Each thread updates its own metrics twice per second.
 public struct StreamsMetrics: Hashable, Sendable {
     /// The ID of the application (`application.id`).
     public let applicationID: String
     /// The life cycle state of the instance.
     public internal(set) var state = ApplicationState.created
-    /// The threads in order of their index.
+    /// The metrics of each processing thread, ordered by thread index.
     public internal(set) var threads: [ThreadMetrics] = []
     /// The number of errors that reached the uncaught error handler.
     public internal(set) var uncaughtErrors = 0
-    /// The statistics of the persistent stores, by name.
+    /// The statistics of the backend of the persistent stores, keyed by metric name.
     public internal(set) var backendStatistics: [String: Int64] = [:]
 
     /// The record and byte counts, summed over all threads.
@@ -64,6 +64,6 @@ public struct StreamsMetrics: Hashable, Sendable {
         threads.reduce(into: ProcessingTotals()) { $0.add($1.totals) }
     }
 
-    /// The tasks of all threads.
+    /// The metrics of the tasks of all threads, ordered by task ID.
     public var tasks: [TaskMetrics] { threads.flatMap(\.tasks).sorted { $0.id < $1.id } }
 }

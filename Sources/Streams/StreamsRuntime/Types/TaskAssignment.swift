@@ -10,7 +10,7 @@ public enum TaskRole: String, Hashable, Sendable {
     case warmup
 }
 
-/// The tasks of one group member.
+/// The tasks that are assigned to one group member, each with its role.
 package typealias TaskAssignment = [StreamTaskID: TaskRole]
 
 /// The input partitions of the tasks that run at one `application.server` address.
@@ -23,7 +23,7 @@ public struct HostAssignment: Hashable, Sendable {
     public package(set) var standbyPartitions: [String: Set<Int32>] = [:]
 }
 
-/// The result of a successful heartbeat, for the member's thread.
+/// The member epoch and assignment that a group member passes to its thread after a successful heartbeat.
 package struct MembershipUpdate: Hashable, Sendable {
     package var epoch: Int32
     package var assignment: TaskAssignment
@@ -33,7 +33,7 @@ package struct MembershipUpdate: Hashable, Sendable {
     package var isGroupReady: Bool
 }
 
-/// The sums of a task's changelog offsets, from which an assignor computes its lag.
+/// The sums of a task's changelog offsets, from which the group's assignor computes the task's lag.
 package struct TaskOffsets: Hashable, Sendable {
     package let task: StreamTaskID
     package let offset: Int64

@@ -7,7 +7,6 @@ package final class OrderedByteMap<Value> {
 
     package init() {}
 
-    /// The entry with the smallest key.
     package var first: (key: [UInt8], value: Value)? { entries(limit: 1).first }
 
     var isEmpty: Bool { root.keys.isEmpty && root.children.isEmpty }
@@ -59,8 +58,8 @@ package final class OrderedByteMap<Value> {
         return result
     }
 
-    /// A node of the tree. A leaf has one value per key. In an inner node, `keys[i]` is the lower bound of `children[i
-    /// + 1]`.
+    /// A node of the B+ tree. A leaf node has one value per key. In an inner node, `keys[i]` is the lower bound of the
+    /// keys in `children[i + 1]`.
     private final class BTreeNode {
         var prefixes: [KeyPrefix] = []
         var keys: [[UInt8]] = []
@@ -172,7 +171,7 @@ package final class OrderedByteMap<Value> {
     }
 }
 
-/// The first bytes of a key as big-endian words, padded with zeros, and the key's length.
+/// The first 24 bytes of a key, stored as zero-padded big-endian words, together with the length of the key.
 private struct KeyPrefix {
     static var length: Int { 24 }
 
@@ -194,7 +193,7 @@ private struct KeyPrefix {
         )
     }
 
-    /// Returns the order of the two keys, or nil if it depends on the bytes after the prefix.
+    /// Compares two keys by their prefixes. Returns nil if the order depends on the bytes after the prefixes.
     func compare(to other: KeyPrefix) -> Int? {
         if first != other.first { return first < other.first ? -1 : 1 }
         if second != other.second { return second < other.second ? -1 : 1 }

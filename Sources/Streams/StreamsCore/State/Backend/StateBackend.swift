@@ -13,8 +13,8 @@ package protocol StateBackend: AnyObject {
     func scan(_ range: ByteRange, in keyspace: Int, reversed: Bool, limit: Int)
         throws(StateStoreError) -> [(key: [UInt8], value: [UInt8])]
 
-    /// Applies `mutations` in order. Each batch is atomic. In a crash, the backend may lose only the newest batches,
-    /// because the changelog has their contents.
+    /// Applies `mutations` in order, as one atomic batch. In a crash, the backend may lose only its newest batches. The
+    /// task restores the lost batches from the changelog.
     func write(_ mutations: [StateMutation]) throws(StateStoreError)
 
     /// Makes all batches durable and releases the backend's resources.
@@ -30,7 +30,6 @@ package enum StateMutation: Hashable, Sendable {
 
 /// A half-open range of keys.
 package struct ByteRange: Hashable, Sendable {
-    /// The first key of the range.
     package var lower: [UInt8]
     /// The first key after the range, or nil if the range has no upper bound.
     package var upper: [UInt8]?
@@ -54,7 +53,7 @@ package struct ByteRange: Hashable, Sendable {
     }
 }
 
-/// Compares unsigned bytes from `start` on. The result is negative, zero or positive.
+/// Compares `a` and `b` from index `start`. The result is negative if `a` sorts first, and zero if they are equal.
 func compareBytes(_ a: [UInt8], _ b: [UInt8], from start: Int = 0) -> Int {
     let end = min(a.count, b.count)
     var index = start
@@ -83,7 +82,7 @@ public struct StateStoreError: Error, Hashable, Sendable, CustomStringConvertibl
 
     /// The category of the failure.
     public let kind: Kind
-    /// The reason why the store failed, and what to do.
+    /// A message that states why the store failed and how to fix the problem.
     public let description: String
 
     /// Creates a store error of the given category.

@@ -10,7 +10,7 @@ package protocol StateBackendFactory: Sendable {
     /// Deletes the data of a closed backend, even if it is corrupt. The caller then removes `directory`.
     func deleteBackend(in directory: String) throws(StateStoreError)
 
-    /// The current totals over all open backends, by a metric name such as `block_cache_usage_bytes`. A name that ends
-    /// in `_total` is a counter, and any other name is a gauge. Any thread may read this property.
+    /// The current statistics of all open backends together, keyed by a metric name such as `block_cache_usage_bytes`.
+    /// A name that ends in `_total` is a counter, and any other name is a gauge. Any thread may read this property.
     var statistics: [String: Int64] { get }
 }

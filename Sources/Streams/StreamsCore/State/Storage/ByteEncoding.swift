@@ -1,8 +1,6 @@
 extension [UInt8] {
-    /// Appends a big-endian integer.
     package mutating func append(int64 value: Int64) { append(value, byteCount: 8) }
 
-    /// Appends a big-endian integer.
     package mutating func append(int32 value: Int32) { append(Int64(value), byteCount: 4) }
 
     /// Appends a big-endian 32-bit length, which is -1 for nil, and then the bytes.
@@ -19,13 +17,13 @@ extension [UInt8] {
         Int32(truncatingIfNeeded: bigEndianInteger(at: index, byteCount: 4))
     }
 
-    /// Appends an integer so that byte order equals numeric order.
+    /// Appends an integer with its sign bit flipped, so that the encoded bytes sort in numeric order.
     mutating func append(ordered value: Int64) { append(int64: value ^ .min) }
 
     func orderedInt64(at index: Int) -> Int64 { int64(at: index) ^ .min }
 
-    /// Appends `key` and a terminator so that appended fields do not affect the order of keys. A zero byte becomes 00
-    /// FF, and the terminator is 00 00.
+    /// Appends `key` and a terminator, so that the fields after the key do not affect the sort order of keys. Each zero
+    /// byte of the key is encoded as `00 FF`, and the terminator is `00 00`.
     mutating func append(escaped key: [UInt8]) {
         if key.contains(0) {
             for byte in key {
@@ -103,14 +101,14 @@ package struct BigEndianReader {
 }
 
 extension Int64 {
-    /// Returns the sum, limited to the range of `Int64`. Timestamps come from records, so they can have any value.
+    /// Returns the sum, clamped to the range of `Int64`. Record timestamps can have any value, so a sum can overflow.
     @inlinable
     package func saturatingAdd(_ other: Int64) -> Int64 {
         let (sum, overflow) = addingReportingOverflow(other)
         return overflow ? (other < 0 ? .min : .max) : sum
     }
 
-    /// Returns the difference, limited to the range of `Int64`.
+    /// Returns the difference, clamped to the range of `Int64`.
     @inlinable
     package func saturatingSubtract(_ other: Int64) -> Int64 {
         let (difference, overflow) = subtractingReportingOverflow(other)

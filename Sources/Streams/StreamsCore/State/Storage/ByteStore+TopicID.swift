@@ -1,4 +1,4 @@
-// Generic specialization needs a public import of Model, and `@usableFromInline` justifies that import (decision 0112).
+// The compiler specializes generics only if Model is a public import, which needs `@usableFromInline` (decision 0112).
 public import Model
 
 extension ByteStore {

@@ -1,10 +1,10 @@
 internal import Serialization
 
-/// The byte-level storage of one store in one task. A write passes through the record cache, then goes to the
-/// uncommitted writes and the changelog.
+/// The byte-level storage of one store in one task. A write first enters the record cache. When the cache flushes the
+/// write, the store adds it to the uncommitted writes and sends it to the changelog.
 @usableFromInline
 package final class ByteStore {
-    /// A write that the record cache has flushed. `key` has the backend's layout, not the changelog's layout.
+    /// A write that the record cache has flushed. `key` is encoded in the backend's format, not the changelog's format.
     struct Update {
         let key: [UInt8]
         let new: StoredValue?
@@ -116,7 +116,7 @@ package final class ByteStore {
 
     // MARK: Writing
 
-    /// Returns the value to store. A nil timestamp or nil headers are taken from the current record.
+    /// Wraps `bytes` in a `StoredValue`. If `timestamp` or `headers` is nil, the current record supplies it.
     func storedValue(_ bytes: [UInt8], timestamp: Int64?, headers: [RecordHeader]?) -> StoredValue {
         StoredValue(
             bytes: bytes, timestamp: timestamp ?? context.record.timestamp,
@@ -287,7 +287,7 @@ package final class ByteStore {
             let key = Array(indexKey.dropFirst(VersionKey.indexPrefixLength))
             let version = VersionKey.version(key, at: entry.timestamp)
             let older = ByteRange(lower: VersionKey.prefix(key), upper: version)
-            // Index entries are visited in time order, so at most one older version remains.
+            // The index is scanned in time order, so the key has at most one older version left to delete.
             try keyspace.forEach(in: older) { (key, _) throws(StateStoreError) in
                 keyspace.set(nil, for: key)
             }

@@ -1,7 +1,7 @@
 /// The key of a window or a session in the backend: `segment ‖ escaped key ‖ time ‖ suffix`.
 ///
-/// For a window, `time` is the start and `suffix` is the sequence number. For a session, they are the end and the
-/// start. The segment comes first so that one range deletion removes expired entries.
+/// For a window, `time` is the window start and `suffix` is the sequence number. For a session, `time` is the end and
+/// `suffix` is the start. The segment comes first so that one range deletion removes expired entries.
 struct SegmentedKey {
     var key: [UInt8]
     var time: Int64
@@ -60,7 +60,7 @@ struct SegmentedKey {
     }
 }
 
-/// The division of time into segments, which has the same boundaries as in Kafka.
+/// The mapping from timestamps to the segments of a store. The segment boundaries are the same as in Kafka Streams.
 struct SegmentLayout {
     let retention: Int64
     private let interval: Int64
@@ -80,8 +80,8 @@ struct SegmentLayout {
 
 /// The layouts of a versioned store's keys in the backend.
 ///
-/// A version is `00 ‖ escaped key ‖ timestamp`. Each version also has an entry `01 ‖ timestamp ‖ key` in an index,
-/// which finds the versions that have left the history retention period.
+/// The key of a version is `00 ‖ escaped key ‖ timestamp`. Each version also has an index entry `01 ‖ timestamp ‖ key`.
+/// The store scans this index to find the versions that are older than the history retention period.
 enum VersionKey {
     static func prefix(_ key: [UInt8]) -> [UInt8] {
         var bytes: [UInt8] = []

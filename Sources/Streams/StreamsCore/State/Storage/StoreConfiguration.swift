@@ -66,7 +66,7 @@ package struct StoreConfiguration: Hashable, Sendable {
 /// A store's configuration and its topics in one application.
 package struct StoreDescriptor: Hashable, Sendable {
     package var configuration: StoreConfiguration
-    /// The topic from which the store is restored, or nil if the store has none.
+    /// The topic from which the store is restored, or nil if the store has no changelog.
     package var changelogTopic: String?
     /// True if `changelogTopic` is an input topic, to which the store must not write.
     package var usesSourceTopic: Bool
@@ -85,9 +85,9 @@ package struct StoreDescriptor: Hashable, Sendable {
 
 /// The changelog offsets and counters of a store, which are committed atomically with its entries.
 struct StoreMetadata: Equatable {
-    /// The largest window start, session end or version timestamp that was written.
+    /// The largest window start, session end or version timestamp that was written to the store.
     var observedTime: Int64 = -1
-    /// The last sequence number of a window store that retains duplicates.
+    /// The last sequence number that the store assigned. Only window stores that retain duplicates use this number.
     var sequence: Int32 = 0
     /// For each changelog partition, the offset of the first record that the store does not contain.
     var offsets: [Int32: Int64] = [:]

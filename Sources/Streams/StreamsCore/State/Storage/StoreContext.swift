@@ -8,7 +8,7 @@ package struct RecordContext: Sendable {
     package var partition: Int32
     package var offset: Int64
     package var timestamp: Int64
-    // `@usableFromInline` justifies the public import that generic specialization needs (decision 0112).
+    // `@usableFromInline` keeps the import public, which the compiler needs to specialize generics (decision 0112).
     @usableFromInline package var headers: [RecordHeader]
 
     package init(

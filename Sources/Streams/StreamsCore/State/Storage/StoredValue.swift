@@ -2,8 +2,8 @@ internal import Serialization
 
 /// A serialized value with the timestamp and headers of its changelog record.
 ///
-/// A backend stores `value ‖ [headers ‖ length of value] ‖ timestamp ‖ flags`. The trailer comes last so that decoding
-/// only truncates the array.
+/// A backend stores `value ‖ [headers ‖ length of value] ‖ timestamp ‖ flags`. The value comes first, so that the
+/// decoder can obtain the value by truncating the array.
 struct StoredValue {
     var bytes: [UInt8]
     var timestamp: Int64
@@ -71,8 +71,8 @@ struct ScanPage {
     /// The last key that the page covers, or nil if the page reaches the end of the range.
     var lastKey: [UInt8]?
 
-    /// Merges newer writes into the page. A nil value is a deletion. `writes` are the first `limit` writes of the same
-    /// range.
+    /// Merges newer writes into the page. `writes` must be the first `limit` writes in the key range that the page was
+    /// read from. A write with a nil value is a deletion.
     mutating func overlay(
         _ writes: [(key: [UInt8], value: StoredValue?)], reversed: Bool, limit: Int
     ) {
@@ -80,7 +80,7 @@ struct ScanPage {
         func compareInScanOrder(_ a: [UInt8], _ b: [UInt8]) -> Int {
             reversed ? compareBytes(b, a) : compareBytes(a, b)
         }
-        // If `writes` was cut off by the limit, the page must end at the last write, or it could miss later writes.
+        // If `limit` truncated `writes`, the page must end at the last write. Otherwise the scan could miss writes.
         if writes.count == limit, lastKey.map({ compareInScanOrder(lastWrite.key, $0) < 0 }) ?? true
         {
             lastKey = lastWrite.key

@@ -1,7 +1,7 @@
 /// The stores of one task, which commit and abort together (Kafka's `ProcessorStateManager`).
 ///
 /// Writes stay in memory until `commit` passes them to the backend in one atomic batch, together with the changelog
-/// offsets. A backend therefore always holds the state at those offsets, and a crash never requires a full restore.
+/// offsets. The backend's contents therefore always match its offsets, and a crash never requires a full restore.
 package final class TaskState {
     /// The stores in topology order.
     package let stores: [ByteStore]
@@ -37,14 +37,14 @@ package final class TaskState {
         }
     }
 
-    /// Opens the stores. Persistent stores use `persistentBackend`, or memory if that is nil. `close` closes the
-    /// backend. If this initializer throws, the caller must close the backend.
+    /// Opens the stores. Persistent stores use `persistentBackend`, or an in-memory backend if it is nil. The `close`
+    /// method closes the backend. If this initializer throws, the caller must close the backend.
     package init(stores descriptors: [StoreDescriptor], persistentBackend: (any StateBackend)?)
         throws(StateStoreError)
     {
         let context = StoreContext()
         var groups = [try BackendGroup(InMemoryBackend())]
-        // The persistent backend commits first, because only its writes can fail.
+        // The persistent backend commits first, because the in-memory backend cannot fail to write.
         if let persistentBackend { groups.insert(try BackendGroup(persistentBackend), at: 0) }
         var stores: [ByteStore] = []
         for descriptor in descriptors {

@@ -52,7 +52,7 @@ public final class KeyValueStore<Key, Value> {
         return existing
     }
 
-    /// Iterates over the keys from `lower` through `upper`. A nil bound is unlimited.
+    /// Iterates over the keys from `lower` through `upper`. A nil bound leaves that end of the range open.
     /// - Throws: ``StateStoreError``, or the error of a serde.
     public func range(from lower: Key? = nil, through upper: Key? = nil, reversed: Bool = false)
         throws

@@ -2,8 +2,8 @@ public import Serialization
 
 /// A store that maps a key and a session to a value.
 ///
-/// A session expires when its end is at least the retention period before the latest end that was written. Range
-/// queries return the sessions of one key in the order of their ends. Times are in milliseconds since the Unix epoch.
+/// A session expires once a session that ends at least one retention period later has been written. Range queries
+/// return the sessions of one key in the order of their end times. Times are in milliseconds since the Unix epoch.
 public final class SessionStore<Key, Value> {
     private let access: StoreAccess
     private let codec: StoreCodec<Key, Value>

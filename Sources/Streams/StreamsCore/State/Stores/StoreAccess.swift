@@ -1,13 +1,13 @@
 internal import Serialization
 
-/// A reference to a store with an access mode, which determines the writes that it allows and sees.
+/// A reference to a store, with an access mode that controls whether the holder may write or read uncommitted data.
 package struct StoreAccess {
     package enum Mode: Sendable {
-        /// The mode of the processors that own the store.
+        /// Allows reads and writes. The processors that own the store use this mode.
         case readWrite
-        /// The mode of the processors that read a global store, and of queries that may see uncommitted writes.
+        /// Allows reads, including uncommitted writes. Readers of global stores and some queries use this mode.
         case readOnly
-        /// The mode of interactive queries that must not see writes that a transaction may still abort.
+        /// Allows reads of committed data only, so that interactive queries never see writes that may be aborted.
         case committed
     }
 
@@ -101,7 +101,7 @@ package struct StoreAccess {
     }
 }
 
-/// The serdes of a store, with the contexts that they receive.
+/// The key and value serdes of a store, together with the `SerializationContext` for each serde.
 final class StoreCodec<Key, Value> {
     private let keySerde: Serde<Key>
     private let valueSerde: Serde<Value>

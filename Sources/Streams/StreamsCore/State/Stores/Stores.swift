@@ -1,11 +1,11 @@
 internal import Model
 public import Serialization
 
-/// The factory of store definitions.
+/// A namespace for the functions that define state stores (Kafka's `Stores`).
 ///
 ///     let counts = Stores.keyValue("counts", key: .string, value: .int64).withCaching()
 ///
-/// As in Kafka, a store is persistent, has a changelog, and has no cache by default.
+/// As in Kafka, a store is by default persistent, has a changelog and has no record cache.
 public enum Stores {
     /// Defines a ``KeyValueStore``.
     public static func keyValue<Key, Value>(_ name: String, key: Serde<Key>, value: Serde<Value>)
@@ -17,7 +17,7 @@ public enum Stores {
     }
 
     /// Defines a ``WindowStore``. `retention` must be at least `windowSize`, and should include the grace period. A
-    /// store that retains duplicates keeps every value that is written to a window.
+    /// store that retains duplicates keeps every value that is written to a window, instead of only the latest value.
     public static func window<Key, Value>(
         _ name: String, key: Serde<Key>, value: Serde<Value>, windowSize: Duration,
         retention: Duration,
@@ -42,7 +42,7 @@ public enum Stores {
         }
     }
 
-    /// Defines a ``VersionedStore``. `historyRetention` limits the age of both reads and writes.
+    /// Defines a ``VersionedStore``. `historyRetention` limits how far in the past the store accepts reads and writes.
     public static func versioned<Key, Value>(
         _ name: String, key: Serde<Key>, value: Serde<Value>, historyRetention: Duration
     ) -> StoreDefinition<VersionedStore<Key, Value>> {
@@ -85,13 +85,13 @@ public struct StoreDefinition<Store>: AnyStoreDefinition {
         modifyingConfiguration { $0.isPersistent = !isInMemory }
     }
 
-    /// Combines repeated writes to a key until the next commit, or until the cache is full. Versioned stores and
-    /// stores that retain duplicates ignore this setting.
+    /// Enables the record cache, which combines repeated writes to a key until the next commit or until the cache is
+    /// full. Versioned stores and stores that retain duplicates ignore this setting.
     public func withCaching(_ isCached: Bool = true) -> Self {
         modifyingConfiguration { $0.isCached = isCached }
     }
 
-    /// Enables the changelog, and overrides settings of its topic.
+    /// Enables the store's changelog. `topicConfigs` overrides the default settings of the changelog topic.
     public func withLogging(topicConfigs: [String: String] = [:]) -> Self {
         modifyingConfiguration {
             $0.isLogged = true
@@ -114,7 +114,7 @@ public struct StoreDefinition<Store>: AnyStoreDefinition {
     }
 }
 
-/// A ``StoreDefinition`` of any type.
+/// The protocol that every ``StoreDefinition`` conforms to, so that one list can hold definitions of different types.
 public protocol AnyStoreDefinition: Sendable {
     /// The name of the store.
     var name: String { get }

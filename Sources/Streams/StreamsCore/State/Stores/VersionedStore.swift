@@ -15,7 +15,7 @@ extension VersionedRecord: Sendable where Value: Sendable {}
 public enum VersionedPutResult: Hashable, Sendable {
     /// The write is the latest version of its key.
     case latest
-    /// The write was out of order, and a newer version replaces it at `validTo`.
+    /// The write was out of order. The store already has a newer version of the key, with the timestamp `validTo`.
     case superseded(validTo: Int64)
     /// The write was older than the history retention period and was not stored.
     case expired

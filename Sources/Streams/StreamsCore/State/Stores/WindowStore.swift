@@ -2,9 +2,8 @@ public import Serialization
 
 /// A store that maps a key and a window start to a timestamped value.
 ///
-/// A window expires when its start is at least the retention period before the latest start that was written. Range
-/// queries have inclusive bounds and return the windows of one key in time order. Times are in milliseconds since the
-/// Unix epoch.
+/// A window expires once a window that starts at least one retention period later has been written. Range queries have
+/// inclusive bounds and return the windows of one key in time order. Times are in milliseconds since the Unix epoch.
 public final class WindowStore<Key, Value> {
     private let access: StoreAccess
     private let codec: StoreCodec<Key, Value>
