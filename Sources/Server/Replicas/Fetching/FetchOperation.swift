@@ -335,3 +335,13 @@ package final class FetchOperation: ParkedFetch, FetchWatchListener {
         }
     }
 }
+
+extension Node {
+    /// Groups the partitions of a fetch by shard. The compiler does not specialize the generic function for a caller in
+    /// another module, which would cost each fetch about 4,000 instructions.
+    package func byShard(
+        _ partitions: [ResolvedFetchPartition]
+    ) -> [(shard: Int, parts: [ResolvedFetchPartition])] {
+        byShard(partitions, \.key)
+    }
+}

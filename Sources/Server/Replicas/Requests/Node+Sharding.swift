@@ -16,12 +16,4 @@ extension Node {
         return lists.enumerated().filter { !$0.element.isEmpty }
             .map { (shard: $0.offset, parts: $0.element) }
     }
-
-    /// Groups the partitions of a fetch by shard. The compiler does not specialize the generic function for a caller in
-    /// another module, which would cost each fetch about 4,000 instructions.
-    package func byShard(
-        _ partitions: [ResolvedFetchPartition]
-    ) -> [(shard: Int, parts: [ResolvedFetchPartition])] {
-        byShard(partitions, \.key)
-    }
 }
