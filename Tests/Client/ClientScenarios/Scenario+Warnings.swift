@@ -26,7 +26,8 @@ extension Scenario {
             try await consumer.pause(topic.first)
             try await kafka.withAdmin { try await $0.deleteTopic(topic.name) }
             _ = try await self.topic(count: 80)
-            try await consumer.resume(topic.first)
+            // The deletion can cause a rebalance, which revokes the partition and thereby ends the pause.
+            try? await consumer.resume(topic.first)
             var values: [Int?] = []
             for try await record in consumer.records {
                 values.append(record.value)

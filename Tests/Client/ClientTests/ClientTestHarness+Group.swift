@@ -244,7 +244,7 @@ extension ClientTestHarness {
         var response = OffsetCommitResponse()
         response.topics = request.topics.map { topic in
             var result = OffsetCommitResponse.OffsetCommitResponseTopic()
-            result.name = topic.name
+            (result.name, result.topicID) = (topic.name, topic.topicID)
             result.partitions = topic.partitions.map { partition in
                 var entry = OffsetCommitResponse.OffsetCommitResponsePartition()
                 entry.partitionIndex = partition.partitionIndex
@@ -255,8 +255,9 @@ extension ClientTestHarness {
         }
         try reply(item, response)
         return request.topics.flatMap { topic in
-            topic.partitions.map {
-                "\(topic.name)-\($0.partitionIndex)=\($0.committedOffset)"
+            let name = cluster.topics.keys.first { cluster.id(of: $0) == topic.topicID }
+            return topic.partitions.map {
+                "\(name ?? topic.name)-\($0.partitionIndex)=\($0.committedOffset)"
                     + "@\(request.generationIDOrMemberEpoch)"
             }
         }

@@ -41,6 +41,7 @@ extension ConsumerStateMachine {
     /// Removes these partitions from the assignment.
     mutating func release(_ partitions: Set<TopicPartition>, metadata: inout MetadataCache) {
         let before = Set(cursors.map(\.partition.topic))
+        rememberTopicIDs(of: partitions)
         cursors.removeAll { partitions.contains($0.partition) }
         chunks.removeAll { partitions.contains($0.chunk.partition) }
         failures.removeAll { $0.partition.map { partitions.contains($0) } ?? false }
@@ -75,7 +76,13 @@ extension ConsumerStateMachine {
         else {
             return
         }
-        guard let offset else { return cursors[index].reset(to: configuration.offsetReset) }
+        guard let offset else {
+            // The deletion of a topic also deletes its committed offsets, so the topic may have been recreated.
+            if let id = revokedTopicIDs[partition.topic] {
+                (cursors[index].topicID, cursors[index].isTopicIDInherited) = (id, true)
+            }
+            return cursors[index].reset(to: configuration.offsetReset)
+        }
         cursors[index].seek(to: offset.offset)
         cursors[index].fetchEpoch = offset.leaderEpoch
         cursors[index].positionEpoch = offset.leaderEpoch

@@ -7,6 +7,37 @@ extension ConsumerStateMachine {
     private static let staleMetadataTime = Duration.seconds(5)
     /// The number of queued notices at which further notices of lost records or of departures are dropped.
     private static let noticesMax = 1_000
+    /// The maximum number of revoked topics whose IDs the consumer remembers.
+    private static let revokedTopicsMax = 10_000
+
+    /// The IDs of the topics to which the positions refer. Topics with an unknown ID are omitted.
+    var topicIDs: [Identifier: TopicID] {
+        var ids: [Identifier: TopicID] = [:]
+        for cursor in cursors where cursor.topicID != .zero {
+            ids[cursor.partition.topic] = cursor.topicID
+        }
+        return ids
+    }
+
+    /// Returns true if the partition is assigned and the latest metadata lacks its topic.
+    func isTopicMissing(of partition: TopicPartition) -> Bool {
+        index(of: partition).map { cursors[$0].missingSince != nil } ?? false
+    }
+
+    /// Remembers the topic IDs of partitions that are being revoked. The deletion of a topic causes a rebalance, so
+    /// the consumer may see the recreated topic for the first time in a later assignment.
+    mutating func rememberTopicIDs(of partitions: Set<TopicPartition>) {
+        if revokedTopicIDs.count >= Self.revokedTopicsMax { revokedTopicIDs.removeAll() }
+        for cursor in cursors where partitions.contains(cursor.partition) {
+            let id = cursor.position == .none ? cursor.formerTopic?.id : cursor.topicID
+            if let id, id != .zero { revokedTopicIDs[cursor.partition.topic] = id }
+        }
+    }
+
+    /// Compares the topic IDs that newly assigned partitions have inherited with the cached metadata.
+    mutating func checkReassignedTopics(_ metadata: MetadataCache, now: Instant) {
+        if cursors.contains(where: \.isTopicIDInherited) { checkTopics(metadata, now: now) }
+    }
 
     mutating func report(_ notice: ConsumerNotice) {
         if notices.count < Self.noticesMax { notices.append(notice) }
@@ -33,10 +64,11 @@ extension ConsumerStateMachine {
                 continue
             }
             (cursors[index].missingSince, cursors[index].isTopicDeleted) = (nil, false)
+            let isInherited = exchange(&cursors[index].isTopicIDInherited, with: false)
             guard id != .zero, id != cursors[index].topicID else { continue }
             let formerID = exchange(&cursors[index].topicID, with: id)
             let hasPosition = cursors[index].position != .none || cursors[index].lostOffset != nil
-            guard formerID != .zero, hasPosition else { continue }
+            guard formerID != .zero, hasPosition || isInherited else { continue }
             handleRecreatedTopic(index, formerID: formerID, now: now)
             hasRecreatedTopic = true
         }

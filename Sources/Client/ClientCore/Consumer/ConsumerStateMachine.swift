@@ -38,6 +38,8 @@ struct ConsumerStateMachine {
     var failures: [(partition: TopicPartition?, error: ClientError)] = []
     /// The notices that the application has not received.
     var notices: [ConsumerNotice] = []
+    /// The ID that each topic had when the group last revoked one of its partitions from this consumer.
+    var revokedTopicIDs: [Identifier: TopicID] = [:]
     var random: PRNG
     private var cursorCount = 0
     /// The topics whose partitions are all read without a group. Set by `subscribeWithoutGroup`.

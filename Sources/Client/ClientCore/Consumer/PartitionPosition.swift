@@ -63,6 +63,8 @@ struct PartitionPosition: Sendable {
     var topicID = TopicID.zero
     /// The ID of the deleted topic, and the time until which a broker with stale metadata may still report that ID.
     var formerTopic: (id: TopicID, until: Instant)?
+    /// True if `topicID` comes from an earlier assignment of the topic, and the metadata has not confirmed the ID yet.
+    var isTopicIDInherited = false
     /// The time since which the metadata has lacked the topic.
     var missingSince: Instant?
     /// True if the topic has been missing for long enough to count as deleted.

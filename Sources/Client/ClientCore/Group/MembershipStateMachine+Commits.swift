@@ -23,6 +23,8 @@ struct PendingOffsetCommit {
     var notBefore = Instant.zero
     var failures = 0
     var lastFailure: String?
+    /// The IDs of the topics to which the offsets refer. A topic has no entry if the consumer does not know its ID.
+    var topicIDs: [Identifier: TopicID] = [:]
 }
 
 /// A queued or in-flight fetch of committed offsets.
@@ -45,6 +47,8 @@ struct PendingOffsetFetch {
 extension MembershipStateMachine {
     /// The maximum number of pending commits. Further commits fail.
     static let commitsMax = 1_000
+    /// The first version of OffsetCommit that identifies topics by ID instead of by name.
+    private static let commitByTopicIDVersion: Int16 = 10
 
     /// Returns the offsets to commit for the owned partitions. Each offset is the consumer's position, capped at the
     /// partition's entry in `unread` (the first offset that the application has not seen).
@@ -122,9 +126,35 @@ extension MembershipStateMachine {
         }
     }
 
+    /// Records the topic IDs of new commits, and fails the commits that refer to a topic that has since been recreated.
+    /// An offset of the deleted topic would make the group skip the first records of the new topic.
+    private mutating func checkTopicIDsOfCommits(_ consumer: ConsumerStateMachine) {
+        guard !commits.isEmpty else { return }
+        let currentIDs = consumer.topicIDs
+        var outdated: [(id: UInt64, partition: TopicPartition)] = []
+        for index in commits.indices {
+            let partitions = commits[index].offsets.keys
+            let recreated = partitions.filter { partition in
+                guard let currentID = currentIDs[partition.topic] else { return false }
+                let id = commits[index].topicIDs[partition.topic] ?? currentID
+                commits[index].topicIDs[partition.topic] = id
+                return id != currentID
+            }
+            if let partition = recreated.min() { outdated.append((commits[index].id, partition)) }
+        }
+        for (id, partition) in outdated {
+            inFlight[.commit(id)] = nil
+            let message = "topic '\(partition.topic)' was deleted and created again"
+            finish(commit: id, .rejected(.unknownTopicId, message: message))
+        }
+    }
+
     /// Fails the offset commits that have timed out and sends the oldest remaining commit. Only one commit is in flight
     /// at a time, which preserves their order.
-    mutating func sendCommits(_ network: inout NetworkClient, now: Instant) {
+    mutating func sendCommits(
+        _ network: inout NetworkClient, _ consumer: ConsumerStateMachine, now: Instant
+    ) {
+        checkTopicIDsOfCommits(consumer)
         while let overdue = commits.first(where: { now >= $0.deadline }) {
             inFlight[.commit(overdue.id)] = nil
             finish(
@@ -136,6 +166,8 @@ extension MembershipStateMachine {
         guard let first = commits.first, now >= first.notBefore, canSend(.commit(first.id)) else {
             return
         }
+        // A coordinator that identifies topics by name would apply a retry to a recreated topic.
+        if first.failures > 0, first.offsets.keys.allSatisfy(consumer.isTopicMissing) { return }
         // Wait until the member has joined. The coordinator would treat an earlier commit as one from a non-member.
         let isMember = topics != nil || phase == .leaving
         if isMember, epoch < 0 || (epoch == 0 && !isClassic) {
@@ -150,9 +182,16 @@ extension MembershipStateMachine {
         request.memberID = isMember ? memberID : ""
         request.groupInstanceID = isMember ? configuration.instanceID : nil
         request.topics = OffsetCommitRequest.topics(of: first.offsets)
+        for index in request.topics.indices {
+            request.topics[index].topicID =
+                (first.topicIDs[request.topics[index].name] ?? .zero).uuid
+        }
+        let hasTopicIDs = request.topics.allSatisfy { first.topicIDs[$0.name] != nil }
         let lowest: Int16 = configuration.instanceID == nil ? 2 : 7
+        let highest = hasTopicIDs ? Self.commitByTopicIDVersion : Self.commitByTopicIDVersion - 1
         send(
-            OutgoingRequest(request, versions: lowest...9), .commit(first.id), &network, now: now)
+            OutgoingRequest(request, versions: lowest...highest), .commit(first.id), &network,
+            now: now)
     }
 
     mutating func handleOffsetCommitResponse(
@@ -163,9 +202,13 @@ extension MembershipStateMachine {
         let response = try OffsetCommitResponse(from: &reader, version: version)
         guard let index = commits.firstIndex(where: { $0.id == id }) else { return }
         var worst: ErrorCode = .none
+        let names = Dictionary(
+            commits[index].topicIDs.map { ($0.value, $0.key) },
+            uniquingKeysWith: { first, _ in first })
         for topic in response.topics {
+            let name = version >= Self.commitByTopicIDVersion ? names[TopicID(topic.topicID)] : nil
             for result in topic.partitions {
-                let partition = TopicPartition(topic.name, result.partitionIndex)
+                let partition = TopicPartition(name ?? topic.name, result.partitionIndex)
                 guard result.errorCode == .none else {
                     worst = result.errorCode
                     continue
@@ -184,6 +227,9 @@ extension MembershipStateMachine {
         _ consumer: inout ConsumerStateMachine,
         _ metadata: inout MetadataCache, now: Instant
     ) {
+        if code == .unknownTopicId || code == .unknownTopicOrPartition {
+            metadata.requestUpdateWithBackoff()
+        }
         if handleCoordinatorError(code, &network, now: now) || code.retryPolicy != .fail {
             return scheduleRetry(commit: id, now: now, because: code.name)
         }
@@ -336,7 +382,8 @@ extension MembershipStateMachine {
         }
         guard code != .none else {
             let found = group.map { CommittedOffset.byPartition($0) } ?? [:]
-            return finish(offsetFetch: id, .success(found), &consumer, &metadata)
+            finish(offsetFetch: id, .success(found), &consumer, &metadata)
+            return consumer.checkReassignedTopics(metadata, now: now)
         }
         if handleCoordinatorError(code, &network, now: now) || code.retryPolicy != .fail {
             return scheduleRetry(offsetFetch: id, now: now)

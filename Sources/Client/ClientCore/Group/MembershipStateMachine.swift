@@ -232,7 +232,7 @@ extension MembershipStateMachine {
             advanceHeartbeats(&network, &metadata, now: now)
         }
         leaveGroupIfReady(&network, now: now)
-        sendCommits(&network, now: now)
+        sendCommits(&network, consumer, now: now)
         fetchOffsets(&network, now: now)
         failures.removeAll { failure in
             consumer.reportError(failure)
