@@ -2,6 +2,7 @@
 
 import base64
 import datetime
+import functools
 import json
 import os
 import random
@@ -377,6 +378,12 @@ def has_valid_names(schema):
 
 
 class InAWorker(RegistryCase, SinkTestCase):
+    @classmethod
+    @functools.cache
+    def shared_postgres(cls):
+        """Returns the PostgreSQL server of this class, which starts when a test first needs it."""
+        return cls.start_database(PostgreSQL)
+
     def test_a_sink_decodes_a_record_with_a_schema_guid_header_once_the_registry_is_available(self):
         proxy, path = self.endpoint(lambda request: (503, {}, b"")), f"{self.directory}/files/out.txt"
         os.makedirs(os.path.dirname(path), exist_ok=True)
@@ -441,7 +448,7 @@ class InAWorker(RegistryCase, SinkTestCase):
             self.assertEqual((file.read(), self.reader.read("tolerant-dead")), ("Struct{n=1}\n", []))
 
     def test_confluents_python_deserializers_read_postgres_change_events_in_every_schema_format(self):
-        postgres = self.start_database(PostgreSQL)
+        postgres = self.shared_postgres()
         for kind, name in CLASSES.items():
             postgres.sql(f"CREATE DATABASE {kind}_db")
             postgres.sql(
@@ -463,7 +470,7 @@ class InAWorker(RegistryCase, SinkTestCase):
             self.assertEqual(self.registry.get_versions(f"{topic}-key"), [1])
 
     def test_cloudevents_carry_avro_data_that_python_and_a_sink_can_read(self):
-        postgres = self.start_database(PostgreSQL)
+        postgres = self.shared_postgres()
         os.makedirs(f"{self.directory}/files", exist_ok=True)
         for kind in "json", "avro":
             database, path = f"events_{kind}", f"{self.directory}/files/events-{kind}"
