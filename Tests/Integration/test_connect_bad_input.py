@@ -175,7 +175,7 @@ class BadInput(SinkTestCase):
         eventually(lambda: "urlParametersIgnored" in self.worker.log(), "the warning")
         self.assertNotIn("hunter2", body["message"] + self.worker.log())
 
-    def test_a_dry_run_does_not_return_a_config_provider_value_as_the_default_of_a_schema(self):
+    def test_a_dry_run_does_not_reveal_a_config_provider_secret_that_is_used_as_a_schema_default(self):
         with open(f"{self.directory}/token", "w") as file:
             file.write("hunter2")
         schema = {"type": "string", "default": f"${{directory:{self.directory}:token}}"}

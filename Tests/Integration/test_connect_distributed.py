@@ -263,7 +263,7 @@ class DistributedWorkerTests(unittest.TestCase):
         self.assertIn(f'rebalance_metrics_leader_name{{leader_name="{self.workers[0].url}/"}} 1', metrics)
         self.assertRegex(metrics, r"rebalance_metrics_time_since_last_rebalance_ms \d+")
 
-    def test_a_worker_without_automatic_topic_creation_starts_after_connect_internal_topics_has_run(self):
+    def test_a_worker_without_automatic_topic_creation_starts_after_a_command_creates_its_internal_topics(self):
         worker = distributed_worker(
             self.cluster,
             self.directory,

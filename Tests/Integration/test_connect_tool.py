@@ -132,7 +132,7 @@ class ConnectTool(WorkerTestCase):
         self.assertIn("reset successfully", self.connect("offsets", "reset", "lingering"))
         self.connect("delete", "lingering")
 
-    def test_connect_plugins_describes_the_plugins_that_the_worker_offers(self):
+    def test_the_connect_plugins_command_describes_the_plugins_that_the_worker_offers(self):
         self.assertRegex(self.connect("plugins"), r"predicate +org\S+TopicNameMatches")
         settings = {entry["name"]: entry for entry in self.document("plugins", "FileStreamSource")["settings"]}
         self.assertEqual((settings["topic"]["isRequired"], settings["tasks.max"]["defaultValue"]), (True, "1"))

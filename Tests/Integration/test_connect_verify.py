@@ -65,7 +65,7 @@ class CapturedTables(VerificationTestCase):
     def repaired_keys(self):
         return [event["after"]["id"] for event in self.events() if event["source"]["snapshot"] == "incremental"]
 
-    def test_a_table_and_its_copy_are_equal_while_their_rows_keep_changing(self):
+    def test_verify_reports_no_difference_between_a_table_and_its_copy_during_concurrent_writes(self):
         self.prepare_pipeline("busy", rows=300, incremental_snapshot_chunk_size=20)
         self.start_streaming()
         self.start_sink()
@@ -75,7 +75,7 @@ class CapturedTables(VerificationTestCase):
             writer.wait_for_rounds()
             self.assertGreater(self.assert_findings({}, name=name)["rows"], 200)
 
-    def test_verify_names_each_change_without_an_event_and_repairs_only_those_rows(self):
+    def test_verify_reports_and_repairs_only_the_rows_that_changed_without_a_change_event(self):
         self.prepare_repairable("gaps", rows=200)
         self.change_without_events("""UPDATE items SET version = 5 WHERE id IN (51, 200); INSERT INTO items VALUES (0);
             DELETE FROM items WHERE id = 7""")
@@ -89,7 +89,7 @@ class CapturedTables(VerificationTestCase):
         self.produce('{"id":7}', None)
         self.assert_findings({})
 
-    def test_a_repair_of_many_rows_reads_the_range_from_the_first_to_the_last_of_these_rows(self):
+    def test_verify_repairs_many_differing_rows_with_a_snapshot_of_their_whole_key_range(self):
         self.prepare_repairable("range", rows=400)
         self.change_without_events("UPDATE items SET version = 1 WHERE id BETWEEN 100 AND 320 AND id % 2 = 0")
         (table,) = self.verify("--repair")["tables"]
@@ -129,13 +129,13 @@ class CapturedTables(VerificationTestCase):
         self.target("UPDATE items SET body = 'short' WHERE id = 4")
         self.assert_findings({'id="4"': "different body"}, name="large-sink")
 
-    def test_verify_finds_the_keys_of_a_table_that_was_emptied_without_events(self):
+    def test_verify_reports_the_deleted_keys_of_a_table_that_was_emptied_without_change_events(self):
         self.prepare("emptied", rows=2)
         self.start_streaming()
         self.sql("TRUNCATE items")
         self.assert_findings({"id=1": "onlyInTopic", "id=2": "onlyInTopic"})
 
-    def test_the_outcome_is_incomplete_for_a_table_without_a_key_or_a_record_that_cannot_be_decoded(self):
+    def test_verify_reports_an_incomplete_result_for_a_table_without_a_key_or_an_undecodable_record(self):
         self.prepare("partial", ITEMS + "CREATE TABLE notes (line text); INSERT INTO notes VALUES ('a');", rows=1)
         self.start_streaming()
         result = self.verify()
@@ -147,13 +147,13 @@ class CapturedTables(VerificationTestCase):
         self.produce('{"id":1}', "not JSON")
         self.assert_fails("The record at offset 1 of partial.public.items-0 cannot be", "--table", "public.items")
 
-    def test_the_result_warns_if_a_converter_replaces_null_on_both_sides_of_the_comparison(self):
+    def test_verify_warns_if_a_converter_replaces_null_in_both_the_table_rows_and_the_topic_records(self):
         self.prepare("masked", "CREATE TABLE items (id int PRIMARY KEY, rank int DEFAULT 7);")
         self.start_streaming()
         self.sql("INSERT INTO items VALUES (1, NULL)")
         self.assertIn("replaced NULL in the field 'rank'", self.verify()["warnings"][0])
 
-    def test_the_result_warns_if_kafka_has_deleted_the_records_of_rows_that_are_only_in_the_table(self):
+    def test_verify_warns_that_rows_may_be_missing_from_the_topic_because_kafka_has_deleted_old_records(self):
         self.prepare("expired", rows=3)
         self.start_streaming()
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
@@ -162,7 +162,7 @@ class CapturedTables(VerificationTestCase):
         self.assert_findings({"id=1": "onlyInTable"})
         self.assertIn("Kafka has deleted the oldest records", self.verify()["warnings"][0])
 
-    def test_verify_fails_with_a_remedy_instead_of_reporting_the_lag_of_a_stopped_connector(self):
+    def test_verify_fails_for_a_stopped_connector_instead_of_reporting_its_lag_as_differences(self):
         self.prepare("lagging", rows=1)
         self.start_streaming()
         self.stop_connector()
@@ -234,7 +234,7 @@ class WrittenTables(VerificationTestCase):
         self.prepare_pipeline("lite", TYPED, rows=4)
         self.check_sink(sqlite.sql, {"connection.user": None, **sqlite.jdbc_settings()}, quote="")
 
-    def test_a_record_that_the_sink_has_skipped_is_a_difference_until_a_later_record_replaces_it(self):
+    def test_verify_reports_a_record_that_the_sink_has_skipped_until_a_later_record_replaces_it(self):
         self.prepare_pipeline("skipped", rows=2, target="CREATE TABLE items (id int PRIMARY KEY, version smallint)")
         self.start_streaming()
         self.start_sink(errors_tolerance="all", errors_log_enable="true")
@@ -254,7 +254,7 @@ class WorkerCluster(VerificationTestCase):
         port = cls.cluster.port_base + 60 + number
         return distributed_worker(cls.cluster, cls.directory, port, "verify", exactly_once_source_support="enabled")
 
-    def test_each_worker_finds_the_differences_of_an_exactly_once_avro_pipeline_with_several_partitions(self):
+    def test_verify_finds_differences_in_a_partitioned_exactly_once_avro_pipeline_through_any_worker(self):
         start_registry(type(self), self.cluster)
         follower = self.make_worker(1)
         self.addCleanup(follower.kill)

@@ -22,7 +22,7 @@ class DatagenSource(SinkTestCase):
         self.worker.wait(name, lambda: self.worker.offset(name).get("current.iteration") == count, "the last record")
         return self.reader.read(name)
 
-    def test_a_restarted_task_continues_the_records_of_its_seed_and_stays_running_after_the_last_record(self):
+    def test_a_restarted_datagen_task_continues_its_seeded_sequence_and_stays_running_after_the_last_record(self):
         settings = {"quickstart": "ORDERS", "random_seed": 5}
         whole = self.generate("whole", 6, max_interval=0, **settings)
         self.generate("resumed", 3, max_interval=5, **settings)
@@ -55,7 +55,7 @@ class DatagenSource(SinkTestCase):
         )
         self.assert_rejected(self.config("t", schema_filename=forbidden), "file.connector.directories")
 
-    def test_validation_rejects_a_missing_schema_a_second_schema_and_an_unknown_key_field(self):
+    def test_datagen_validation_requires_exactly_one_schema_and_an_existing_key_field(self):
         self.assert_rejected(self.config("t"), "Set exactly one of")
         self.assert_rejected(self.config("t", quickstart="users", schema_string="{}"), "Set exactly one of")
         self.assert_rejected(

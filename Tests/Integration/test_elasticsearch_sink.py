@@ -44,7 +44,7 @@ class ElasticsearchSink(SinkTestCase):
         headers = {name: value for name, value in request.headers.items() if name.startswith("Content-")}
         return exchange(self.server.port, request.command, request.path, request.body, headers)
 
-    def test_each_document_has_its_latest_record_after_lost_responses_and_rejected_items(self):
+    def test_each_elasticsearch_document_matches_its_latest_record_despite_lost_responses_and_rejected_writes(self):
         faults = []
 
         def respond(request):
@@ -92,7 +92,7 @@ class ElasticsearchSink(SinkTestCase):
         self.assertEqual(self.server.documents("outage"), {"outage+0+0": {"n": 1}})
         self.assertEqual({request.headers["Authorization"] for request in proxy.requests}, {"Basic dTpw"})
 
-    def test_a_version_that_no_record_of_the_partition_has_written_fails_the_task(self):
+    def test_the_sink_task_fails_on_a_conflict_with_a_document_version_from_another_writer(self):
         # The version 1 is the offset of another key's record, and the version 99 is beyond the end of the partition.
         for version in 1, 99:
             with self.subTest(version):
@@ -118,7 +118,7 @@ class ElasticsearchSink(SinkTestCase):
             lambda: "skipped records since the task's start is 2" in self.worker.warnings("malformed"), "a warning"
         )
 
-    def test_a_new_index_gets_the_mapping_of_the_first_records_schema(self):
+    def test_a_new_elasticsearch_index_gets_its_mapping_from_the_schema_of_the_first_record(self):
         fields = [
             {"field": "count", "type": "int16"},
             {"field": "at", "type": "int64", "name": "org.apache.kafka.connect.data.Timestamp"},
@@ -134,7 +134,7 @@ class ElasticsearchSink(SinkTestCase):
         self.assertEqual(types, {"count": "short", "at": "date", "tags": "text", "labels": "object"})
         self.assertEqual(self.server.documents("mapped"), {"a": payload})
 
-    def test_a_data_stream_receives_the_first_record_of_a_key_and_the_status_reports_the_second(self):
+    def test_a_data_stream_keeps_the_first_record_of_a_key_and_the_sink_warns_about_the_discarded_duplicate(self):
         self.server.request("PUT", "/_index_template/logs", {"index_patterns": ["logs-app-*"], "data_stream": {}})
         self.produce("events", [{"n": 1}, {"n": 2}], key="a", timestamps=[1_700_000_000_000] * 2)
         self.sink("events", data_stream_type="logs", data_stream_dataset="app")
@@ -161,7 +161,7 @@ class ElasticsearchSink(SinkTestCase):
         eventually(lambda: self.worker.offset("tls").get("kafka_offset") == 1, "the commit")
         self.assertEqual(self.server.documents("tls"), {"a": {"n": 1}})
 
-    def test_a_mapped_resource_receives_records_only_after_the_user_has_created_it(self):
+    def test_the_sink_writes_to_a_configured_index_alias_only_after_the_user_has_created_the_alias(self):
         self.produce("aliased", [{"n": 1}], key="a")
         self.sink(
             "aliased", external_resource_usage="ALIAS_INDEX", topic_to_external_resource_mapping="aliased:current"

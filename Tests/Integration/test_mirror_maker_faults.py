@@ -30,7 +30,7 @@ class RecreatedTopics(base.TwoClusters):
         mirror.wait("the last copy", lambda: numbers[-1] in self.b.numbers("A.orders"))
         self.assertEqual(self.b.numbers("A.orders"), list(numbers))
 
-    def test_a_recreated_source_topic_is_mirrored_from_its_start_whatever_its_length(self):
+    def test_a_recreated_source_topic_is_mirrored_from_offset_zero_regardless_of_its_end_offset(self):
         self.source.create_topic("orders")
         self.a.produce("orders", range(5))
         mirror = self.start_mirror({"refresh.topics.enabled": "false"}, ONE_WAY)

@@ -133,9 +133,10 @@ struct BulkOperationBuilder {
         // the server's own version of an updated document can exceed the offset.
         let isVersioned = hasKeyAsID && !isUpsert && !writesDataStreams
         return BulkOperation(
-            action: action, target: try target(forTopic: record.topic),
+            action: action, target: try indexOrDataStreamName(forTopic: record.topic),
             id: generatesIDs ? nil : hasKeyAsID ? try Self.documentID(record.key.value) : position,
-            hasKeyAsID: hasKeyAsID, version: isVersioned ? try version(of: sinkRecord) : nil,
+            hasKeyAsID: hasKeyAsID,
+            version: isVersioned ? try documentVersion(of: sinkRecord) : nil,
             document: action == .delete ? nil : try document(for: record))
     }
 
@@ -155,7 +156,7 @@ struct BulkOperationBuilder {
             compactsMaps: compactsMaps, replacesNull: replacesNull)
     }
 
-    private func target(forTopic topic: String) throws(RecordRejection) -> String {
+    private func indexOrDataStreamName(forTopic topic: String) throws(RecordRejection) -> String {
         var name = topic.lowercased()
         if let resourcesByTopic {
             guard let resource = resourcesByTopic[topic] else {
@@ -198,7 +199,8 @@ struct BulkOperationBuilder {
         return id
     }
 
-    private func version(of sinkRecord: SinkRecord) throws(RecordRejection) -> BulkOperation.Version
+    private func documentVersion(of sinkRecord: SinkRecord) throws(RecordRejection)
+        -> BulkOperation.Version
     {
         guard !versionHeader.isEmpty else { return .offset(sinkRecord.offset) }
         let value = sinkRecord.record.headers.last { $0.key == versionHeader }?.value.value

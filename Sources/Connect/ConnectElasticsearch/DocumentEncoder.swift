@@ -19,14 +19,14 @@ struct DocumentEncoder {
         case .int16(let number): return .integer(number)
         case .int32(let number), .date(let number), .time(let number): return .integer(number)
         case .int64(let number), .timestamp(let number): return .integer(number)
-        case .float32(let number): return Self.number(number.javaText)
-        case .float64(let number): return Self.number(number.javaText)
+        case .float32(let number): return Self.numberOrString(number.javaText)
+        case .float64(let number): return Self.numberOrString(number.javaText)
         case .string(let text): return .string(text)
         case .bytes(let bytes): return .string(SharedBytes(bytes).base64)
         case .decimal(let number):
             return ignoresSchema
                 ? .string(SharedBytes(number.unscaledBytes).base64)
-                : Self.number(number.description)
+                : Self.numberOrString(number.description)
         case .array(let elements):
             return .array(elements.map { json(for: $0, schema: schema?.valueSchema) })
         case .map(let entries): return json(forMap: entries, schema: schema)
@@ -42,11 +42,11 @@ struct DocumentEncoder {
     }
 
     /// Returns a number, or a string for NaN and the infinities, which JSON lacks.
-    private static func number(_ text: String) -> JSONValue {
+    private static func numberOrString(_ text: String) -> JSONValue {
         JSONNumber(text: text).map(JSONValue.number) ?? .string(text)
     }
 
-    private func isObject(map schema: Schema) -> Bool {
+    private func encodesAsObject(map schema: Schema) -> Bool {
         schema.keySchema?.kind == .string && (compactsMaps || ignoresSchema)
     }
 
@@ -89,7 +89,7 @@ struct DocumentEncoder {
             return ["type": "text", "fields": JSONValue(fields: ["keyword": keyword])]
         case .array: return schema.valueSchema.map(mapping) ?? .null
         case .map:
-            guard !isObject(map: schema) else { return ["type": "object"] }
+            guard !encodesAsObject(map: schema) else { return ["type": "object"] }
             let properties = JSONValue(fields: [
                 "key": schema.keySchema.map(mapping), "value": schema.valueSchema.map(mapping),
             ])

@@ -111,9 +111,10 @@ struct ElasticsearchClient {
     }
 
     /// Creates an index or a data stream. The call also succeeds if another task has just created the target.
-    mutating func create(_ target: String, isDataStream: Bool) throws(ConnectError) {
+    mutating func createIndexOrDataStream(_ target: String, isDataStream: Bool) throws(ConnectError)
+    {
         let path = (isDataStream ? "_data_stream/" : "") + PercentEncoding.encode(target)
-        guard case .failure(let error) = try put(isDataStream ? nil : .object([]), path: path),
+        guard case .failure(let error) = try sendPut(isDataStream ? nil : .object([]), path: path),
             error.type != "resource_already_exists_exception"
         else { return }
         var failure = error.connectError(action: "create \(target)")
@@ -125,7 +126,7 @@ struct ElasticsearchClient {
 
     mutating func setMapping(_ mapping: JSONValue, of target: String) throws(ConnectError) {
         guard
-            case .failure(let error) = try put(
+            case .failure(let error) = try sendPut(
                 mapping, path: "\(PercentEncoding.encode(target))/_mapping")
         else {
             return
@@ -137,7 +138,7 @@ struct ElasticsearchClient {
         throw failure
     }
 
-    private mutating func put(_ body: JSONValue?, path: String) throws(ConnectError) -> Result<
+    private mutating func sendPut(_ body: JSONValue?, path: String) throws(ConnectError) -> Result<
         JSONValue, ServerError
     > {
         var request = template

@@ -130,8 +130,9 @@ enum ElasticsearchSettings {
         bulkBytes, retriesMax, backoff, ignoresKey, topicsIgnoringKey, generatesIDs, ignoresSchema,
         topicsIgnoringSchema, compactsMaps, replacesNull, writeMethod, versionHeader, nullBehavior,
         malformedBehavior, dropsInvalidRecords, streamType, streamDataset, streamNamespace,
-        timestampFields, resourceUsage, resourcesByTopic, ConfigKey.only("proxy.host", ""),
-        ConfigKey.only("kerberos.user.principal", ""), ConfigKey.only("kerberos.keytab.path", ""),
+        timestampFields, resourceUsage, resourcesByTopic, ConfigKey.defaultOnly("proxy.host", ""),
+        ConfigKey.defaultOnly("kerberos.user.principal", ""),
+        ConfigKey.defaultOnly("kerberos.keytab.path", ""),
     ]
 
     private static let synchronousReason =

@@ -51,7 +51,7 @@ final class ElasticsearchSinkTask: SinkTask {
     }
 
     func put(_ records: [SinkRecord]) throws(ConnectError) {
-        let (pending, deadline) = (retrier.pending(of: records), retrier.deadline())
+        let (pending, deadline) = (retrier.unprocessedRecords(of: records), retrier.putDeadline())
         var doneCount = 0
         do throws(ConnectError) {
             while doneCount < pending.count {
@@ -74,9 +74,9 @@ final class ElasticsearchSinkTask: SinkTask {
                 }
             }
         } catch {
-            throw retrier.fail(with: error, after: pending.prefix(doneCount))
+            throw retrier.recordFailure(with: error, after: pending.prefix(doneCount))
         }
-        retrier.finish(records)
+        retrier.recordSuccess(records)
     }
 
     /// Commits no offset beyond a version conflict that is not yet known to be harmless.
@@ -84,17 +84,18 @@ final class ElasticsearchSinkTask: SinkTask {
     {
         var safe = current
         for (partition, offset) in current.sorted(by: { $0.key < $1.key }) {
-            if let lost = conflicts.firstUnexplained(before: offset, in: partition) {
+            if let lost = conflicts.firstUnexplainedConflict(before: offset, in: partition) {
                 throw Self.error(for: lost, in: partition)
             }
-            safe[partition] = min(offset, conflicts.firstOpenOffset(in: partition) ?? offset)
+            safe[partition] = min(
+                offset, conflicts.firstOpenConflictOffset(in: partition) ?? offset)
         }
         return safe
     }
 
     func close(_ partitions: [SinkPartition]) {
-        retrier.forget(partitions)
-        conflicts.forget(partitions)
+        retrier.discardProgress(partitions)
+        conflicts.discardConflicts(partitions)
         for partition in partitions { endOffsets[partition] = nil }
     }
 
@@ -132,7 +133,7 @@ final class ElasticsearchSinkTask: SinkTask {
                     .failed, "The resource \(target) does not exist.",
                     remedy: "Create the resource, or correct topic.to.external.resource.mapping.")
             }
-            try client.create(target, isDataStream: builder.writesDataStreams)
+            try client.createIndexOrDataStream(target, isDataStream: builder.writesDataStreams)
             // An index template may have given the new target a mapping.
             state = try client.state(of: target)
         }

@@ -50,7 +50,8 @@ struct VersionConflictTracker {
     /// Returns the first conflict whose explaining write is overdue, or nil if there is no such conflict.
     ///
     /// - Parameter position: The offset after the last record that the task has processed.
-    func firstUnexplained(before position: Int64, in partition: SinkPartition) -> Conflict? {
+    func firstUnexplainedConflict(before position: Int64, in partition: SinkPartition) -> Conflict?
+    {
         let overdue = expected[partition]?.filter { $0.key.offset < position }
         return overdue?.min { $0.value < $1.value }.map {
             Conflict(offset: $0.value, storedVersion: $0.key.offset)
@@ -58,11 +59,11 @@ struct VersionConflictTracker {
     }
 
     /// Returns the offset of the first record whose conflict is open, or nil if the partition has no open conflict.
-    func firstOpenOffset(in partition: SinkPartition) -> Int64? {
+    func firstOpenConflictOffset(in partition: SinkPartition) -> Int64? {
         expected[partition]?.values.min()
     }
 
-    mutating func forget(_ partitions: [SinkPartition]) {
+    mutating func discardConflicts(_ partitions: [SinkPartition]) {
         for partition in partitions { count -= expected.removeValue(forKey: partition)?.count ?? 0 }
     }
 }

@@ -98,9 +98,9 @@ enum HTTPSinkSettings {
         isJSONArray, prefix,
         suffix, separator, retriesMax, backoff, retriedStatuses, nullBehavior, errorBehavior,
         connectTimeout,
-        requestTimeout, ConfigKey.only("regex.patterns", ""),
-        ConfigKey.only("batch.key.pattern", ""),
-        ConfigKey.only("http.proxy.host", ""),
+        requestTimeout, ConfigKey.defaultOnly("regex.patterns", ""),
+        ConfigKey.defaultOnly("batch.key.pattern", ""),
+        ConfigKey.defaultOnly("http.proxy.host", ""),
     ]
 
     static let usage = SettingUsage(

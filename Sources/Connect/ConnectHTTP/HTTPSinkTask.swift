@@ -59,24 +59,24 @@ final class HTTPSinkTask: SinkTask {
     }
 
     func put(_ records: [SinkRecord]) throws(ConnectError) {
-        let (pending, deadline) = (retrier.pending(of: records), retrier.deadline())
+        let (pending, deadline) = (retrier.unprocessedRecords(of: records), retrier.putDeadline())
         var sentCount = 0
         for batch in groupIntoBatches(of: pending) {
             guard sentCount == 0 || context.uptime < deadline else {
-                throw retrier.fail(
+                throw retrier.recordFailure(
                     with: PutRetrier.deadlineReached, after: pending.prefix(sentCount))
             }
             do { try deliverBatch(batch) } catch {
-                throw retrier.fail(
+                throw retrier.recordFailure(
                     with: error, after: pending.prefix(sentCount), minimumDelay: requestedDelay)
             }
             sentCount += batch.records.count
             retrier.resetFailures()
         }
-        retrier.finish(records)
+        retrier.recordSuccess(records)
     }
 
-    func close(_ partitions: [SinkPartition]) { retrier.forget(partitions) }
+    func close(_ partitions: [SinkPartition]) { retrier.discardProgress(partitions) }
 
     func stop() {}
 

@@ -5,7 +5,7 @@ internal import Model
 ///
 /// The worker does not poll the consumer during `put`. With a slow destination server, every attempt could exceed
 /// `max.poll.interval.ms`, and the consumer would lose its partitions before any commit. To prevent this, a `put` that
-/// reaches its `deadline` throws `deadlineReached`, and continues after the worker has polled.
+/// reaches its `putDeadline` throws `deadlineReached`, and continues after the worker has polled.
 package struct PutRetrier {
     /// The error that ends a `put` at its deadline. This error does not count as a failure.
     package static let deadlineReached = ConnectError(
@@ -38,13 +38,13 @@ package struct PutRetrier {
     }
 
     /// Returns the uptime after which a `put` that starts now must not send another request.
-    package func deadline() -> Duration { context.uptime + putTimeMax }
+    package func putDeadline() -> Duration { context.uptime + putTimeMax }
 
     /// True if the retry limit has not been reached, so that the next retriable error will be retried.
     package var canRetry: Bool { failures < retriesMax }
 
     /// Returns the records that no earlier attempt has processed.
-    package func pending(of records: [SinkRecord]) -> [SinkRecord] {
+    package func unprocessedRecords(of records: [SinkRecord]) -> [SinkRecord] {
         processed.isEmpty ? records : records.filter { $0.offset >= processed[$0.origin] ?? .min }
     }
 
@@ -52,12 +52,12 @@ package struct PutRetrier {
     package mutating func resetFailures() { failures = 0 }
 
     /// Records that a `put` of `records` has succeeded.
-    package mutating func finish(_ records: [SinkRecord]) {
+    package mutating func recordSuccess(_ records: [SinkRecord]) {
         if !records.isEmpty { processed = [:] }
     }
 
     /// Discards the progress of revoked partitions, whose records will arrive again from their committed offsets.
-    package mutating func forget(_ partitions: [SinkPartition]) {
+    package mutating func discardProgress(_ partitions: [SinkPartition]) {
         for partition in partitions { processed[partition] = nil }
     }
 
@@ -66,7 +66,7 @@ package struct PutRetrier {
     /// - Parameters:
     ///   - done: the records that this attempt has processed.
     ///   - minimumDelay: the wait that the server has requested.
-    package mutating func fail(
+    package mutating func recordFailure(
         with error: ConnectError, after done: ArraySlice<SinkRecord>, minimumDelay: Duration = .zero
     ) -> ConnectError {
         guard error.isRetriable else { return error }

@@ -65,14 +65,14 @@ private struct SinkScript: Sendable, CustomTestStringConvertible {
                 if case .commitRequest = poll { isCommitRequested = true }
             case .convert(let records):
                 let record = ConnectRecord(topic: "t", value: .null)
-                machine.converted(
+                machine.recordsConverted(
                     areRecordsSkipped
                         ? []
                         : records.map {
                             SinkRecord(record, origin: Self.partition, offset: $0.offset.rawValue)
                         })
             case .preCommit(let offsets):
-                machine.preCommitted(offsets.mapValues { safeOffset ?? $0 })
+                machine.preCommitReturned(offsets.mapValues { safeOffset ?? $0 })
             case .sleep: current.isStopRequested = true
             default: break
             }
@@ -84,9 +84,9 @@ private struct SinkScript: Sendable, CustomTestStringConvertible {
     private static func deliver(_ poll: Poll, to machine: inout SinkTaskStateMachine) {
         let consumed = TopicPartition(partition)
         switch poll {
-        case .assigned: machine.rebalanced(.assigned([consumed]))
-        case .revoked: machine.rebalanced(.revoked([consumed]))
-        case .lost: machine.rebalanced(.lost([consumed]))
+        case .assigned: machine.rebalanceOccurred(.assigned([consumed]))
+        case .revoked: machine.rebalanceOccurred(.revoked([consumed]))
+        case .lost: machine.rebalanceOccurred(.lost([consumed]))
         case .commitRequest: break
         case .records(let offsets):
             let records = offsets.map {
@@ -95,7 +95,7 @@ private struct SinkScript: Sendable, CustomTestStringConvertible {
                     timestampType: .createTime,
                     leaderEpoch: .none, key: nil, value: nil, headers: [])
             }
-            machine.fetched(records, of: partition, from: offsets.lowerBound)
+            machine.recordsFetched(records, of: partition, from: offsets.lowerBound)
         }
     }
 
@@ -215,9 +215,11 @@ private let commitScripts = [
 @Suite("Decisions of a sink task")
 struct SinkTaskStateMachineTests {
     @Test(arguments: recordScripts + commitScripts)
-    fileprivate func `a sink task performs exactly the expected steps for each scripted scenario`(
-        script: SinkScript
-    ) {
+    fileprivate func
+        `a sink task commits only the offsets of processed records during errors and rebalances`(
+            script: SinkScript
+        )
+    {
         #expect(script.transcript() == script.expected)
     }
 

@@ -39,7 +39,7 @@ private struct SourceScript: Sendable, CustomTestStringConvertible {
             if case .finish = step { break }
             if step == .poll {
                 for (index, commits) in exchange(&requests, with: []) {
-                    machine.requestBoundary(afterRecordAt: index, commits: commits)
+                    machine.requestTransactionBoundary(afterRecordAt: index, commits: commits)
                 }
             }
             if let kind = errors[name]?.first {
@@ -57,10 +57,10 @@ private struct SourceScript: Sendable, CustomTestStringConvertible {
                         sourcePartition: Self.partition, sourceOffset: ["row": .int64($0)],
                         record: nil)
                 }
-                machine.polled(
+                machine.recordsPolled(
                     exchange(&hasPolled, with: true) ? [] : records, now: .zero + .seconds(1))
             case .convert(let records):
-                machine.converted(
+                machine.recordsConverted(
                     count: min(recordsPerConversion, records.count), hasOutput: !areRecordsFiltered)
             case .submit(let offsets): acknowledged = offsets
             case .collectCommittableOffsets:
@@ -209,9 +209,11 @@ private let exactlyOnceScripts = [
 @Suite("Decisions of a source task")
 struct SourceTaskStateMachineTests {
     @Test(arguments: atLeastOnceScripts + exactlyOnceScripts)
-    fileprivate func `a source task performs exactly the expected steps for each scripted scenario`(
-        script: SourceScript
-    ) {
+    fileprivate func
+        `a source task stores an offset only after its records are written, filtered or aborted`(
+            script: SourceScript
+        )
+    {
         #expect(script.transcript() == script.expected)
     }
 

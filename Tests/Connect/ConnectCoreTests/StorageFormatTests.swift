@@ -55,18 +55,19 @@ struct StorageFormatTests {
         #expect(config.jobs == [Job("a")])
         config.append([.commit("a", taskCount: 2)])
         #expect(config.jobs == [Job("a")] && config.connectors["a"]?.appliedSettings == nil)
-        config.append(ConfigRecord.tasks(of: "a", [[:], [:]]))
+        config.append(ConfigRecord.recordsReplacingTasks(of: "a", [[:], [:]]))
         #expect(config.jobs.count == 3 && config.jobsChangedAt == config.offset)
     }
 
     @Test func `the tasks of a deleted connector are fenced when its name is used again`() {
         var config = ClusterConfigState()
         config.append(
-            [.connector("a", [:])] + ConfigRecord.tasks(of: "a", [[:], [:]]) + [
+            [.connector("a", [:])] + ConfigRecord.recordsReplacingTasks(of: "a", [[:], [:]]) + [
                 .fencing("a", taskCount: 2)
             ])
         config.append(
-            [.connector("a", nil), .connector("a", [:])] + ConfigRecord.tasks(of: "a", [[:]]))
+            [.connector("a", nil), .connector("a", [:])]
+                + ConfigRecord.recordsReplacingTasks(of: "a", [[:]]))
         #expect(config.connectors["a"]?.isFenced == false)
         #expect(config.tasksToFence(of: "a") == [Job("a", task: 0), Job("a", task: 1)])
     }

@@ -83,7 +83,8 @@ struct WorkerDecisionTests {
         while case .start(let run, _, _)? = supervisor.reconcile(
             [Job("c")], config, mayStart: true, now: now
         ).first {
-            supervisor.ended(run, ConnectorOrTaskFailure(trace: "t", isRestartable: true), now: now)
+            supervisor.runEnded(
+                run, ConnectorOrTaskFailure(trace: "t", isRestartable: true), now: now)
             let effects = supervisor.reconcile([Job("c")], config, mayStart: true, now: now)
             #expect(effects == (delays.isEmpty ? [.report(Job("c"), .failed, trace: "t")] : []))
             guard supervisor.nextDeadline(now: now) != .distantFuture else { break }

@@ -25,8 +25,7 @@ struct RecordGeneratorTests {
         return try (0..<count).map { _ in try generator.next().key.value }
     }
 
-    @Test func `every quickstart generates valid records with a key and without a warning`() throws
-    {
+    @Test func `every Datagen quickstart generates valid keyed records without a warning`() throws {
         for quickstart in Quickstart.all {
             var generator = try RecordGenerator(
                 schemaText: quickstart.schemaText, keyField: quickstart.keyField,
@@ -42,7 +41,7 @@ struct RecordGeneratorTests {
         }
     }
 
-    @Test func `a generator that resumes at a stored position continues with the same records`()
+    @Test func `a record generator that resumes at a stored position produces the same sequence`()
         throws
     {
         for quickstart in Quickstart.all {
@@ -55,7 +54,7 @@ struct RecordGeneratorTests {
         }
     }
 
-    @Test func `an iteration advances by its step and wraps around at its restart value`() throws {
+    @Test func `an iteration annotation makes a field count by its step and wrap around`() throws {
         let cases: [(type: String, annotations: String, expected: [Value])] = [
             ("int", #""iteration":{"start":1,"restart":4}"#, [1, 2, 3, 1].map(Value.int32)),
             (
@@ -82,7 +81,7 @@ struct RecordGeneratorTests {
         }
     }
 
-    @Test func `an annotated type generates all the values that it allows and no other value`()
+    @Test func `the data generator produces exactly the values that a schema annotation allows`()
         throws
     {
         let decimal =
@@ -126,7 +125,7 @@ struct RecordGeneratorTests {
         }
     }
 
-    @Test func `an invalid or unbounded schema is rejected with its cause`() {
+    @Test func `the error for an invalid or unbounded Datagen schema names the cause`() {
         let huge =
             #"{"type":"array","arg.properties":{"length":5000},"#
             + #""items":\#(annotated("string", #""length":5000"#))}"#
@@ -161,7 +160,7 @@ struct RecordGeneratorTests {
         }
     }
 
-    @Test func `an annotation without effect causes a warning that names its field`() throws {
+    @Test func `an unused Datagen annotation causes a warning that names its field`() throws {
         let warnings = try makeGenerator(type: annotated("int", #""regex":"a""#)).warnings
         #expect(
             warnings.map { $0.hasPrefix("The annotation regex of r.f has no effect.") } == [true])

@@ -31,7 +31,9 @@ struct BulkOperationTests {
         try BulkOperationBuilder(config(settings)).operation(for: record)
     }
 
-    @Test func `the settings determine the action, the ID and the version of a record`() throws {
+    @Test func `the sink settings determine the bulk action, document ID and version for a record`()
+        throws
+    {
         let stream = ["data.stream.type": "LOGS", "data.stream.dataset": "app"]
         let deleting = ["behavior.on.null.values": "delete"]
         let cases: [(settings: [String: String], value: SchemaAndValue, lines: String?)] = [
@@ -117,7 +119,9 @@ struct BulkOperationTests {
         }
     }
 
-    @Test func `the form of decimals, maps and nulls in a document follows the settings`() throws {
+    @Test func `decimals, maps and nulls are encoded in a document as the sink settings specify`()
+        throws
+    {
         let schema = Schema.struct([
             "d": .decimal(scale: 2), "s": .map(keys: .string, values: .int32),
             "i": .map(keys: .int32, values: .int32),
@@ -187,16 +191,17 @@ struct BulkOperationTests {
         ] {
             var tracker = VersionConflictTracker()
             _ = tracker.addConflict(conflict, of: same, in: Self.partition)
-            #expect(tracker.firstUnexplained(before: 10, in: Self.partition) == nil)
+            #expect(tracker.firstUnexplainedConflict(before: 10, in: Self.partition) == nil)
             tracker.addWrite(write, at: offset, in: Self.partition)
             #expect(
-                tracker.firstUnexplained(before: 11, in: Self.partition)
+                tracker.firstUnexplainedConflict(before: 11, in: Self.partition)
                     == (isExplained ? nil : conflict))
-            #expect(tracker.firstOpenOffset(in: Self.partition) == (isExplained ? nil : 3))
+            #expect(tracker.firstOpenConflictOffset(in: Self.partition) == (isExplained ? nil : 3))
         }
     }
 
-    @Test func `a full conflict tracker accepts conflicts again after a partition is revoked`()
+    @Test
+    func `a full version conflict tracker accepts conflicts again after a partition is revoked`()
         throws
     {
         let write = try #require(try operation([:], record()))
@@ -206,12 +211,13 @@ struct BulkOperationTests {
                 .init(offset: 0, storedVersion: Int64(version)), of: write, in: Self.partition)
         }
         let acceptedCount = (0...VersionConflictTracker.conflictsMax).count(where: add)
-        tracker.forget([Self.partition])
+        tracker.discardConflicts([Self.partition])
         let isAcceptedAgain = add(1)
         #expect(acceptedCount == VersionConflictTracker.conflictsMax && isAcceptedAgain)
     }
 
-    @Test func `settings that contradict each other are validation errors`() throws {
+    @Test func `validation rejects Elasticsearch sink settings that contradict each other`() throws
+    {
         let cases: [(settings: [String: String], names: [String])] = [
             ([:], []), (["connection.username": "u"], ["connection.username"]),
             (

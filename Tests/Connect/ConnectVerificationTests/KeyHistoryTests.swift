@@ -27,7 +27,7 @@ struct KeyHistoryTests {
             )
         }
         var (history, truncations) = (
-            KeyHistory(row: digests(row[...]), direction: direction), Truncations()
+            KeyHistory(row: digests(row[...]), direction: direction), TruncateEvents()
         )
         for (word, origin) in events where word == "T" { truncations.add(origin) }
         for (word, origin) in events where word != "T" {
@@ -57,7 +57,8 @@ struct KeyHistoryTests {
         }
     }
 
-    @Test func `a missing field is compared as NULL for a source and as unchanged for a sink`() {
+    @Test
+    func `verification treats a missing field as NULL for a source and as unchanged for a sink`() {
         let differs = KeyHistory.Verdict.different(columns: [1])
         let cases:
             [(row: String, records: String, source: KeyHistory.Verdict, sink: KeyHistory.Verdict)] =
@@ -76,13 +77,14 @@ struct KeyHistoryTests {
         }
     }
 
-    @Test func `the record with the later timestamp wins if a key has records in two partitions`() {
+    @Test
+    func `verification uses the latest record by timestamp if a key occurs in two partitions`() {
         var history = KeyHistory(row: digests("b"), direction: .tableToTopic)
         for (partition, timestamp, row) in [(1, 20, "b"), (0, 10, "a")] {
             let origin = TopicRecordOrigin(
                 partition: partition, offset: 0, timestamp: Int64(timestamp), isInWindow: false)
-            history.apply(digests(row[...]), from: origin, truncations: Truncations())
+            history.apply(digests(row[...]), from: origin, truncations: TruncateEvents())
         }
-        #expect(history.verdict(truncations: Truncations()) == .equal)
+        #expect(history.verdict(truncations: TruncateEvents()) == .equal)
     }
 }

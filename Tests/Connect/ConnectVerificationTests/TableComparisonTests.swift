@@ -15,7 +15,7 @@ struct TableComparisonTests {
         limits: ComparisonLimits, makeFile: @escaping TemporaryFileFactory
     ) throws -> (result: TableResult, partCount: Int) {
         let comparison = TableComparison(.tableToTopic, limits: limits, makeFile: makeFile)
-        let group = try comparison.register(table: "items", topic: "shop.items").group
+        let group = try comparison.addToGroup(table: "items", topic: "shop.items").group
         for id: Int64 in 0..<3_000 where id % 10 != 2 {
             try comparison.add(
                 row(id, 2), from: TableRowOrigin(number: id, locator: "(\(id))"), to: group)
@@ -57,7 +57,7 @@ struct TableComparisonTests {
         }
     }
 
-    @Test func `a comparison fails with a remedy if its temporary file cannot be created`() {
+    @Test func `a table comparison reports an error if its temporary file cannot be created`() {
         var limits = ComparisonLimits()
         limits.bufferBytes = 64
         let error = #expect(throws: ConnectError.self) {
@@ -73,14 +73,14 @@ struct TableComparisonTests {
             try MemoryFileSystem().open("/rows", .create)
         }
         let groups = try ["equal", "duplicate", "skipped"].map {
-            try comparison.register(table: $0, topic: "t").group
+            try comparison.addToGroup(table: $0, topic: "t").group
         }
         for group in groups + [groups[1]] {
             try comparison.add(row(1, 1), from: TableRowOrigin(number: 1), to: group)
             let origin = TopicRecordOrigin(partition: 0, offset: 0, timestamp: 0, isInWindow: false)
             try comparison.add(.write(row(1, 1)), from: origin, to: group)
         }
-        comparison.skip(1, in: groups[2], because: "The record is corrupt.")
+        comparison.countAsSkipped(1, in: groups[2], because: "The record is corrupt.")
         let results = try comparison.compare { _, _ in }
         #expect(results.map(\.outcome) == [.equal, .different, .incomplete])
         let selections = [[], [results[0]], [results[0], results[2]], results]

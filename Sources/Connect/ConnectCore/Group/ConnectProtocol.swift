@@ -56,8 +56,8 @@ public struct WorkerAssignment: Hashable, Sendable {
         var writer = ByteWriter()
         writer.int16(groupProtocol.version)
         writer.int16(hasConfigMismatch ? 1 : 0)
-        writer.shortString(leader)
-        writer.shortString(leaderURL)
+        writer.writeShortString(leader)
+        writer.writeShortString(leaderURL)
         writer.int64(configOffset)
         writer.writeJobs(added)
         guard groupProtocol != .eager else { return writer.finish() }
@@ -70,8 +70,8 @@ public struct WorkerAssignment: Hashable, Sendable {
         var reader = ByteReader(bytes)
         let version = try reader.int16()
         hasConfigMismatch = try reader.int16() != 0
-        leader = try reader.shortString()
-        leaderURL = try reader.shortString()
+        leader = try reader.readShortString()
+        leaderURL = try reader.readShortString()
         configOffset = try reader.int64()
         added = try reader.readJobs()
         guard version != GroupProtocol.eager.version else { return }
@@ -95,7 +95,7 @@ public struct WorkerMetadata: Hashable, Sendable {
     public func bytes(for groupProtocol: GroupProtocol) -> SharedBytes {
         var writer = ByteWriter()
         writer.int16(groupProtocol.version)
-        writer.shortString(url)
+        writer.writeShortString(url)
         writer.int64(configOffset)
         guard groupProtocol != .eager else { return writer.finish() }
         var current = WorkerAssignment(leader: "", leaderURL: "", configOffset: configOffset)
@@ -109,7 +109,7 @@ public struct WorkerMetadata: Hashable, Sendable {
     public init(_ bytes: SharedBytes) throws(DecodeError) {
         var reader = ByteReader(bytes)
         let version = try reader.int16()
-        url = try reader.shortString()
+        url = try reader.readShortString()
         configOffset = try reader.int64()
         let size = version == GroupProtocol.eager.version ? 0 : try reader.int32()
         jobs = size <= 0 ? [] : try WorkerAssignment(try reader.bytes(Int(size))).added
@@ -117,7 +117,7 @@ public struct WorkerMetadata: Hashable, Sendable {
 }
 
 extension ByteWriter {
-    fileprivate mutating func shortString(_ text: String) {
+    fileprivate mutating func writeShortString(_ text: String) {
         let bytes = Array(text.utf8.prefix(Int(Int16.max)))
         int16(Int16(bytes.count))
         self.bytes(bytes)
@@ -128,7 +128,7 @@ extension ByteWriter {
         let groups = Dictionary(grouping: jobs, by: \.connector).sorted { $0.key < $1.key }
         int32(Int32(groups.count))
         for (connector, jobs) in groups {
-            shortString(connector)
+            writeShortString(connector)
             int32(Int32(jobs.count))
             for job in jobs { int32(Int32(job.task ?? -1)) }
         }
@@ -136,14 +136,14 @@ extension ByteWriter {
 }
 
 extension ByteReader {
-    fileprivate mutating func shortString() throws(DecodeError) -> String {
+    fileprivate mutating func readShortString() throws(DecodeError) -> String {
         try string(max(0, Int(try int16())))
     }
 
     fileprivate mutating func readJobs() throws(DecodeError) -> [Job] {
         var jobs: [Job] = []
         for _ in 0..<max(0, try int32()) {
-            let connector = try shortString()
+            let connector = try readShortString()
             for _ in 0..<max(0, try int32()) {
                 let task = Int(try int32())
                 jobs.append(Job(connector, task: task < 0 ? nil : task))

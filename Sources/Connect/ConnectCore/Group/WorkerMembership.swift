@@ -32,7 +32,7 @@ public struct WorkerMembership: Sendable {
         /// Sends SyncGroup. Only the leader sends assignments, which are in the order of the members.
         case sync([MemberAssignment])
         case heartbeat
-        /// Reads the config topic to its end, and then calls `configRead`.
+        /// Reads the config topic to its end, and then calls `configReadEnded`.
         case readConfig
     }
 
@@ -109,7 +109,7 @@ public struct WorkerMembership: Sendable {
     }
 
     /// Handles a successful JoinGroup response. Only the leader receives `members`.
-    public mutating func joined(
+    public mutating func joinSucceeded(
         as id: Identifier, generation: Int32, using selected: GroupProtocol,
         members: [(id: Identifier, metadata: WorkerMetadata)], now: Instant
     ) {
@@ -123,11 +123,11 @@ public struct WorkerMembership: Sendable {
     }
 
     /// Handles the end of `readConfig`, whether or not it succeeded.
-    public mutating func configRead() {
+    public mutating func configReadEnded() {
         if case .readingConfig(let members) = state { state = .assigning(members) }
     }
 
-    public mutating func synced(_ received: WorkerAssignment, now: Instant) {
+    public mutating func syncSucceeded(_ received: WorkerAssignment, now: Instant) {
         renewSession(now)
         state = .stable
         nextHeartbeat = now + configuration.heartbeatInterval
@@ -159,7 +159,7 @@ public struct WorkerMembership: Sendable {
             if case .stable = state { isRejoinNeeded = true } else { state = .unjoined }
         case .unknownMemberId?, .illegalGeneration?:
             if code == .unknownMemberId { memberID = "" }
-            giveUpAllJobs()
+            revokeAllJobs()
         default:
             disconnect()
             notBefore = now + Self.retryBackoff
@@ -177,7 +177,7 @@ public struct WorkerMembership: Sendable {
     {
         if now >= sessionEndsAt {
             disconnect()
-            giveUpAllJobs()
+            revokeAllJobs()
         } else {
             if now >= rejoinAt { (isRejoinNeeded, rejoinAt) = (true, .distantFuture) }
             if let assignment, config.jobsChangedAt > assignment.configOffset {
@@ -264,7 +264,7 @@ public struct WorkerMembership: Sendable {
     }
 
     /// Gives up all connectors and tasks, because the group may have assigned them to other workers.
-    private mutating func giveUpAllJobs() {
+    private mutating func revokeAllJobs() {
         (jobs, assignment, state) = ([], nil, .unjoined)
         (sessionEndsAt, rejoinAt) = (.distantFuture, .distantFuture)
     }

@@ -56,7 +56,9 @@ public struct ConnectorAndTaskSupervisor: Sendable {
     public init(_ policy: RestartPolicy) { self.policy = policy }
 
     /// Returns true if every connector and task outside `assigned` has stopped.
-    public func hasOnly(_ assigned: Set<Job>) -> Bool { entries.keys.allSatisfy(assigned.contains) }
+    public func hasStoppedAllJobs(except assigned: Set<Job>) -> Bool {
+        entries.keys.allSatisfy(assigned.contains)
+    }
 
     /// Returns the time at which the driver must call `reconcile` again, unless an event occurs earlier.
     public func nextDeadline(now: Instant) -> Instant {
@@ -82,7 +84,7 @@ public struct ConnectorAndTaskSupervisor: Sendable {
     }
 
     /// Records that a connector or task has ended. If it neither failed nor was stopped, it restarts immediately.
-    public mutating func ended(_ run: RunID, _ failure: ConnectorOrTaskFailure?, now: Instant) {
+    public mutating func runEnded(_ run: RunID, _ failure: ConnectorOrTaskFailure?, now: Instant) {
         guard var entry = entries[run.job] else { return }
         switch entry.phase {
         case .stopping(run): entry.phase = .idle

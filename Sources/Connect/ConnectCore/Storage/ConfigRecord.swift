@@ -21,7 +21,9 @@ public enum ConfigRecord: Hashable, Sendable {
     public static let tasksMax = 10_000
 
     /// Returns the records that replace all tasks of a connector.
-    public static func tasks(of connector: String, _ tasks: [JobSettings]) -> [ConfigRecord] {
+    public static func recordsReplacingTasks(of connector: String, _ tasks: [JobSettings])
+        -> [ConfigRecord]
+    {
         tasks.enumerated().map { .task(Job(connector, task: $0), $1) }
             + [.commit(connector, taskCount: tasks.count)]
     }

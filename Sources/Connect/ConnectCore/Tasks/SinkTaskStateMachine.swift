@@ -14,8 +14,8 @@ public struct SinkTaskStateMachine: Sendable {
     public enum Step: Hashable, Sendable {
         /// Starts an iteration of the task's loop. The driver must call `iterationBegan`.
         case beginIteration
-        /// Polls the consumer, and passes the result to `fetched` or `rebalanced`. If `takesRecords` is false, the poll
-        /// only keeps the consumer in its group.
+        /// Polls the consumer, and passes the result to `recordsFetched` or `rebalanceOccurred`. If `takesRecords`
+        /// is false, the poll only keeps the consumer in its group.
         case poll(timeout: Duration, takesRecords: Bool)
         /// Calls the task's `open`.
         case open([SinkPartition])
@@ -25,10 +25,11 @@ public struct SinkTaskStateMachine: Sendable {
         case finishRebalance
         case seek(Offsets)
         case setPaused([SinkPartition], Bool)
-        /// Deserializes and transforms records, sends skipped records to the dead-letter topic, and calls `converted`.
+        /// Deserializes and transforms records, sends skipped records to the dead-letter topic, and calls
+        /// `recordsConverted`.
         case convert([ConsumerRecord])
         case put([SinkRecord])
-        /// Calls the task's `preCommit`, and passes the result to `preCommitted`.
+        /// Calls the task's `preCommit`, and passes the result to `preCommitReturned`.
         case preCommit(Offsets)
         /// Waits until all skipped records have been written to the dead-letter topic. A timeout is a retriable error.
         case flushDeadLetters
@@ -112,7 +113,7 @@ public struct SinkTaskStateMachine: Sendable {
     }
 
     /// Adds the records that the consumer has fetched from a partition, starting at the offset `first`.
-    public mutating func fetched(
+    public mutating func recordsFetched(
         _ records: [ConsumerRecord], of partition: SinkPartition, from first: Int64
     ) {
         if positions[partition] == nil {
@@ -125,7 +126,7 @@ public struct SinkTaskStateMachine: Sendable {
         }
     }
 
-    public mutating func rebalanced(_ event: RebalanceEvent) {
+    public mutating func rebalanceOccurred(_ event: RebalanceEvent) {
         switch event {
         case .assigned(let partitions):
             let added = partitions.map(SinkPartition.init)
@@ -133,14 +134,14 @@ public struct SinkTaskStateMachine: Sendable {
             agenda += [.step(.open(added)), .applyTaskRequests, .step(.finishRebalance)]
         case .revoked(let partitions):
             agenda +=
-                workToRelease(partitions.map(SinkPartition.init), commits: true) + [
+                stepsToReleasePartitions(partitions.map(SinkPartition.init), commits: true) + [
                     .step(.finishRebalance)
                 ]
         // Another task may already have committed newer offsets for lost partitions.
         case .lost(let partitions):
-            agenda += workToRelease(partitions.map(SinkPartition.init), commits: false)
+            agenda += stepsToReleasePartitions(partitions.map(SinkPartition.init), commits: false)
         case .commitFailed(let error):
-            doNext([.warn("offsetCommitFailed", ConnectError(.retriable, "\(error)"))])
+            prepend([.warn("offsetCommitFailed", ConnectError(.retriable, "\(error)"))])
         }
     }
 
@@ -150,11 +151,11 @@ public struct SinkTaskStateMachine: Sendable {
         for partition in partitions { positions[partition] = nil }
     }
 
-    public mutating func converted(_ records: [SinkRecord]) { convertedRecords = records }
+    public mutating func recordsConverted(_ records: [SinkRecord]) { convertedRecords = records }
 
     /// Handles the result of the task's `preCommit`. An offset beyond the records that the task has accepted is
     /// ignored.
-    public mutating func preCommitted(_ offsets: Offsets) {
+    public mutating func preCommitReturned(_ offsets: Offsets) {
         guard case .preCommit(let current) = currentStep else {
             preconditionFailure("The current step must be a call of preCommit.")
         }
@@ -180,17 +181,17 @@ public struct SinkTaskStateMachine: Sendable {
         case .put where error.isRetriable:
             retryAt = now + (requestedBackoff.take() ?? .taskRetryBackoff(failures: putFailures))
             putFailures += 1
-            doNext([.warn("putFailed", error)])
+            prepend([.warn("putFailed", error)])
         case .preCommit where error.isRetriable:
             // The task may have lost its buffered records, so the consumer rewinds to the last safe offsets.
             requestedSeeks.merge(positions.mapValues(\.safe)) { requested, _ in requested }
-            doNext([.warn("preCommitFailed", error)])
+            prepend([.warn("preCommitFailed", error)])
         case .flushDeadLetters where error.isRetriable:
             safeOffsets = [:]
-            doNext([.warn("offsetCommitFailed", error)])
+            prepend([.warn("offsetCommitFailed", error)])
         case _ where isShuttingDown:
             safeOffsets = [:]
-            if error.kind != .interrupted { doNext([.warn("finalCommitFailed", error)]) }
+            if error.kind != .interrupted { prepend([.warn("finalCommitFailed", error)]) }
         case _: shutDown(error)
         }
     }
@@ -216,20 +217,21 @@ public struct SinkTaskStateMachine: Sendable {
             case .applyTaskRequests: applyTaskRequests()
             case .pollOrPut(let isPaused):
                 if !signals.isStopRequested { pollOrPut(isPaused: isPaused, now: now) }
-            case .putBatch where !signals.hasSessionExpired: doNext([.put(convertedRecords)])
+            case .putBatch where !signals.hasSessionExpired: prepend([.put(convertedRecords)])
             case .putBatch:
                 guard !signals.isStopRequested else { continue }
                 agenda = [.step(.sleep(TaskStopSignals.sessionCheckInterval)), .putBatch] + agenda
             case .preCommit(let partitions):
                 var current: Offsets = [:]
                 for partition in partitions { current[partition] = positions[partition]?.consumed }
-                if !current.isEmpty, !signals.isAbandoned { doNext([.preCommit(current)]) }
+                if !current.isEmpty, !signals.isAbandoned { prepend([.preCommit(current)]) }
             case .commitSafeOffsets:
                 for (partition, offset) in safeOffsets { positions[partition]?.safe = offset }
                 guard !safeOffsets.isEmpty, !signals.isAbandoned else { continue }
                 // The next owner of a released partition must see the commit.
-                doNext([.commit(safeOffsets, waitsForResponse: pendingClose != nil)])
-            case .releaseAllPartitions: agenda = workToRelease(assignment, commits: true) + agenda
+                prepend([.commit(safeOffsets, waitsForResponse: pendingClose != nil)])
+            case .releaseAllPartitions:
+                agenda = stepsToReleasePartitions(assignment, commits: true) + agenda
             }
         }
     }
@@ -243,7 +245,7 @@ public struct SinkTaskStateMachine: Sendable {
         guard mayPut, wasPolled else {
             let wait =
                 isPaused || (mayPut && !hasRecords) ? Self.pollInterval : max(retryAt - now, .zero)
-            return doNext([
+            return prepend([
                 .poll(timeout: min(wait, Self.pollInterval), takesRecords: mayPut && !hasRecords)
             ])
         }
@@ -251,7 +253,7 @@ public struct SinkTaskStateMachine: Sendable {
         guard batch.isEmpty, hasRecords else { return }
         batch = Array(fetchedRecords.prefix(batchSize))
         fetchedRecords.removeFirst(batch.count)
-        doNext([.convert(batch)])
+        prepend([.convert(batch)])
     }
 
     private mutating func applyTaskRequests() {
@@ -268,9 +270,9 @@ public struct SinkTaskStateMachine: Sendable {
         }
         if !seeks.isEmpty {
             discardRecords(of: Set(seeks.keys))
-            doNext([.seek(seeks)])
+            prepend([.seek(seeks)])
         }
-        doNext(pauses.map { .setPaused($0.partitions, $0.isPaused) })
+        prepend(pauses.map { .setPaused($0.partitions, $0.isPaused) })
     }
 
     /// Drops the records of these partitions that the task has not accepted yet.
@@ -280,7 +282,9 @@ public struct SinkTaskStateMachine: Sendable {
         convertedRecords.removeAll { partitions.contains($0.origin) }
     }
 
-    private func workToRelease(_ partitions: [SinkPartition], commits: Bool) -> [AgendaItem] {
+    private func stepsToReleasePartitions(_ partitions: [SinkPartition], commits: Bool)
+        -> [AgendaItem]
+    {
         let released = Set(partitions).intersection(assignment).sorted()
         guard !released.isEmpty else { return [] }
         return (commits ? [.preCommit(released)] : []) + [.step(.close(released))]
@@ -297,7 +301,7 @@ public struct SinkTaskStateMachine: Sendable {
         agenda = (pendingClose.map { [$0] } ?? []) + [.releaseAllPartitions, .step(.finish(error))]
     }
 
-    private mutating func doNext(_ steps: [Step]) { agenda = steps.map(AgendaItem.step) + agenda }
+    private mutating func prepend(_ steps: [Step]) { agenda = steps.map(AgendaItem.step) + agenda }
 }
 
 extension SinkPartition {

@@ -25,13 +25,15 @@ public struct SourceTaskStateMachine: Sendable {
         case startTask
         /// Starts an iteration of the task's loop. The driver must call `iterationBegan`.
         case beginIteration
-        /// Polls the task and calls `polled`. The poll is skipped if the producer's buffer stays full for a second.
+        /// Polls the task and calls `recordsPolled`. The poll is skipped if the producer's buffer stays full for a
+        /// second.
         case poll
         /// Calls the task's `keepAlive`, and waits for at most this long for the task to be resumed or stopped.
         case waitWhilePaused(Duration)
         /// Waits for the given duration, or until a stop is requested.
         case sleep(Duration)
-        /// Transforms and serializes at least one of these records, starting with the first, and calls `converted`.
+        /// Transforms and serializes at least one of these records, starting with the first, and calls
+        /// `recordsConverted`.
         case convert(ArraySlice<SourceRecord>)
         /// Passes the converted records to the producer. The offsets become committable when Kafka has the records.
         case submit(Offsets)
@@ -115,11 +117,11 @@ public struct SourceTaskStateMachine: Sendable {
     }
 
     /// Ends the transaction after the record at `index` of the current poll, or after the whole poll if `index` is nil.
-    public mutating func requestBoundary(afterRecordAt index: Int?, commits: Bool) {
+    public mutating func requestTransactionBoundary(afterRecordAt index: Int?, commits: Bool) {
         requestedBoundaries.append((index, commits))
     }
 
-    public mutating func polled(_ records: [SourceRecord], now: Instant) {
+    public mutating func recordsPolled(_ records: [SourceRecord], now: Instant) {
         failures = 0
         let boundaries = exchange(&requestedBoundaries, with: []).map { index, commits in
             (end: min(max(index ?? .max, -1), records.count - 1) + 1, commits: commits)
@@ -141,7 +143,7 @@ public struct SourceTaskStateMachine: Sendable {
     /// Handles the conversion of the first `count` records of a `convert` step.
     ///
     /// - Parameter hasOutput: False if all these records were filtered out or skipped.
-    public mutating func converted(count: Int, hasOutput: Bool) {
+    public mutating func recordsConverted(count: Int, hasOutput: Bool) {
         guard case .convert(let records) = currentStep else {
             preconditionFailure("The current step must be a conversion.")
         }
@@ -152,9 +154,9 @@ public struct SourceTaskStateMachine: Sendable {
         if count < records.count {
             agenda = [.step(.waitForCapacity), .send(records.dropFirst(count))] + agenda
         }
-        guard boundary != nil else { return doNext([.submit(offsets)]) }
+        guard boundary != nil else { return prepend([.submit(offsets)]) }
         unstoredOffsets.merge(offsets) { $1 }
-        doNext((hasOutput && !isTransactionOpen ? [.beginTransaction] : []) + [.submit([:])])
+        prepend((hasOutput && !isTransactionOpen ? [.beginTransaction] : []) + [.submit([:])])
     }
 
     public mutating func offsetsBecameCommittable(_ offsets: Offsets) {
@@ -169,7 +171,7 @@ public struct SourceTaskStateMachine: Sendable {
         if [.commitTransaction, .abortTransaction].contains(currentStep) {
             isTransactionOpen = false
         }
-        if case .storeOffsets(let offsets) = currentStep { doNext([.confirmOffsets(offsets)]) }
+        if case .storeOffsets(let offsets) = currentStep { prepend([.confirmOffsets(offsets)]) }
     }
 
     private mutating func stepFailed(_ error: ConnectError) {
@@ -181,16 +183,16 @@ public struct SourceTaskStateMachine: Sendable {
         where error.kind == .failed && failures + 1 < Self.fencingAttemptsMax:
             failures += 1
             let delay = Duration.milliseconds(100).doubled(failures, upTo: .seconds(2))
-            doNext([.sleep(delay), .fenceEarlierTasks])
+            prepend([.sleep(delay), .fenceEarlierTasks])
         case .poll where error.isRetriable:
-            doNext([.warn("pollFailed", error), .sleep(.taskRetryBackoff(failures: failures))])
+            prepend([.warn("pollFailed", error), .sleep(.taskRetryBackoff(failures: failures))])
             failures += 1
         // The offsets stay in `unstoredOffsets`, so the next commit includes them.
-        case .storeOffsets where error.isRetriable: doNext([.warn("offsetCommitFailed", error)])
-        case .confirmOffsets where error.isRetriable: doNext([.warn("taskCommitFailed", error)])
+        case .storeOffsets where error.isRetriable: prepend([.warn("offsetCommitFailed", error)])
+        case .confirmOffsets where error.isRetriable: prepend([.warn("taskCommitFailed", error)])
         case .confirmOffsets where isInterruption: break
-        case .flushOnShutdown: doNext([.warn("flushFailed", error)])
-        case .abortOnShutdown: doNext([.warn("transactionAbortFailed", error)])
+        case .flushOnShutdown: prepend([.warn("flushFailed", error)])
+        case .abortOnShutdown: prepend([.warn("transactionAbortFailed", error)])
         case _ where isShuttingDown:
             // A failed final commit is only logged, because the next run of the task repeats the records.
             agenda = (isInterruption ? [] : [.step(.warn("finalCommitFailed", error))]) + [.finish]
@@ -214,11 +216,12 @@ public struct SourceTaskStateMachine: Sendable {
             case .commit: scheduleCommit(now: now)
             case .storeCommittableOffsets:
                 guard !unstoredOffsets.isEmpty, !signals.isAbandoned else { continue }
-                doNext([.storeOffsets(unstoredOffsets)])
+                prepend([.storeOffsets(unstoredOffsets)])
             case .abort:
                 guard isTransactionOpen else { continue }
-                doNext([.flush, .abortTransaction, .confirmRecords(wereAborted: true)])
-            case .finish: doNext((isTransactionOpen ? [.abortOnShutdown] : []) + [.finish(failure)])
+                prepend([.flush, .abortTransaction, .confirmRecords(wereAborted: true)])
+            case .finish:
+                prepend((isTransactionOpen ? [.abortOnShutdown] : []) + [.finish(failure)])
             }
         }
     }
@@ -228,7 +231,7 @@ public struct SourceTaskStateMachine: Sendable {
         _ records: ArraySlice<SourceRecord>, _ signals: TaskStopSignals
     ) {
         guard !records.isEmpty else { return }
-        guard signals.hasSessionExpired else { return doNext([.convert(records)]) }
+        guard signals.hasSessionExpired else { return prepend([.convert(records)]) }
         guard !signals.isStopRequested else { return shutDown(.interrupted) }
         agenda = [.step(.sleep(TaskStopSignals.sessionCheckInterval)), .send(records)] + agenda
     }
@@ -243,7 +246,7 @@ public struct SourceTaskStateMachine: Sendable {
             .submitOffsets(unstoredOffsets), .flush, .commitTransaction,
             .confirmRecords(wereAborted: false), .confirmOffsets(unstoredOffsets),
         ]
-        doNext(isTransactionOpen ? steps : [.beginTransaction] + steps)
+        prepend(isTransactionOpen ? steps : [.beginTransaction] + steps)
     }
 
     /// Replaces the agenda with the final commit.
@@ -260,5 +263,5 @@ public struct SourceTaskStateMachine: Sendable {
         agenda.append(.finish)
     }
 
-    private mutating func doNext(_ steps: [Step]) { agenda = steps.map(AgendaItem.step) + agenda }
+    private mutating func prepend(_ steps: [Step]) { agenda = steps.map(AgendaItem.step) + agenda }
 }

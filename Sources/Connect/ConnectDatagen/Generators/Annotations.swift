@@ -3,7 +3,7 @@ internal import TextFormats
 
 /// The members of one type's `arg.properties`. Reading an annotation removes it, so the remaining annotations are
 /// exactly the annotations that have no effect.
-struct Annotations {
+struct TypeAnnotations {
     static let propertyName = "arg.properties"
 
     private(set) var remaining: [String: JSONValue] = [:]
@@ -31,7 +31,7 @@ struct Annotations {
         in limits: ClosedRange<Number>, convert: (JSONNumber) -> Number?
     ) throws(InvalidValue) -> Range<Number>? {
         guard let json = take("range") else { return nil }
-        let bounds = try json.numbers(
+        let bounds = try json.parseNumberMembers(
             named: ["min", "max"], of: "range", in: limits, convert: convert)
         let (lowest, end) = (bounds["min"] ?? limits.lowerBound, bounds["max"] ?? limits.upperBound)
         guard lowest < end else {
@@ -44,9 +44,10 @@ struct Annotations {
     /// is exclusive.
     mutating func takeLengths() throws(InvalidValue) -> ClosedRange<Int>? {
         guard let json = take("length") else { return nil }
-        let bounds = try (json.number == nil ? json : JSONValue(fields: ["min": json])).numbers(
-            named: ["min", "max"], of: "length", in: 0...TextPattern.costMax,
-            convert: { $0.int64.map(Int.init) })
+        let bounds = try (json.number == nil ? json : JSONValue(fields: ["min": json]))
+            .parseNumberMembers(
+                named: ["min", "max"], of: "length", in: 0...TextPattern.costMax,
+                convert: { $0.int64.map(Int.init) })
         let shortest = bounds["min"] ?? 0
         let end = bounds["max"] ?? shortest + (json.number == nil ? Self.openLengthSpan : 1)
         guard shortest < end else {

@@ -9,7 +9,7 @@ extension GeneratorCompiler {
     private static let decimalScaleMax = 100
 
     /// Returns the generator for a type that contains no other types.
-    mutating func compileScalar(_ type: AvroType, _ annotations: inout Annotations)
+    mutating func compileScalar(_ type: AvroType, _ annotations: inout TypeAnnotations)
         throws(InvalidValue) -> ValueGenerator
     {
         if case .decimal(let precision, let scale) = type.logicalType {
@@ -46,7 +46,7 @@ extension GeneratorCompiler {
         }
     }
 
-    private mutating func compileBoolean(_ annotations: inout Annotations) throws(InvalidValue)
+    private mutating func compileBoolean(_ annotations: inout TypeAnnotations) throws(InvalidValue)
         -> ValueGenerator
     {
         if let json = annotations.take("iteration") {
@@ -55,9 +55,9 @@ extension GeneratorCompiler {
                     "The annotation iteration of a Boolean must have only the member start, which is true or false."
                 )
             }
-            let index = addIteration()
+            let index = allocateIterationCounter()
             return ValueGenerator {
-                .boolean($0.advance(iteration: index).isMultiple(of: 2) == start)
+                .boolean($0.nextPosition(ofIteration: index).isMultiple(of: 2) == start)
             }
         }
         guard let odds = annotations.take("odds").map({ $0.number?.double }) ?? 0.5,
@@ -67,7 +67,7 @@ extension GeneratorCompiler {
     }
 
     private mutating func compileInteger(
-        _ type: AvroType, _ annotations: inout Annotations,
+        _ type: AvroType, _ annotations: inout TypeAnnotations,
         makeValue: @escaping (Int64) -> AvroValue
     ) throws(InvalidValue) -> ValueGenerator {
         let bits =
@@ -80,8 +80,10 @@ extension GeneratorCompiler {
         let limits = (Int64.min >> (64 - bits))...(Int64.max >> (64 - bits))
         if let json = annotations.take("iteration") {
             let sequence = try NumberSequence(json, limits: limits, convert: \.int64)
-            let index = addIteration()
-            return ValueGenerator { makeValue(sequence.element(at: $0.advance(iteration: index))) }
+            let index = allocateIterationCounter()
+            return ValueGenerator {
+                makeValue(sequence.element(at: $0.nextPosition(ofIteration: index)))
+            }
         }
         let range =
             try annotations.takeRange(in: limits, convert: \.int64)
@@ -110,12 +112,15 @@ extension GeneratorCompiler {
     }
 
     private mutating func compileFraction(
-        _ annotations: inout Annotations, limit: Double, makeValue: @escaping (Double) -> AvroValue
+        _ annotations: inout TypeAnnotations, limit: Double,
+        makeValue: @escaping (Double) -> AvroValue
     ) throws(InvalidValue) -> ValueGenerator {
         if let json = annotations.take("iteration") {
             let sequence = try NumberSequence(json, limits: -limit...limit, convert: \.double)
-            let index = addIteration()
-            return ValueGenerator { makeValue(sequence.element(at: $0.advance(iteration: index))) }
+            let index = allocateIterationCounter()
+            return ValueGenerator {
+                makeValue(sequence.element(at: $0.nextPosition(ofIteration: index)))
+            }
         }
         let range = try annotations.takeRange(in: -limit...limit, convert: \.double) ?? 0..<1
         return ValueGenerator { state in
@@ -125,7 +130,9 @@ extension GeneratorCompiler {
         }
     }
 
-    private static func compileDecimal(_ annotations: inout Annotations, precision: Int, scale: Int)
+    private static func compileDecimal(
+        _ annotations: inout TypeAnnotations, precision: Int, scale: Int
+    )
         throws(InvalidValue) -> ValueGenerator
     {
         guard scale <= decimalScaleMax else {

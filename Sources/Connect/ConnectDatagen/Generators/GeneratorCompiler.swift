@@ -32,20 +32,20 @@ struct GeneratorCompiler {
     /// - Parameter path: The names of the fields that lead to the type, for messages.
     mutating func compile(_ id: AvroTypeID, path: String) throws(InvalidValue) -> ValueGenerator {
         if let known = compiledTypes[id] { return known }
-        var annotations = try Self.naming(path) { () throws(InvalidValue) in
-            try Annotations(schema[id].property(Annotations.propertyName))
+        var annotations = try Self.addingErrorPath(path) { () throws(InvalidValue) in
+            try TypeAnnotations(schema[id].property(TypeAnnotations.propertyName))
         }
         let generator: ValueGenerator
         if let options = annotations.take("options") {
-            generator = try Self.naming(path) { () throws(InvalidValue) in
-                try Self.choosing(from: options) { json throws(PayloadError) in
+            generator = try Self.addingErrorPath(path) { () throws(InvalidValue) in
+                try Self.compileOptions(from: options) { json throws(PayloadError) in
                     try optionDecoder.value(json, as: id)
                 }
             }
         } else if let container = try compileContainer(schema[id], &annotations, path: path) {
             generator = container
         } else {
-            generator = try Self.naming(path) { () throws(InvalidValue) in
+            generator = try Self.addingErrorPath(path) { () throws(InvalidValue) in
                 try compileScalar(schema[id], &annotations)
             }
         }
@@ -54,19 +54,21 @@ struct GeneratorCompiler {
                 "A value of \(path) can contain more than \(Self.sizeMax) elements or characters. "
                     + "Lower the annotation length.")
         }
-        warnOfRemaining(annotations, path: path)
+        warnOfUnusedAnnotations(annotations, path: path)
         compiledTypes[id] = generator
         return generator
     }
 
     /// Reserves a position in `ValueGenerator.State.positions`, and returns its index.
-    mutating func addIteration() -> Int {
+    mutating func allocateIterationCounter() -> Int {
         iterationCount += 1
         return iterationCount - 1
     }
 
     /// Runs `body`, and adds `path` to its error.
-    private static func naming<Result>(_ path: String, _ body: () throws(InvalidValue) -> Result)
+    private static func addingErrorPath<Result>(
+        _ path: String, _ body: () throws(InvalidValue) -> Result
+    )
         throws(InvalidValue) -> Result
     {
         do { return try body() } catch {
@@ -74,7 +76,7 @@ struct GeneratorCompiler {
         }
     }
 
-    private mutating func warnOfRemaining(_ annotations: Annotations, path: String) {
+    private mutating func warnOfUnusedAnnotations(_ annotations: TypeAnnotations, path: String) {
         for name in annotations.remaining.keys.sorted() {
             warn(
                 "The annotation \(name) of \(path) has no effect. It is unknown, does not apply to the type, "
@@ -87,7 +89,7 @@ struct GeneratorCompiler {
     }
 
     /// Returns a generator for the annotation `options`.
-    private static func choosing(
+    private static func compileOptions(
         from options: JSONValue, decode: (JSONValue) throws(PayloadError) -> AvroValue
     ) throws(InvalidValue) -> ValueGenerator {
         guard let elements = options.array, !elements.isEmpty else {
@@ -107,7 +109,7 @@ struct GeneratorCompiler {
 
     /// Returns nil if the type contains no other types.
     private mutating func compileContainer(
-        _ type: AvroType, _ annotations: inout Annotations, path: String
+        _ type: AvroType, _ annotations: inout TypeAnnotations, path: String
     ) throws(InvalidValue) -> ValueGenerator? {
         switch type.kind {
         case .record(let fields): return try compileRecord(fields, path: path)
@@ -122,7 +124,7 @@ struct GeneratorCompiler {
             }
         case .array(let id):
             let element = try compile(id, path: path)
-            let lengths = try Self.naming(path) { () throws(InvalidValue) in
+            let lengths = try Self.addingErrorPath(path) { () throws(InvalidValue) in
                 try annotations.takeLengths() ?? Self.defaultLengths
             }
             return ValueGenerator(size: 1 + lengths.upperBound * element.size) { state in
@@ -131,7 +133,7 @@ struct GeneratorCompiler {
             }
         case .map(let id):
             let value = try compile(id, path: path)
-            return try Self.naming(path) { () throws(InvalidValue) in
+            return try Self.addingErrorPath(path) { () throws(InvalidValue) in
                 try compileMap(of: value, &annotations, path: path)
             }
         case .null, .boolean, .int, .long, .float, .double, .bytes, .string, .enumeration, .fixed:
@@ -143,7 +145,7 @@ struct GeneratorCompiler {
         -> ValueGenerator
     {
         let generators = try fields.map { field throws(InvalidValue) in
-            if field.properties.contains(where: { $0.name == Annotations.propertyName }) {
+            if field.properties.contains(where: { $0.name == TypeAnnotations.propertyName }) {
                 warn(
                     "The arg.properties of the field \(path).\(field.name) have no effect. "
                         + "Move them into the field's type.")
@@ -156,20 +158,20 @@ struct GeneratorCompiler {
     }
 
     private mutating func compileMap(
-        of value: ValueGenerator, _ annotations: inout Annotations, path: String
+        of value: ValueGenerator, _ annotations: inout TypeAnnotations, path: String
     ) throws(InvalidValue) -> ValueGenerator {
         let lengths = try annotations.takeLengths() ?? Self.defaultLengths
-        var keyAnnotations = try Annotations(annotations.take("keys"))
+        var keyAnnotations = try TypeAnnotations(annotations.take("keys"))
         let key: ValueGenerator
         if let options = keyAnnotations.take("options") {
-            key = try Self.choosing(from: options) { json throws(PayloadError) in
+            key = try Self.compileOptions(from: options) { json throws(PayloadError) in
                 guard let text = json.string else { throw PayloadError("A key must be a string.") }
                 return .string(text)
             }
         } else {
             key = try compileString(&keyAnnotations, isUUID: false)
         }
-        warnOfRemaining(keyAnnotations, path: "the keys of \(path)")
+        warnOfUnusedAnnotations(keyAnnotations, path: "the keys of \(path)")
         return ValueGenerator(size: 1 + lengths.upperBound * (key.size + value.size)) { state in
             var entries: [AvroValue.Entry] = []
             for _ in 0..<Int.random(in: lengths, using: &state.random) {
@@ -182,7 +184,7 @@ struct GeneratorCompiler {
 
     // MARK: Strings
 
-    mutating func compileString(_ annotations: inout Annotations, isUUID: Bool)
+    mutating func compileString(_ annotations: inout TypeAnnotations, isUUID: Bool)
         throws(InvalidValue) -> ValueGenerator
     {
         let prefix = try annotations.takeString("prefix") ?? ""
@@ -190,10 +192,11 @@ struct GeneratorCompiler {
         let affixSize = prefix.utf8.count + suffix.utf8.count
         if let json = annotations.take("iteration") {
             let sequence = try NumberSequence(json, limits: Int64.min ... .max, convert: \.int64)
-            let index = addIteration()
+            let index = allocateIterationCounter()
             return ValueGenerator(size: affixSize + 20) { state in
                 .string(
-                    "\(prefix)\(sequence.element(at: state.advance(iteration: index)))\(suffix)")
+                    "\(prefix)\(sequence.element(at: state.nextPosition(ofIteration: index)))\(suffix)"
+                )
             }
         }
         let regex = try annotations.takeString("regex") ?? (isUUID ? Self.uuidPattern : nil)

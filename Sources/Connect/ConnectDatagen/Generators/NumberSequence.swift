@@ -16,7 +16,7 @@ struct NumberSequence<Number: SignedNumeric & Comparable> {
     init(_ json: JSONValue, limits: ClosedRange<Number>, convert: (JSONNumber) -> Number?)
         throws(InvalidValue)
     {
-        let members = try json.numbers(
+        let members = try json.parseNumberMembers(
             named: ["start", "restart", "step", "initial"], of: "iteration", in: limits,
             convert: convert)
         guard let start = members["start"] else {
@@ -54,7 +54,7 @@ extension NumberSequence<Double> {
 
 extension JSONValue {
     /// Returns the members of an annotation that is an object of numbers, such as `range`.
-    func numbers<Number: Comparable>(
+    func parseNumberMembers<Number: Comparable>(
         named names: [String], of annotation: String, in limits: ClosedRange<Number>,
         convert: (JSONNumber) -> Number?
     ) throws(InvalidValue) -> [String: Number] {

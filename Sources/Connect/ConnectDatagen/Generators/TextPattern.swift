@@ -41,26 +41,26 @@ struct TextPattern {
     /// Returns a matching string. The string's length is in `wanted` where the pattern allows such a length.
     func generate(lengths wanted: ClosedRange<Int>, using random: inout PRNG) -> String {
         var text = String.UnicodeScalarView()
-        _ = append(to: &text, lengths: wanted, using: &random)
+        _ = appendMatch(to: &text, lengths: wanted, using: &random)
         return String(text)
     }
 
     /// Appends a matching string, and returns its length.
-    private func append(
+    private func appendMatch(
         to text: inout String.UnicodeScalarView, lengths requested: ClosedRange<Int>,
         using random: inout PRNG
     ) -> Int {
         let wanted = requested.clamped(to: lengths)
         switch kind {
         case .characters(let ranges):
-            text.append(Self.character(from: ranges, using: &random))
+            text.append(Self.randomCharacter(from: ranges, using: &random))
             return 1
         case .sequence(let parts):
-            return Self.append(parts, to: &text, lengths: wanted, using: &random)
+            return Self.appendMatch(parts, to: &text, lengths: wanted, using: &random)
         case .alternatives(let branches):
             let fitting = branches.filter { $0.lengths.overlaps(wanted) }
             let candidates = fitting.isEmpty ? branches : fitting
-            return candidates[random.nextInt(candidates.count)].append(
+            return candidates[random.nextInt(candidates.count)].appendMatch(
                 to: &text, lengths: wanted, using: &random)
         case .repetition(let part, let counts):
             let (shortest, longest) = (part.lengths.lowerBound, max(part.lengths.upperBound, 1))
@@ -68,13 +68,13 @@ struct TextPattern {
             let most = shortest == 0 ? counts.upperBound : wanted.upperBound / shortest
             let count = Int.random(
                 in: (min(fewest, most)...most).clamped(to: counts), using: &random)
-            return Self.append(
+            return Self.appendMatch(
                 repeatElement(part, count: count), to: &text, lengths: wanted, using: &random)
         }
     }
 
     /// Appends a string for each part. Each part leaves a length that the remaining parts can fill.
-    private static func append(
+    private static func appendMatch(
         _ parts: some Collection<TextPattern>, to text: inout String.UnicodeScalarView,
         lengths wanted: ClosedRange<Int>, using random: inout PRNG
     ) -> Int {
@@ -86,12 +86,14 @@ struct TextPattern {
             longestRest -= part.lengths.upperBound
             let lowest = wanted.lowerBound - length - longestRest
             let highest = wanted.upperBound - length - shortestRest
-            length += part.append(to: &text, lengths: lowest...highest, using: &random)
+            length += part.appendMatch(to: &text, lengths: lowest...highest, using: &random)
         }
         return length
     }
 
-    private static func character(from ranges: [ClosedRange<UInt32>], using random: inout PRNG)
+    private static func randomCharacter(
+        from ranges: [ClosedRange<UInt32>], using random: inout PRNG
+    )
         -> Unicode.Scalar
     {
         var position = random.nextInt(ranges.reduce(0) { $0 + $1.count })

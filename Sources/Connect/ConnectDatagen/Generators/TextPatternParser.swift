@@ -21,18 +21,18 @@ struct TextPatternParser {
         var parser = Self(
             input: Array(text.unicodeScalars)[...], extraRepetitions: extraRepetitions)
         let pattern = try parser.parseAlternatives(depth: 0)
-        guard parser.input.isEmpty else { throw invalid("has an unmatched ')'") }
+        guard parser.input.isEmpty else { throw regexError("has an unmatched ')'") }
         return pattern
     }
 
-    private static func invalid(_ predicate: String) -> InvalidValue {
+    private static func regexError(_ predicate: String) -> InvalidValue {
         InvalidValue("The regex \(predicate).")
     }
 
     private static func makePattern(_ kind: TextPattern.Kind) throws(InvalidValue) -> TextPattern {
         let pattern = TextPattern(kind)
         guard pattern.cost <= TextPattern.costMax else {
-            throw invalid("can match strings that are too long")
+            throw regexError("can match strings that are too long")
         }
         return pattern
     }
@@ -46,7 +46,7 @@ struct TextPatternParser {
 
     private mutating func parseAlternatives(depth: Int) throws(InvalidValue) -> TextPattern {
         guard depth <= Self.depthMax else {
-            throw Self.invalid("has more than \(Self.depthMax) nested groups")
+            throw Self.regexError("has more than \(Self.depthMax) nested groups")
         }
         var branches: [TextPattern] = []
         repeat {
@@ -65,14 +65,16 @@ struct TextPatternParser {
     {
         switch first {
         case "(":
-            if consume("?"), !consume(":") { throw Self.invalid("has an unsupported group '(?'") }
+            if consume("?"), !consume(":") {
+                throw Self.regexError("has an unsupported group '(?'")
+            }
             let group = try parseAlternatives(depth: depth + 1)
-            guard consume(")") else { throw Self.invalid("has an unmatched '('") }
+            guard consume(")") else { throw Self.regexError("has an unmatched '('") }
             return group
-        case "[": return TextPattern(.characters(try parseClass()))
+        case "[": return TextPattern(.characters(try parseCharacterClass()))
         case ".": return TextPattern(.characters([Self.printableASCII]))
         case "\\": return TextPattern(.characters(try parseEscape()))
-        case "*", "+", "?", "{": throw Self.invalid("has nothing to repeat before '\(first)'")
+        case "*", "+", "?", "{": throw Self.regexError("has nothing to repeat before '\(first)'")
         // An anchor matches the empty string. A dollar sign before other text is a literal, as in `$[0-9]+`.
         case "^": return TextPattern(.sequence([]))
         case "$" where input.isEmpty: return TextPattern(.sequence([]))
@@ -90,14 +92,15 @@ struct TextPatternParser {
         } else if consume("+") {
             bounds = (1, 1 + extraRepetitions)
         } else if consume("{") {
-            let lowest = parseCount()
-            let highest = consume(",") ? parseCount() ?? (lowest ?? 0) + extraRepetitions : lowest
+            let lowest = parseRepetitionCount()
+            let highest =
+                consume(",") ? parseRepetitionCount() ?? (lowest ?? 0) + extraRepetitions : lowest
             bounds = (lowest, consume("}") ? highest : nil)
         } else {
             return atom
         }
         guard let lowest = bounds.lowest, let highest = bounds.highest, lowest <= highest else {
-            throw Self.invalid("has an invalid quantifier in braces")
+            throw Self.regexError("has an invalid quantifier in braces")
         }
         // A lazy quantifier matches the same strings as a greedy quantifier.
         _ = consume("?")
@@ -105,14 +108,14 @@ struct TextPatternParser {
     }
 
     /// Parses up to nine digits, so that the product of a count and a cost cannot overflow.
-    private mutating func parseCount() -> Int? {
+    private mutating func parseRepetitionCount() -> Int? {
         let digits = input.prefix(9).prefix { ("0"..."9").contains($0) }
         input.removeFirst(digits.count)
         return Int(String(String.UnicodeScalarView(digits)))
     }
 
     /// Parses a character class after its opening bracket.
-    private mutating func parseClass() throws(InvalidValue) -> CodePoints {
+    private mutating func parseCharacterClass() throws(InvalidValue) -> CodePoints {
         let isNegated = consume("^")
         var ranges: CodePoints = []
         while !consume("]") {
@@ -125,22 +128,22 @@ struct TextPatternParser {
             }
             let last = try parseClassMember()
             guard last.count == 1, last[0].count == 1, last[0].lowerBound >= member[0].lowerBound
-            else { throw Self.invalid("has an invalid range in a character class") }
+            else { throw Self.regexError("has an invalid range in a character class") }
             ranges.append(member[0].lowerBound...last[0].lowerBound)
         }
         if isNegated { ranges = Self.complement(of: ranges) }
-        guard !ranges.isEmpty else { throw Self.invalid("has a class without a character") }
+        guard !ranges.isEmpty else { throw Self.regexError("has a class without a character") }
         return ranges
     }
 
     private mutating func parseClassMember() throws(InvalidValue) -> CodePoints {
-        guard let next = input.popFirst() else { throw Self.invalid("has an unmatched '['") }
+        guard let next = input.popFirst() else { throw Self.regexError("has an unmatched '['") }
         return next == "\\" ? try parseEscape() : [next.value...next.value]
     }
 
     /// Parses an escape sequence after its backslash.
     private mutating func parseEscape() throws(InvalidValue) -> CodePoints {
-        guard let next = input.popFirst() else { throw Self.invalid("ends with a backslash") }
+        guard let next = input.popFirst() else { throw Self.regexError("ends with a backslash") }
         switch next {
         case "d": return Self.digits
         case "D": return Self.complement(of: Self.digits)
@@ -152,7 +155,7 @@ struct TextPatternParser {
         case "n": return [0x0A...0x0A]
         case "r": return [0x0D...0x0D]
         case "a"..."z", "A"..."Z", "0"..."9":
-            throw Self.invalid("has the unsupported escape sequence \\\(next)")
+            throw Self.regexError("has the unsupported escape sequence \\\(next)")
         default: return [next.value...next.value]
         }
     }

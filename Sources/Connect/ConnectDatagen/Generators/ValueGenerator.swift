@@ -10,7 +10,7 @@ struct ValueGenerator {
         var positions: [Int64]
 
         /// Returns the position of an iteration, and advances the iteration.
-        mutating func advance(iteration index: Int) -> Int64 {
+        mutating func nextPosition(ofIteration index: Int) -> Int64 {
             defer { positions[index] = (positions[index] &+ 1) & .max }
             return positions[index]
         }

@@ -53,7 +53,7 @@ struct SampleType: Sendable {
     }
 
     static func array(of element: SampleType, count: Range<Int>) -> Self {
-        Self("array", ["length": bounds(count)]).adding(["items": element.json])
+        Self("array", ["length": rangeAnnotation(count)]).adding(["items": element.json])
     }
 
     /// Returns a map of strings whose values are chosen from `options`.
@@ -61,12 +61,16 @@ struct SampleType: Sendable {
         Self("map", ["options": options]).adding(["values": "string"])
     }
 
-    static func int(_ range: Range<Int>) -> Self { Self("int", ["range": bounds(range)]) }
-    static func long(_ range: Range<Int>) -> Self { Self("long", ["range": bounds(range)]) }
-    static func double(_ range: Range<Double>) -> Self { Self("double", ["range": bounds(range)]) }
+    static func int(_ range: Range<Int>) -> Self { Self("int", ["range": rangeAnnotation(range)]) }
+    static func long(_ range: Range<Int>) -> Self {
+        Self("long", ["range": rangeAnnotation(range)])
+    }
+    static func double(_ range: Range<Double>) -> Self {
+        Self("double", ["range": rangeAnnotation(range)])
+    }
 
     static func decimal(_ range: Range<Int>, precision: Int, scale: Int) -> Self {
-        Self("bytes", ["range": bounds(range)]).adding([
+        Self("bytes", ["range": rangeAnnotation(range)]).adding([
             "logicalType": "decimal", "precision": precision, "scale": scale,
         ])
     }
@@ -80,7 +84,7 @@ struct SampleType: Sendable {
     static func matching(_ regex: String) -> Self { Self("string", ["regex": regex]) }
     static func oneOf(_ options: String...) -> Self { Self("string", ["options": options]) }
 
-    private static func bounds(_ range: Range<some JSONConvertible>) -> JSONValue {
+    private static func rangeAnnotation(_ range: Range<some JSONConvertible>) -> JSONValue {
         ["min": range.lowerBound, "max": range.upperBound]
     }
 }

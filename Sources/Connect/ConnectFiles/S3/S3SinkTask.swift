@@ -32,11 +32,11 @@ final class S3SinkTask: SinkTask {
     }
 
     func put(_ records: [SinkRecord]) throws(ConnectError) {
-        let (pending, now) = (retrier.pending(of: records), context.currentTimeMillis)
+        let (pending, now) = (retrier.unprocessedRecords(of: records), context.currentTimeMillis)
         let stalls = sortedWriters.compactMap { $0.stallWarning(now: now) }
         if stalls != exchange(&reportedStalls, with: stalls) { context.reportWarnings(stalls) }
         var writtenCount = 0
-        client.beginPut(until: retrier.deadline())
+        client.beginPut(until: retrier.putDeadline())
         do {
             for record in pending {
                 if (writtenCount + 1).isMultiple(of: Self.recordsPerMemoryCheck) {
@@ -49,10 +49,10 @@ final class S3SinkTask: SinkTask {
             try enforceMemoryLimit(now: now)
         } catch {
             if writtenCount > 0 || client.hasProgressed { retrier.resetFailures() }
-            throw retrier.fail(with: error, after: pending.prefix(writtenCount))
+            throw retrier.recordFailure(with: error, after: pending.prefix(writtenCount))
         }
         retrier.resetFailures()
-        retrier.finish(records)
+        retrier.recordSuccess(records)
     }
 
     func preCommit(_ current: [SinkPartition: Int64]) -> [SinkPartition: Int64] {
@@ -68,7 +68,7 @@ final class S3SinkTask: SinkTask {
 
     func close(_ partitions: [SinkPartition]) {
         for partition in partitions { writers.removeValue(forKey: partition)?.discard() }
-        retrier.forget(partitions)
+        retrier.discardProgress(partitions)
     }
 
     func stop() { close(writers.keys.sorted()) }

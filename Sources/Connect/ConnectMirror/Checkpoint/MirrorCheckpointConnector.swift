@@ -56,7 +56,7 @@ final class MirrorCheckpointConnector: SourceConnector {
             return []
         }
         if groups != before { context.requestTaskReconfiguration() }
-        return PeriodicTimer.delay(until: timer, now: context.uptime)
+        return PeriodicTimer.timeUntilNextRun(of: timer, now: context.uptime)
     }
 
     /// Returns the consumer groups that pass the group filter and have a committed offset in a mirrored topic.
@@ -109,7 +109,7 @@ final class MirrorCheckpointConnector: SourceConnector {
     func alterOffsets(_ offsets: [SourcePartition: SourceOffset?]) throws(ConnectError) -> Bool {
         try StoredOffsetFormat(
             textKeys: ["group", "topic"], hasPartitionNumber: true, offsets: 0...0
-        ).check(offsets)
+        ).validateOffsetChanges(offsets)
         return true
     }
 

@@ -30,17 +30,17 @@ struct PeriodicTimer {
             context.log.warn(name + "Failed", ["cause": error])
             warnings = ["\(error) MirrorMaker keeps retrying."]
         }
-        try show(warnings, context)
+        try publishWarnings(warnings, context)
         self.due = context.uptime + (warnings.isEmpty ? interval : min(interval, Self.retryBackoff))
     }
 
     /// Replaces the warnings about this timer's work in the status of the connector or task.
-    func show(_ warnings: [String], _ context: any PluginContext) throws(ConnectError) {
+    func publishWarnings(_ warnings: [String], _ context: any PluginContext) throws(ConnectError) {
         try context.workerServices().setWarnings(warnings.sorted(), about: name)
     }
 
     /// Returns the time until the first of the timers is due, or nil if all timers are disabled.
-    static func delay(until work: PeriodicTimer..., now: Duration) -> Duration? {
+    static func timeUntilNextRun(of work: PeriodicTimer..., now: Duration) -> Duration? {
         work.compactMap(\.due).min().map { max($0 - now, .zero) }
     }
 }

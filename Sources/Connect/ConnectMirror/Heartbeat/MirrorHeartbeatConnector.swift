@@ -43,7 +43,7 @@ final class MirrorHeartbeatConnector: SourceConnector {
         try StoredOffsetFormat(
             textKeys: ["sourceClusterAlias", "targetClusterAlias"], hasPartitionNumber: false,
             offsets: 0...0
-        ).check(offsets)
+        ).validateOffsetChanges(offsets)
         return true
     }
 
@@ -69,7 +69,8 @@ final class MirrorHeartbeatConnector: SourceConnector {
         }
 
         func poll() throws(ConnectError) -> [SourceRecord] {
-            let delay = PeriodicTimer.delay(until: timer, now: context.uptime) ?? .seconds(1)
+            let delay =
+                PeriodicTimer.timeUntilNextRun(of: timer, now: context.uptime) ?? .seconds(1)
             try context.sleep(for: min(delay, .milliseconds(500)))
             var records: [SourceRecord] = []
             try timer.runIfDue(context) { () throws(ConnectError) in

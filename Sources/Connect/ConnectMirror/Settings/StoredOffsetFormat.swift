@@ -9,7 +9,7 @@ struct StoredOffsetFormat {
     /// The range of valid values for the `offset` entry of a source offset.
     let offsets: ClosedRange<Int64>
 
-    func check(_ changes: [SourcePartition: SourceOffset?]) throws(ConnectError) {
+    func validateOffsetChanges(_ changes: [SourcePartition: SourceOffset?]) throws(ConnectError) {
         for case (let partition, let offset?) in changes {
             if let missing = textKeys.first(where: { partition[$0]?.string == nil }) {
                 throw ConnectError(

@@ -75,7 +75,7 @@ final class MirrorSourceConnector: SourceConnector {
             acls: PeriodicTimer(
                 "topicAclSync", every: MirrorSetting.syncAcls.interval(in: config),
                 firstAt: now + Self.firstSyncDelay))
-        try work?.refresh.show(warnings, context)
+        try work?.refresh.publishWarnings(warnings, context)
     }
 
     func refresh() throws(ConnectError) -> Duration? {
@@ -89,8 +89,8 @@ final class MirrorSourceConnector: SourceConnector {
         }
         try work.configs.runIfDue(context, topics.syncConfigs)
         try work.acls.runIfDue(context, topics.syncAcls)
-        return PeriodicTimer.delay(
-            until: work.refresh, work.configs, work.acls, now: context.uptime)
+        return PeriodicTimer.timeUntilNextRun(
+            of: work.refresh, work.configs, work.acls, now: context.uptime)
     }
 
     func taskConfigs(maxTasks: Int) -> [[String: String]] {
@@ -105,7 +105,7 @@ final class MirrorSourceConnector: SourceConnector {
     func alterOffsets(_ offsets: [SourcePartition: SourceOffset?]) throws(ConnectError) -> Bool {
         try StoredOffsetFormat(
             textKeys: ["cluster", "topic"], hasPartitionNumber: true, offsets: 0...Int64.max - 1
-        ).check(offsets)
+        ).validateOffsetChanges(offsets)
         return true
     }
 

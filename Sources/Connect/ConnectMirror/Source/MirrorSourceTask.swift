@@ -91,13 +91,13 @@ final class MirrorSourceTask: SourceTask {
 
     func poll() throws(ConnectError) -> [SourceRecord] {
         try keepAlive()
-        partitionErrors.expire()
+        partitionErrors.removeExpiredErrors()
         let services = try context.workerServices()
         let chunks = try consumer.pollChunks(
             from: source, for: pollTimeout, context,
             onNotice: { services.report($0, as: "source") },
             tolerates: { partitionErrors.record($0) })
-        if chunks.isEmpty { try checkSourceIfIdle() } else { lastContact = context.uptime }
+        if chunks.isEmpty { try checkSourceClusterIfIdle() } else { lastContact = context.uptime }
         var records: [SourceRecord] = []
         for chunk in chunks {
             guard let state = byPartition[chunk.partition] else { continue }
@@ -114,7 +114,7 @@ final class MirrorSourceTask: SourceTask {
 
     /// Throws a retriable error, which appears in the task's status, while the source cluster is unreachable. The
     /// consumer retries without reporting an error, so an outage would otherwise look like idle topics.
-    private func checkSourceIfIdle() throws(ConnectError) {
+    private func checkSourceClusterIfIdle() throws(ConnectError) {
         guard context.uptime - lastContact >= idleTime else { return }
         do {
             try source.perform("reach a broker") {

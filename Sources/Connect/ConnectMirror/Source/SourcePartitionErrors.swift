@@ -34,7 +34,7 @@ struct SourcePartitionErrors {
     }
 
     /// Removes the errors that no longer occur from the status.
-    mutating func expire() {
+    mutating func removeExpiredErrors() {
         let (count, oldest) = (lastSeen.count, context.uptime - Self.lifetime)
         lastSeen = lastSeen.filter { $0.value >= oldest }
         if lastSeen.count < count { publishWarnings() }

@@ -7,7 +7,7 @@ package enum CopyDirection {
 }
 
 /// The truncate events in the topics of one comparison group. A truncate event deletes the rows of all keys.
-struct Truncations {
+struct TruncateEvents {
     /// The latest truncate event that precedes the window of records that were written during the table scan.
     private(set) var latest: TopicRecordOrigin?
     private(set) var isInWindow = false
@@ -51,21 +51,21 @@ struct KeyHistory {
     /// Applies a record whose `columns` are nil if the record deletes the row. The records of one partition must arrive
     /// in offset order.
     mutating func apply(
-        _ columns: [ValueDigest]?, from record: TopicRecordOrigin, truncations: Truncations
+        _ columns: [ValueDigest]?, from record: TopicRecordOrigin, truncations: TruncateEvents
     ) {
         if let truncate = truncations.latest, record.precedes(truncate) { return }
         if record.isInWindow {
             hasChangedInWindow = true
-            hasMatched = hasMatched || compareWithState() == .equal
+            hasMatched = hasMatched || compareRowWithTopicState() == .equal
         }
         // Ignore an older record. A key can be in several partitions, and the partitions are read in any order.
         if let latestRecord, record.precedes(latestRecord) { return }
         latestRecord = record
-        state = columns.map(merged)
+        state = columns.map(columnsAfterWrite)
     }
 
-    func verdict(truncations: Truncations) -> Verdict {
-        let current = compareWithState()
+    func verdict(truncations: TruncateEvents) -> Verdict {
+        let current = compareRowWithTopicState()
         guard !hasMatched, current != .equal else { return .equal }
         // If a record in another partition has the same timestamp as the truncate event, their order is unknown.
         let mayBeTruncated = truncations.latest.map { truncate in
@@ -76,7 +76,7 @@ struct KeyHistory {
     }
 
     /// Returns the row after a write. A column keeps its value if the record has a placeholder, or if a sink omits it.
-    private func merged(_ columns: [ValueDigest]) -> [ValueDigest] {
+    private func columnsAfterWrite(_ columns: [ValueDigest]) -> [ValueDigest] {
         guard let state else { return columns }
         return (0..<max(columns.count, state.count)).map { index in
             let (earlier, written) = (state.digest(at: index), columns.digest(at: index))
@@ -86,7 +86,7 @@ struct KeyHistory {
         }
     }
 
-    private func compareWithState() -> Verdict {
+    private func compareRowWithTopicState() -> Verdict {
         guard let row else { return state == nil ? .equal : .onlyInTopic }
         guard let state else { return .onlyInTable }
         let columns = row.indices.filter {

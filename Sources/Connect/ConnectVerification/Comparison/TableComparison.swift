@@ -10,7 +10,7 @@ package final class TableComparison {
         var result = TableResult()
         var columnNames: [String] = []
         var columnNumbers: [String: Int] = [:]
-        var truncations = Truncations()
+        var truncations = TruncateEvents()
     }
 
     private struct KeyState {
@@ -44,7 +44,7 @@ package final class TableComparison {
     /// Adds a table and a topic to their group, which is created if necessary.
     ///
     /// - Returns: The number of the group, and the index of the table within the group.
-    package func register(table: String, topic: String) throws -> (group: Int, table: Int) {
+    package func addToGroup(table: String, topic: String) throws -> (group: Int, table: Int) {
         let name = direction == .tableToTopic ? topic : table
         let number = groupNumbers[name] ?? groups.count
         if number == groups.count {
@@ -85,7 +85,9 @@ package final class TableComparison {
     }
 
     /// Notes that `count` rows or records of a group cannot be compared, so that the group is not reported as equal.
-    package func skip(_ count: Int64, in group: Int, because cause: @autoclosure () -> String) {
+    package func countAsSkipped(
+        _ count: Int64, in group: Int, because cause: @autoclosure () -> String
+    ) {
         groups[group].result.skippedCount += count
         if groups[group].result.skipCause == nil { groups[group].result.skipCause = cause() }
     }

@@ -9,7 +9,7 @@ package enum ChangeEventContents {
     private static let largeIncrement: Int64 = 100_000_000_000_001
 
     /// Returns the effect of a record, or nil if the record has no key and is not a truncate event.
-    package static func effect(of record: ConnectRecord, isPlaceholder: (Value) -> Bool)
+    package static func rowEffect(of record: ConnectRecord, isPlaceholder: (Value) -> Bool)
         -> RowEffect?
     {
         var row = record.value.value
@@ -43,7 +43,7 @@ package enum ChangeEventContents {
                 switch field.name {
                 case "before": envelope["after"] ?? .null
                 case "op": .string("u")
-                default: otherValue(than: envelope.values[field.index], field.schema)
+                default: makeDifferentValue(than: envelope.values[field.index], field.schema)
                 }
         }
         var changed = event
@@ -51,7 +51,7 @@ package enum ChangeEventContents {
         return changed
     }
 
-    private static func otherValue(than value: Value, _ schema: Schema) -> Value {
+    private static func makeDifferentValue(than value: Value, _ schema: Schema) -> Value {
         switch schema.kind {
         case .int64: return .int64((value.integer ?? 0) &+ largeIncrement)
         case .int32: return .int32(Int32(truncatingIfNeeded: (value.integer ?? 0) &+ 1))
@@ -59,7 +59,7 @@ package enum ChangeEventContents {
         case .struct:
             var contents = value.struct ?? Struct(schema)
             for field in contents.schema.fields where !constantSourceFields.contains(field.name) {
-                contents.values[field.index] = otherValue(
+                contents.values[field.index] = makeDifferentValue(
                     than: contents.values[field.index], field.schema)
             }
             return .struct(contents)

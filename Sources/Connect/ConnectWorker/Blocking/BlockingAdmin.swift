@@ -31,7 +31,7 @@ package struct BlockingAdmin: Sendable {
             await admin.close()
         }
         defer { task.cancel() }
-        return try promise.value(operation, within: timeout, interruption).get()
+        return try promise.waitForResult(operation, within: timeout, interruption).get()
     }
 
     /// Creates a topic unless it exists. An existing topic needs no permission to create topics.

@@ -32,7 +32,7 @@ final class Promise<Value: Sendable>: Sendable {
     /// Blocks until there is a result. Throws after `timeout` or an interruption.
     ///
     /// - Parameter operation: A verb phrase that follows "The worker could not" in the timeout error's message.
-    func value(
+    func waitForResult(
         _ operation: String, within timeout: Duration = .seconds(90), _ interruption: Interruption?
     ) throws(ConnectError) -> Value {
         if let value = wait(for: timeout, interruption) { return value }
@@ -43,17 +43,19 @@ final class Promise<Value: Sendable>: Sendable {
     }
 
     /// Blocks until the operation has completed. Throws if the operation fails, times out or is interrupted.
-    func check<Failure: Error>(
+    func waitForSuccess<Failure: Error>(
         _ operation: String, within timeout: Duration = .seconds(90), _ interruption: Interruption?
     ) throws(ConnectError) where Value == Failure? {
-        if let error = try value(operation, within: timeout, interruption) {
+        if let error = try waitForResult(operation, within: timeout, interruption) {
             throw .failed(operation, error)
         }
     }
 }
 
 extension Interruption {
-    func wait(for duration: Duration) { _ = Promise<Bool>().wait(for: max(duration, .zero), self) }
+    func sleepUnlessInterrupted(for duration: Duration) {
+        _ = Promise<Bool>().wait(for: max(duration, .zero), self)
+    }
 }
 
 extension LoopBound {

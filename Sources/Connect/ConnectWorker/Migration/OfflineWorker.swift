@@ -158,7 +158,7 @@ private final class OfflineConnectorContext: ConnectorContext {
     var uptime: Duration { SystemClock.monotonic() - Instant.zero }
 
     func sleep(for duration: Duration) throws(ConnectError) {
-        interruption.wait(for: duration)
+        interruption.sleepUnlessInterrupted(for: duration)
         try interruption.check()
     }
 

@@ -63,7 +63,7 @@ final class OffsetStore: Sendable {
             }
             topicLog.start(receive: receive, then: done)
         }
-        try opened.check("open the offsets topic \(name)", within: timeout, interruption)
+        try opened.waitForSuccess("open the offsets topic \(name)", within: timeout, interruption)
     }
 
     /// The error to report if the offsets topic was deleted, or nil if the topic exists.
@@ -80,7 +80,7 @@ final class OffsetStore: Sendable {
         -> [SourcePartition: SourceOffset]
     {
         if case .topic(let name, let topicLog) = backing {
-            try topicLog.promise(of: ClientError?.self) { $0.readToEnd(then: $1) }.check(
+            try topicLog.promise(of: ClientError?.self) { $0.readToEnd(then: $1) }.waitForSuccess(
                 "read topic \(name)", interruption)
         }
         return table.withLock { $0.offsets(of: connector) }
@@ -104,7 +104,7 @@ final class OffsetStore: Sendable {
         case .file(let path): try writeFile(path, entries)
         case .topic(let name, let topicLog):
             try topicLog.promise(of: ClientError?.self) { $0.write(entries, then: $1) }
-                .check("write to topic \(name)", within: timeout, nil)
+                .waitForSuccess("write to topic \(name)", within: timeout, nil)
         }
     }
 

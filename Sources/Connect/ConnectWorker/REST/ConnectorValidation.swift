@@ -33,7 +33,7 @@ struct ConnectorValidation {
             if plugin.kind == .sink { checkSink(common) } else { checkSource(common) }
             checkClients()
             if problems.isEmpty, createsConnector {
-                recordingProblem("connector.class") { try $0.checkConnector(interruption) }
+                recordProblemIfThrown("connector.class") { try $0.checkConnector(interruption) }
             }
         }
         warnings = worker.settingWarnings(values, of: plugin)
@@ -45,7 +45,7 @@ struct ConnectorValidation {
     private mutating func resolveVariables() -> [String] {
         var secrets: [String] = []
         for (name, text) in raw.sorted(by: { $0.key < $1.key }) {
-            recordingProblem(name) { validation in
+            recordProblemIfThrown(name) { validation in
                 let resolved = try ResolvedSettings(
                     [name: text], worker: validation.worker.config.properties)
                 validation.values[name] = resolved.values[name]
@@ -55,7 +55,8 @@ struct ConnectorValidation {
         return secrets.sorted { $0.utf8.count > $1.utf8.count }
     }
 
-    private mutating func recordingProblem(_ name: String, _ body: (inout Self) throws -> Void) {
+    private mutating func recordProblemIfThrown(_ name: String, _ body: (inout Self) throws -> Void)
+    {
         do { try body(&self) } catch { problems.append(ConfigProblem(name, "\(error)")) }
     }
 
@@ -88,8 +89,9 @@ struct ConnectorValidation {
         for key in [
             WorkerSetting.keyConverter, WorkerSetting.valueConverter, WorkerSetting.headerConverter,
         ] {
-            let (name, settings) = RecordPipeline.converter(key, values, worker: worker.config)
-            recordingProblem(key.name) {
+            let (name, settings) = RecordPipeline.converterClassAndSettings(
+                key, values, worker: worker.config)
+            recordProblemIfThrown(key.name) {
                 if key.name == WorkerSetting.headerConverter.name {
                     _ = try $0.worker.plugins.makeHeaderConverter(name, properties: settings)
                 } else {
@@ -147,7 +149,7 @@ struct ConnectorValidation {
                 ConfigProblem(
                     prefix + "negate", "There is no predicate to negate. Set \(prefix)predicate."))
         }
-        recordingProblem(prefix + "type") {
+        recordProblemIfThrown(prefix + "type") {
             let plugins = $0.worker.plugins
             let plugin = try plugins.plugin(
                 named: own[type], kinds: [isTransform ? .transformation : .predicate])
@@ -188,7 +190,7 @@ struct ConnectorValidation {
                 ConfigProblem("topics", message), ConfigProblem("topics.regex", message),
             ]
         }
-        recordingProblem(topics.isEmpty ? "topics.regex" : "topics") { _ in
+        recordProblemIfThrown(topics.isEmpty ? "topics.regex" : "topics") { _ in
             let isConsumed =
                 try topics.isEmpty
                 ? CapturingPattern(pattern).matches(deadLetters) : topics.contains(deadLetters)
@@ -199,7 +201,7 @@ struct ConnectorValidation {
     }
 
     private mutating func checkSource(_ config: Config) {
-        recordingProblem("topic.creation.groups") { _ in _ = try TopicCreationRules(config) }
+        recordProblemIfThrown("topic.creation.groups") { _ in _ = try TopicCreationRules(config) }
         let reserved = [WorkerSetting.configTopic, WorkerSetting.statusTopic].map {
             worker.config.properties[$0.name]?.trimmedAsInJava
         }
@@ -222,9 +224,9 @@ struct ConnectorValidation {
             let overrides = values.keys.filter { $0.hasPrefix("\(role).override.") }.sorted()
             guard let first = overrides.first else { continue }
             do {
-                _ = try clients.client(role, id: "validation")
-                if role == .producer { _ = try clients.producer() }
-                if role == .consumer { _ = try clients.consumer() }
+                _ = try clients.clientConfiguration(role, id: "validation")
+                if role == .producer { _ = try clients.producerConfiguration() }
+                if role == .consumer { _ = try clients.consumerConfiguration() }
             } catch {
                 let named = overrides.first {
                     error.message.contains($0.dropFirst("\(role).override.".count))
@@ -235,7 +237,7 @@ struct ConnectorValidation {
     }
 
     private mutating func checkConnector(_ interruption: Interruption) throws(ConnectError) {
-        let setup = try worker.setUp(raw)
+        let setup = try worker.makeConnectorSetup(raw)
         let connector = try worker.makeConnector(setup, interruption: interruption)
         problems += connector.validate()
         guard let source = connector as? any SourceConnector else { return }

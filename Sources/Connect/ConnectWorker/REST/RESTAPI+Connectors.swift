@@ -84,7 +84,7 @@ extension RESTAPI {
         try changeConfig { [name = call.name] config throws(RequestError) in
             _ = try config.requireConnector(name)
             return [.targetState(name, state)]
-                + (state == .stopped ? ConfigRecord.tasks(of: name, []) : [])
+                + (state == .stopped ? ConfigRecord.recordsReplacingTasks(of: name, []) : [])
         }
         return HTTPResponse(status: state == .stopped ? 204 : 202)
     }
@@ -149,7 +149,7 @@ extension RESTAPI {
 
     private func responseForStoredConnector(_ name: String, isNew: Bool) throws -> HTTPResponse {
         var response = HTTPResponse.json(
-            try connectorInfo(name, in: snapshot()), status: isNew ? 201 : 200)
+            try connectorInfo(name, in: herderSnapshot()), status: isNew ? 201 : 200)
         if isNew {
             response.headers.append(
                 HTTPHeaderField("Location", "/connectors/" + PercentEncoding.encode(name)))

@@ -9,7 +9,7 @@ internal import TextFormats
 /// The Prometheus metrics of a worker and its tasks. The metric names are derived from Kafka's JMX names (KIP-196).
 extension RESTAPI {
     func metricsPage() throws -> HTTPResponse {
-        let (current, now) = (try snapshot(), SystemClock.monotonic())
+        let (current, now) = (try herderSnapshot(), SystemClock.monotonic())
         let (jobs, recorded) = (current.assignedJobs.sorted(), worker.metrics.snapshot)
         let tasks = jobs.filter(\.isTask).map { ($0, recorded[$0] ?? WorkerMetrics.TaskMetrics()) }
         var page = PrometheusWriter(prefix: "kafka_connect_")
@@ -139,19 +139,21 @@ extension PrometheusWriter {
 
     fileprivate mutating func addTaskCounters(_ tasks: Tasks, now: Instant) {
         for counter in TaskCounter.allCases {
-            add(counter.rawValue, .counter, counter.help, tasks) {
+            addTaskMetric(counter.rawValue, .counter, counter.help, tasks) {
                 $0.counters[counter]?.total ?? 0
             }
         }
         for counter in [TaskCounter.polled, .written, .read, .sent] {
             let name = counter.rawValue.replacing("_total", with: "_rate")
-            add(name, .gauge, "\(counter.help.dropLast()), per second.", tasks) {
+            addTaskMetric(name, .gauge, "\(counter.help.dropLast()), per second.", tasks) {
                 $0.counters[counter]?.recent.rate(now: now) ?? 0
             }
         }
         for (word, counter) in [("success", TaskCounter.commits), ("failure", .commitFailures)] {
             let name = "connector_task_metrics_offset_commit_\(word)_percentage"
-            add(name, .gauge, "The \(word) ratio of recent offset commits, from 0 to 1.", tasks) {
+            addTaskMetric(
+                name, .gauge, "The \(word) ratio of recent offset commits, from 0 to 1.", tasks
+            ) {
                 task in
                 func recentCount(_ counter: TaskCounter) -> Double {
                     task.counters[counter]?.recent.summary(now: now)?.sum ?? 0
@@ -165,29 +167,31 @@ extension PrometheusWriter {
     fileprivate mutating func addTaskStatistics(_ tasks: Tasks, now: Instant) {
         for statistic in TaskStatistic.allCases {
             let (prefix, suffix) = statistic.name
-            add(prefix + "avg" + suffix, .gauge, "The recent average \(statistic.subject).", tasks)
-            {
+            addTaskMetric(
+                prefix + "avg" + suffix, .gauge, "The recent average \(statistic.subject).", tasks
+            ) {
                 $0.statistics[statistic]?.summary(now: now)?.mean
             }
-            add(prefix + "max" + suffix, .gauge, "The recent maximum \(statistic.subject).", tasks)
-            {
+            addTaskMetric(
+                prefix + "max" + suffix, .gauge, "The recent maximum \(statistic.subject).", tasks
+            ) {
                 $0.statistics[statistic]?.summary(now: now)?.maximum
             }
         }
         for gauge in TaskGauge.allCases {
-            add(gauge.rawValue, .gauge, gauge.help, tasks) { $0.gauges[gauge] }
+            addTaskMetric(gauge.rawValue, .gauge, gauge.help, tasks) { $0.gauges[gauge] }
         }
         for (word, state) in [("running", ConnectorOrTaskStatus.State.running), ("pause", .paused)]
         {
             let help = "The fraction of the time that the task was \(state.rawValue.lowercased())."
-            add("connector_task_metrics_\(word)_ratio", .gauge, help, tasks) {
-                $0.ratio(of: state, now: now)
+            addTaskMetric("connector_task_metrics_\(word)_ratio", .gauge, help, tasks) {
+                $0.fractionOfTime(inState: state, now: now)
             }
         }
     }
 
     /// Adds a metric with one sample for each task that has a value.
-    private mutating func add<Sample: Numeric>(
+    private mutating func addTaskMetric<Sample: Numeric>(
         _ name: String, _ type: MetricType, _ help: String, _ tasks: Tasks,
         value: (WorkerMetrics.TaskMetrics) -> Sample?
     ) {

@@ -70,7 +70,7 @@ extension RESTAPI {
     private func pluginServices(for connector: ClusterConfigState.Connector) throws
         -> PluginServices
     {
-        let setup = try worker.setUp(connector.settings)
+        let setup = try worker.makeConnectorSetup(connector.settings)
         return PluginServices(
             Job(setup.name), setup, worker: worker, interruption: makeTimeoutInterruption())
     }
@@ -94,7 +94,7 @@ extension RESTAPI {
             let hasTasks = current.statuses.jobs.keys.contains { $0.connector == name && $0.isTask }
             guard hasTasks, SystemClock.monotonic() < deadline else { return connector }
             SystemThread.sleep(for: .milliseconds(50))
-            current = try snapshot()
+            current = try herderSnapshot()
         }
     }
 
@@ -155,7 +155,7 @@ extension RESTAPI {
     private func sinkOffsets(_ services: PluginServices) throws -> [TopicPartition: CommittedOffset]
     {
         let group = services.setup.clients.groupID
-        return try worker.admin(for: services.setup, services.interruption).perform(
+        return try worker.makeAdminClient(for: services.setup, services.interruption).perform(
             "read the offsets of group \(group)"
         ) {
             try await $0.listGroupOffsets(group)
@@ -212,7 +212,7 @@ extension RESTAPI {
             uniqueKeysWithValues: offsets.map { (SinkPartition($0.key), $0.value) })
         let isManaged = try (services.makeConnector() as? any SinkConnector)?.alterOffsets(request)
         let (group, isReset) = (services.setup.clients.groupID, changes == nil)
-        let admin = try worker.admin(for: services.setup, services.interruption)
+        let admin = try worker.makeAdminClient(for: services.setup, services.interruption)
         try admin.perform("change the offsets of group \(group), which must have no members") {
             admin in
             await Self.waitUntilEmpty(group, admin)

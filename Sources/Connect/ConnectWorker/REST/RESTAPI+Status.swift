@@ -6,7 +6,7 @@ internal import TextFormats
 /// The endpoints that describe connectors and tasks.
 extension RESTAPI {
     func listConnectors(_ call: Call) throws -> HTTPResponse {
-        let (current, expansions) = (try snapshot(), call.request.parameters("expand"))
+        let (current, expansions) = (try herderSnapshot(), call.request.parameters("expand"))
         let names = current.config.connectors.keys.sorted()
         guard !expansions.isEmpty else { return .json(.array(names.map(JSONValue.string))) }
         let members = try names.map { name in
@@ -62,7 +62,7 @@ extension RESTAPI {
 
     /// Returns the task that the request's path identifies, and the herder's current state.
     func requestedTask(_ call: Call) throws -> (Job, HerderSnapshot) {
-        let current = try snapshot(with: call.name)
+        let current = try herderSnapshot(with: call.name)
         guard let job = Int(call.parameters[1]).map({ Job(call.name, task: $0) }),
             current.config.contains(job)
         else {
@@ -73,7 +73,7 @@ extension RESTAPI {
 
     func listTopics(_ call: Call) throws -> HTTPResponse {
         try requireTopicTracking()
-        let topics = try snapshot().statuses.topics[call.name] ?? []
+        let topics = try herderSnapshot().statuses.topics[call.name] ?? []
         let value = JSONValue(fields: ["topics": .array(topics.sorted().map(JSONValue.string))])
         return .json(.object([JSONValue.Member(name: call.name, value: value)]))
     }

@@ -9,7 +9,8 @@ extension RESTAPI {
         let options = try Self.parseVerificationOptions(in: call.jsonBody())
         let config = try leaderSnapshot().config
         try verifications.start(
-            worker.setUp(config.requireConnector(call.name).settings), options: options,
+            worker.makeConnectorSetup(config.requireConnector(call.name).settings),
+            options: options,
             isConnectorStarted: config.targetState(of: call.name) == .started, worker: worker)
         return .json(try verifications.json(of: call.name), status: 202)
     }

@@ -98,7 +98,8 @@ extension RESTAPI {
             (body["config"] ?? .null).requireSettings(), worker: worker,
             cancellation: call.request.cancellation)
         return .json(
-            JSONValue(fields: ["steps": .array(try run.steps(for: body["record"] ?? .null))]))
+            JSONValue(fields: ["steps": .array(try run.runTransforms(on: body["record"] ?? .null))])
+        )
     }
 
     // MARK: Loggers

@@ -37,7 +37,7 @@ final class RESTAPI: Sendable {
         router.add("GET", "/connectors") { try $0.listConnectors($1) }
         router.add("POST", "/connectors") { try $0.createConnector($1) }
         router.add("GET", "/connectors/{name}") {
-            .json(try $0.connectorInfo($1.name, in: $0.snapshot(with: $1.name)))
+            .json(try $0.connectorInfo($1.name, in: $0.herderSnapshot(with: $1.name)))
         }
         router.add("DELETE", "/connectors/{name}") { try $0.deleteConnector($1) }
         router.add("GET", "/connectors/{name}/config") {
@@ -46,7 +46,7 @@ final class RESTAPI: Sendable {
         router.add("PUT", "/connectors/{name}/config") { try $0.putConfig($1) }
         router.add("PATCH", "/connectors/{name}/config") { try $0.patchConfig($1) }
         router.add("GET", "/connectors/{name}/status") {
-            .json(try $0.connectorStatus($1.name, in: $0.snapshot(with: $1.name)))
+            .json(try $0.connectorStatus($1.name, in: $0.herderSnapshot(with: $1.name)))
         }
         router.add("PUT", "/connectors/{name}/pause") { try $0.setTargetState(.paused, $1) }
         router.add("PUT", "/connectors/{name}/resume") { try $0.setTargetState(.started, $1) }
@@ -93,23 +93,23 @@ final class RESTAPI: Sendable {
 
     // MARK: The herder
 
-    func snapshot() throws(ConnectError) -> HerderSnapshot {
+    func herderSnapshot() throws(ConnectError) -> HerderSnapshot {
         try herder.promise(of: HerderSnapshot.self) { herder, done in
             done(
                 HerderSnapshot(
                     config: herder.config, statuses: herder.statuses, membership: herder.membership,
                     rebalanceTimes: herder.rebalanceTimes, assignedJobs: herder.assignedJobs,
                     isReady: herder.isReady))
-        }.value("read the herder's state", within: .seconds(10), nil)
+        }.waitForResult("read the herder's state", within: .seconds(10), nil)
     }
 
     /// Returns a snapshot that contains the named connector. If the connector is unknown, the method first reads the
     /// config topic to its end, because another worker may just have created the connector.
-    func snapshot(with name: String) throws -> HerderSnapshot {
-        var current = try snapshot()
+    func herderSnapshot(with name: String) throws -> HerderSnapshot {
+        var current = try herderSnapshot()
         if current.config.connectors[name] == nil {
             try performOnHerder { $0.refreshConfig(then: $1) }
-            current = try snapshot()
+            current = try herderSnapshot()
         }
         guard current.config.connectors[name] != nil else {
             throw RequestError.unknownConnector(name)
@@ -118,7 +118,7 @@ final class RESTAPI: Sendable {
     }
 
     func lookUpConnector(_ name: String) throws -> ClusterConfigState.Connector {
-        try snapshot(with: name).config.requireConnector(name)
+        try herderSnapshot(with: name).config.requireConnector(name)
     }
 
     /// Runs an operation of the herder and waits until the operation has completed.
@@ -126,7 +126,7 @@ final class RESTAPI: Sendable {
         _ operation:
             @escaping @Sendable (Herder, @escaping @Sendable (RequestError?) -> Void) -> Void
     ) throws {
-        if let error = try herder.promise(operation).value("complete the request", nil) {
+        if let error = try herder.promise(operation).waitForResult("complete the request", nil) {
             throw error
         }
     }
@@ -143,7 +143,7 @@ final class RESTAPI: Sendable {
     /// forward the request to the leader.
     func leaderSnapshot() throws -> HerderSnapshot {
         try changeConfig { _ in [] }
-        return try snapshot()
+        return try herderSnapshot()
     }
 
     /// Returns an interruption that ends a call to a plug-in before the request times out.

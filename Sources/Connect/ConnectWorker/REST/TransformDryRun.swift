@@ -55,7 +55,7 @@ final class TransformDryRun {
     }
 
     /// Returns the input record and the result of each transform. The list ends if the record is dropped or rejected.
-    func steps(for sample: JSONValue) throws -> [JSONValue] {
+    func runTransforms(on sample: JSONValue) throws -> [JSONValue] {
         var record: ConnectRecord
         do { record = try self.parseRecord(from: sample) } catch let failure as RecordFailure {
             return [stepJSON("input", failure.className, "failed", error: failure.error)]

@@ -61,12 +61,14 @@ package struct ClientSettings: Sendable {
         }
     }
 
-    func client(_ role: Role, id: String) throws(ConnectError) -> ClientConfiguration {
+    func clientConfiguration(_ role: Role, id: String) throws(ConnectError) -> ClientConfiguration {
         try Self.client(mergedProperties(role, defaults: ["client.id": id]))
     }
 
     /// Returns the producer's settings. By default, the producer retries for as long as Kafka is unavailable.
-    func producer(transactionalID: Identifier? = nil, transactionLength: Duration = .zero)
+    func producerConfiguration(
+        transactionalID: Identifier? = nil, transactionLength: Duration = .zero
+    )
         throws(ConnectError) -> ProducerConfiguration
     {
         var producer = ProducerConfiguration()
@@ -86,7 +88,9 @@ package struct ClientSettings: Sendable {
     }
 
     /// Returns the consumer's settings, and the maximum number of records in one call of `put`.
-    func consumer() throws(ConnectError) -> (settings: ConsumerConfiguration, batchSize: Int) {
+    func consumerConfiguration() throws(ConnectError) -> (
+        settings: ConsumerConfiguration, batchSize: Int
+    ) {
         // The session timeout is short, so that a dead worker's consumer leaves its group by the time that the task
         // restarts on another worker.
         let properties = mergedProperties(

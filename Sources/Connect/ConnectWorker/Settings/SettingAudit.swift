@@ -38,20 +38,20 @@ struct SettingAudit {
     }
 
     /// Removes and returns the remaining settings under `prefix`, without the prefix.
-    private mutating func take(_ prefix: String) -> JobSettings {
+    private mutating func takeSettings(_ prefix: String) -> JobSettings {
         let taken = remaining.withPrefix(prefix)
         for name in taken.keys { remaining[prefix + name] = nil }
         return taken
     }
 
-    private mutating func discard(_ prefix: String, reason: String) {
-        warnings += take(prefix).keys.map { SettingWarning(prefix + $0, reason: reason) }
+    private mutating func warnOfIgnoredSettings(_ prefix: String, reason: String) {
+        warnings += takeSettings(prefix).keys.map { SettingWarning(prefix + $0, reason: reason) }
     }
 
-    private mutating func audit(
+    private mutating func auditPluginSettings(
         _ className: String, kind: Plugin.Kind, prefix: String, others: [String]
     ) {
-        let properties = take(prefix)
+        let properties = takeSettings(prefix)
         guard
             case .success(let plugin) = Result(catching: {
                 try plugins.plugin(named: className, kinds: [kind])
@@ -64,9 +64,9 @@ struct SettingAudit {
     private mutating func auditConverters() {
         for (name, kind) in Self.converters {
             if let className = settings[name] {
-                audit(className, kind: kind, prefix: name + ".", others: [])
+                auditPluginSettings(className, kind: kind, prefix: name + ".", others: [])
             } else {
-                discard(
+                warnOfIgnoredSettings(
                     name + ".",
                     reason: "The connector uses the worker's converter. Set \(name) too.")
             }
@@ -77,21 +77,22 @@ struct SettingAudit {
         // Longer aliases are checked first, so that the alias `a` does not take the settings of the alias `a.b`.
         let aliases = (settings[list] ?? "").split(separator: ",").map(\.trimmedAsInJava)
         for prefix in aliases.sorted(by: >).map({ "\(list).\($0)." }) {
-            audit(settings[prefix + "type"] ?? "", kind: kind, prefix: prefix, others: others)
+            auditPluginSettings(
+                settings[prefix + "type"] ?? "", kind: kind, prefix: prefix, others: others)
         }
-        discard(list + ".", reason: "Its alias is not listed in the setting \(list).")
+        warnOfIgnoredSettings(list + ".", reason: "Its alias is not listed in the setting \(list).")
     }
 
     private mutating func auditClients(isSink: Bool) {
         if !isSink {
-            discard(
+            warnOfIgnoredSettings(
                 "consumer.override.", reason: "The worker has no consumer for a source connector.")
         }
         for role in ClientSettings.Role.allCases {
             let prefix = "\(role).override."
             let known =
                 role.settingNames + (role == .consumer ? ClientSettings.sinkSettingNames : [])
-            warnings += take(prefix).keys.filter { !SettingUsage.matches($0, known) }.map {
+            warnings += takeSettings(prefix).keys.filter { !SettingUsage.matches($0, known) }.map {
                 SettingWarning(unknown: $0, among: known, prefix: prefix)
             }
         }

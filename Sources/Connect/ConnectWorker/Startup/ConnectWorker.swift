@@ -86,7 +86,7 @@ public enum ConnectWorker {
         }
         log.info("started", ["url": worker.url])
         while !shutdown.isRequested {
-            shutdown.wait(for: .seconds(10))
+            shutdown.sleepUnlessInterrupted(for: .seconds(10))
             logging.reportSuppressed()
         }
     }

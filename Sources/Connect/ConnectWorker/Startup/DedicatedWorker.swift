@@ -74,7 +74,7 @@ package final class DedicatedWorker: Sendable {
         started.resolve(workers)
         let failures = try workers.map { try $0.startThread(shutdown) }
         while !shutdown.isRequested {
-            shutdown.wait(for: .seconds(10))
+            shutdown.sleepUnlessInterrupted(for: .seconds(10))
             logging.reportSuppressed()
             for worker in workers { worker.api.worker.logging.reportSuppressed() }
         }
@@ -142,7 +142,7 @@ package final class DedicatedWorker: Sendable {
             do {
                 // A worker writes the connectors only when it becomes the leader, so that nodes with different files do
                 // not keep overwriting each other's settings.
-                let membership = try api.snapshot().membership
+                let membership = try api.herderSnapshot().membership
                 if membership?.isStable == true {
                     let isLeader = membership?.isLeader == true
                     if isLeader, !isConfigured { try writeConnectors(shutdown) }
@@ -153,7 +153,7 @@ package final class DedicatedWorker: Sendable {
                 api.worker.log.write(
                     .warn, "connectorsNotConfigured", peer: "", ["cause": "\(error)"])
             }
-            shutdown.wait(for: Self.leadershipCheckInterval)
+            shutdown.sleepUnlessInterrupted(for: Self.leadershipCheckInterval)
         }
     }
 
@@ -161,7 +161,9 @@ package final class DedicatedWorker: Sendable {
     /// credentials.
     private func waitForCluster(_ shutdown: Interruption) throws(ConnectError) {
         while true {
-            let outage: ClientError? = try running.admin(shutdown).perform("connect to Kafka") {
+            let outage: ClientError? = try running.makeAdminClient(shutdown).perform(
+                "connect to Kafka"
+            ) {
                 do throws(ClientError) {
                     try await $0.waitUntilReachable(within: .seconds(10))
                 } catch {
@@ -185,7 +187,7 @@ package final class DedicatedWorker: Sendable {
                     .map { .connector($0.name, $0.settings) }
             }
             herder.changeConfig(decide, then: done)
-        }.check("write the connectors' settings", shutdown)
+        }.waitForSuccess("write the connectors' settings", shutdown)
     }
 
     // MARK: REST
@@ -193,7 +195,8 @@ package final class DedicatedWorker: Sendable {
     private static func startRESTServers(
         _ properties: WorkerProperties, workers: Promise<[DedicatedWorker]>, log: Log
     ) throws -> (servers: [HTTPServer], advertised: RESTListener) {
-        let bound = try RunningWorker.listen(properties, log: log) { request, _, respond in
+        let bound = try RunningWorker.startRESTServers(properties, log: log) {
+            request, _, respond in
             guard let workers = workers.wait(for: .zero) else {
                 return respond(RequestError(503, "The worker is still starting.").response)
             }

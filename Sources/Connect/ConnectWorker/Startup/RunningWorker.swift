@@ -32,7 +32,7 @@ final class RunningWorker: Sendable {
         let log = logging.log(Self.loggerName)
         // The servers start first, because the advertised URL needs their ports.
         let frontend = Promise<RESTFrontend>()
-        let bound = try Self.listen(properties, log: log) { request, scope, respond in
+        let bound = try Self.startRESTServers(properties, log: log) { request, scope, respond in
             guard let frontend = frontend.wait(for: .zero) else {
                 return respond(RequestError(503, "The worker is still starting.").response)
             }
@@ -71,7 +71,7 @@ final class RunningWorker: Sendable {
             herderConfiguration.cluster == nil
             ? try OffsetStore(file: config[WorkerSetting.offsetsFile])
             : OffsetStore(
-                topic: .offsets(named: Identifier(config[WorkerSetting.offsetTopic]), config),
+                topic: .offsetsTopic(named: Identifier(config[WorkerSetting.offsetTopic]), config),
                 client: properties.client, runtime: runtime, log: log)
         let threads = try (0..<min(HostProcess.processorCount, Self.clientThreadsMax)).map {
             try ClientThread(name: "connect-io-\($0)", warn: warn)
@@ -95,7 +95,7 @@ final class RunningWorker: Sendable {
 
     /// Starts a server for each listener. Returns the servers, and the entries of `listeners` with the ports that were
     /// bound.
-    static func listen(
+    static func startRESTServers(
         _ properties: WorkerProperties, log: Log,
         handle:
             @escaping @Sendable (
@@ -136,31 +136,31 @@ final class RunningWorker: Sendable {
     }
 
     /// Returns an admin client with the worker's own credentials.
-    func admin(_ interruption: Interruption) -> BlockingAdmin {
+    func makeAdminClient(_ interruption: Interruption) -> BlockingAdmin {
         BlockingAdmin(
             client: properties.client, runtime: herderThread.runtime, interruption: interruption)
     }
 
     /// Reads the worker's state from Kafka and joins the group. Returns the ID of the Kafka cluster.
     func start(_ interruption: Interruption) throws -> String {
-        let clusterID = try admin(interruption).perform("connect to Kafka") {
+        let clusterID = try makeAdminClient(interruption).perform("connect to Kafka") {
             try await $0.describeCluster().clusterID
         }
         try api.worker.offsets.open(within: Self.startTimeout, interruption, log: api.worker.log)
         let started = api.herder.promise(of: RequestError?.self) { $0.start(then: $1) }
-        if let error = try started.value(
+        if let error = try started.waitForResult(
             "read its internal topics", within: Self.startTimeout, interruption)
         {
             throw error
         }
         let deadline = SystemClock.monotonic() + Self.startTimeout
-        while try !api.snapshot().isReady {
+        while try !api.herderSnapshot().isReady {
             guard SystemClock.monotonic() < deadline else {
                 throw ConnectError(
                     .failed,
                     "The worker could not join its group. The worker's log shows the cause.")
             }
-            interruption.wait(for: .milliseconds(20))
+            interruption.sleepUnlessInterrupted(for: .milliseconds(20))
             try interruption.check()
         }
         return clusterID

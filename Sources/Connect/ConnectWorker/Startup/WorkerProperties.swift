@@ -149,7 +149,7 @@ struct WorkerProperties {
                 names[1], prefix: "status.storage.",
                 partitions: config[WorkerSetting.statusPartitions],
                 replicas: config[WorkerSetting.statusReplicas], config),
-            .offsets(named: names[2], config)
+            .offsetsTopic(named: names[2], config)
         )
     }
 

@@ -31,7 +31,7 @@ extension ConnectorHost {
     }
 
     /// Resolves and parses a connector's settings. Blocks on disk I/O.
-    func setUp(_ raw: JobSettings) throws(ConnectError) -> ConnectorSetup {
+    func makeConnectorSetup(_ raw: JobSettings) throws(ConnectError) -> ConnectorSetup {
         let resolved = try ResolvedSettings(raw, worker: config.properties)
         let plugin = try plugin(for: raw)
         do {

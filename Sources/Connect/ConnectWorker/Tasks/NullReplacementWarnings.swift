@@ -56,7 +56,7 @@ final class NullReplacementWarnings {
     }
 
     /// Warns if `source` has replaced a NULL since the previous check. Call this method after each call to a plug-in.
-    func check(after source: Source) {
+    func warnIfNullWasReplaced(by source: Source) {
         guard let field = recorder.takeFieldName(), let remedy = source.remedy,
             reportedSubjects.insert(source.subject).inserted
         else { return }

@@ -47,7 +47,7 @@ final class PluginServices: ConnectorContext {
     var uptime: Duration { SystemClock.monotonic() - Instant.zero }
 
     func sleep(for duration: Duration) throws(ConnectError) {
-        interruption.wait(for: duration)
+        interruption.sleepUnlessInterrupted(for: duration)
         try interruption.check()
     }
 
@@ -72,7 +72,7 @@ final class PluginServices: ConnectorContext {
         try setup.makeConnector(context: self)
     }
 
-    func count(_ counter: TaskCounter, _ amount: Int = 1) {
+    func incrementCounter(_ counter: TaskCounter, _ amount: Int = 1) {
         worker.metrics.add(amount, to: counter, of: job)
     }
 
@@ -88,12 +88,12 @@ final class PluginServices: ConnectorContext {
     func set(_ gauge: TaskGauge, to value: Int) { worker.metrics.set(gauge, to: value, of: job) }
 
     func countRetry(after error: ConnectError) {
-        count(.retries)
-        showRetryCause(error)
+        incrementCounter(.retries)
+        reportRetryCause(error)
     }
 
     /// Shows a retriable error in the task's status. Passing nil removes the error from the status.
-    func showRetryCause(_ error: ConnectError?) {
+    func reportRetryCause(_ error: ConnectError?) {
         let cause = error?.description.masking(secrets).prefix(Self.retryCauseLengthMax)
         worker.metrics.setRetryCause(cause.map(String.init), of: job)
     }

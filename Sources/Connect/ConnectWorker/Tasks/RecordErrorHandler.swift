@@ -32,11 +32,13 @@ final class RecordErrorHandler {
         (topic.partitionCount, topic.replicationFactor) = (
             1, Int16(config[ConnectorSetting.deadLetterReplicas])
         )
-        try services.worker.admin(for: services.setup, services.interruption).ensureTopic(topic)
+        try services.worker.makeAdminClient(for: services.setup, services.interruption).ensureTopic(
+            topic)
         let clients = services.setup.clients
         let producer = TaskProducer(
-            try clients.client(.producer, id: "connector-dlq-producer-\(services.job)"),
-            try clients.producer(), runtime: services.worker.nextRuntime())
+            try clients.clientConfiguration(
+                .producer, id: "connector-dlq-producer-\(services.job)"),
+            try clients.producerConfiguration(), runtime: services.worker.nextRuntime())
         deadLetters = (topic.name, producer)
     }
 
@@ -54,7 +56,7 @@ final class RecordErrorHandler {
         var firstFailure: Duration?
         while true {
             do { return try operation() } catch let failure {
-                services.count(.failedAttempts)
+                services.incrementCounter(.failedAttempts)
                 let start = firstFailure ?? services.uptime
                 firstFailure = start
                 let decision = policy.decide(
@@ -73,7 +75,7 @@ final class RecordErrorHandler {
     /// Reports a record that will not be retried. Throws unless the policy tolerates the failure.
     func report(_ failure: RecordFailure, of origin: Origin) throws(ConnectError) {
         if failure.error.kind == .interrupted { throw failure.error }
-        services.count(.errors)
+        services.incrementCounter(.errors)
         services.set(.lastError, to: Int(services.currentTimeMillis))
         let place: String
         switch origin {
@@ -86,7 +88,7 @@ final class RecordErrorHandler {
         let step = "\(failure.stage.rawValue) (\(failure.className))"
         if config[ConnectorSetting.logsErrors] {
             let record = config[ConnectorSetting.logsMessages] ? place : Password.mask
-            services.count(.logged)
+            services.incrementCounter(.logged)
             services.log.error(
                 "recordFailed", ["stage": step, "record": record, "cause": failure.error])
         }
@@ -99,7 +101,7 @@ final class RecordErrorHandler {
                 "\(step) failed for \(place): \(failure.error)",
                 remedy: failure.error.isRetriable || failure.error.kind == .fatal ? nil : remedy)
         }
-        services.count(.skipped)
+        services.incrementCounter(.skipped)
         if !hasReporter { services.warn("recordSkipped", failure.error) }
     }
 
@@ -115,7 +117,7 @@ final class RecordErrorHandler {
         throws(ConnectError) -> Bool
     {
         do { return try wait() } catch {
-            services.count(.deadLetterFailures)
+            services.incrementCounter(.deadLetterFailures)
             throw error
         }
     }
@@ -151,6 +153,6 @@ final class RecordErrorHandler {
             try services.interruption.check()
         }
         producer.submit([letter])
-        services.count(.deadLetters)
+        services.incrementCounter(.deadLetters)
     }
 }

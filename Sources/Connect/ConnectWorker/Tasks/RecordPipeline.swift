@@ -63,7 +63,8 @@ final class RecordPipeline {
             throws(ConnectError)
         {
             let setting = isKey ? WorkerSetting.keyConverter : WorkerSetting.valueConverter
-            let (name, settings) = RecordPipeline.converter(setting, all, worker: worker)
+            let (name, settings) = RecordPipeline.converterClassAndSettings(
+                setting, all, worker: worker)
             self.name = name
             converter = try plugins.makeConverter(name, properties: settings, isKey: isKey)
             let owner = all[setting.name] == nil ? "The worker's" : "The connector's"
@@ -83,7 +84,9 @@ final class RecordPipeline {
 
     /// Returns the class name and the settings of a converter. A converter in the connector's settings takes precedence
     /// over the worker's converter.
-    static func converter(_ key: ConfigKey<String>, _ settings: JobSettings, worker: Config) -> (
+    static func converterClassAndSettings(
+        _ key: ConfigKey<String>, _ settings: JobSettings, worker: Config
+    ) -> (
         String, JobSettings
     ) {
         guard let name = settings[key.name] else {
@@ -96,7 +99,8 @@ final class RecordPipeline {
         let all = config.properties
         key = try ConverterStep(isKey: true, all, worker: worker, plugins: plugins)
         value = try ConverterStep(isKey: false, all, worker: worker, plugins: plugins)
-        let (name, settings) = Self.converter(WorkerSetting.headerConverter, all, worker: worker)
+        let (name, settings) = Self.converterClassAndSettings(
+            WorkerSetting.headerConverter, all, worker: worker)
         header = (name, try plugins.makeHeaderConverter(name, properties: settings))
         for alias in config[ConnectorSetting.transforms] {
             let own = all.withPrefix("transforms.\(alias).")
@@ -123,7 +127,7 @@ final class RecordPipeline {
     func transform(_ record: consuming ConnectRecord) throws(RecordFailure) -> ConnectRecord? {
         var record = consume record
         for step in steps {
-            defer { nullWarnings?.check(after: step.nullSource) }
+            defer { nullWarnings?.warnIfNullWasReplaced(by: step.nullSource) }
             do {
                 guard try step.applies(to: record) else { continue }
                 guard let next = try step.apply(to: record) else { return nil }
@@ -158,9 +162,9 @@ final class RecordPipeline {
             ).map {
                 SharedBytes($0)
             }
-            nullWarnings?.check(after: key.nullSource)
+            nullWarnings?.warnIfNullWasReplaced(by: key.nullSource)
             stage = .valueConverter
-            defer { nullWarnings?.check(after: value.nullSource) }
+            defer { nullWarnings?.warnIfNullWasReplaced(by: value.nullSource) }
             encoded.value = try value.converter.encode(
                 record.value, topic: record.topic, headers: record.headers
             ).map {
@@ -199,9 +203,9 @@ final class RecordPipeline {
         }
         do {
             record.key = try key.converter.decode(consumed.key?.array, topic: topic, header: lookUp)
-            nullWarnings?.check(after: key.nullSource)
+            nullWarnings?.warnIfNullWasReplaced(by: key.nullSource)
             stage = .valueConverter
-            defer { nullWarnings?.check(after: value.nullSource) }
+            defer { nullWarnings?.warnIfNullWasReplaced(by: value.nullSource) }
             record.value = try value.converter.decode(
                 consumed.value?.array, topic: topic, header: lookUp)
             stage = .headerConverter

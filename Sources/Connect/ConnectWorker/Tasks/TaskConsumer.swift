@@ -44,7 +44,7 @@ package final class TaskConsumer: Sendable {
         try base.promise(of: ClientError?.self) { consumer, done in
             consumer.setWaitsForRebalanceListener(true)
             done(Result { () throws(ClientError) in try consumer.subscribe(subscription) }.error)
-        }.check("subscribe to the topics", nil)
+        }.waitForSuccess("subscribe to the topics", nil)
     }
 
     /// Assigns partitions to the consumer manually, without a consumer group.
@@ -55,7 +55,7 @@ package final class TaskConsumer: Sendable {
     /// Returns the offset after the data that `poll` has returned, or nil if it is not known yet.
     package func position(of partition: TopicPartition) throws(ConnectError) -> Offset? {
         try base.promise(of: Offset?.self) { $1($0.position(of: partition)) }
-            .value("read the consumer's position", nil)
+            .waitForResult("read the consumer's position", nil)
     }
 
     /// Returns the next event. If `takesRecords` is false, the poll only keeps the group membership alive.
@@ -75,7 +75,7 @@ package final class TaskConsumer: Sendable {
         // An interruption completes the poll instead of abandoning it, because the poll may have taken records.
         let interrupt: @Sendable () -> Void = { [base] in base.post { $0.endPoll() } }
         let result = try interruption.withHandler(interrupt) { () throws(ConnectError) in
-            try promise.value("poll the consumer", nil)
+            try promise.waitForResult("poll the consumer", nil)
         }
         for notice in inbox.notices.withLock({ exchange(&$0, with: []) }) { onNotice(notice) }
         switch result {

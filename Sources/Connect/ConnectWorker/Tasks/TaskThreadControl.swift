@@ -85,5 +85,7 @@ final class TaskThreadControl: Sendable {
         try interruption.check()
     }
 
-    func track(topic: String) { herder.post { [id] in $0.track(topic: topic, usedBy: id.job) } }
+    func trackTopic(_ topic: String) {
+        herder.post { [id] in $0.trackTopic(topic, usedBy: id.job) }
+    }
 }

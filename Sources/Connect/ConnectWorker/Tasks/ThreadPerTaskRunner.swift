@@ -92,7 +92,7 @@ final class ThreadPerTaskRunner: ConnectorAndTaskRunner {
             worker.log.info(run.job.isTask ? "taskStopped" : "connectorStopped", fields)
         }
         worker.metrics.runEnded(of: run.job)
-        worker.metrics.retain(herder.assignedJobs)
+        worker.metrics.removeMetrics(ofJobsNotIn: herder.assignedJobs)
         worker.pluginMetrics.set([], of: run.job)
         herder.runEnded(run, failure)
     }
@@ -106,7 +106,7 @@ final class ThreadPerTaskRunner: ConnectorAndTaskRunner {
     {
         var secrets: [String] = []
         do throws(ConnectError) {
-            let setup = try worker.setUp(control.spec.connectorSettings)
+            let setup = try worker.makeConnectorSetup(control.spec.connectorSettings)
             let services = PluginServices(
                 control.id.job, setup, worker: worker, interruption: control.interruption)
             secrets = services.secrets

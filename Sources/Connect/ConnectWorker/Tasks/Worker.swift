@@ -56,10 +56,12 @@ final class Worker: ConnectorHost, Sendable {
             .makeConnector()
     }
 
-    func admin(for setup: ConnectorSetup, _ interruption: Interruption?) throws(ConnectError)
+    func makeAdminClient(for setup: ConnectorSetup, _ interruption: Interruption?)
+        throws(ConnectError)
         -> BlockingAdmin
     {
-        let client = try setup.clients.client(.admin, id: "connector-adminclient-\(setup.name)")
+        let client = try setup.clients.clientConfiguration(
+            .admin, id: "connector-adminclient-\(setup.name)")
         return BlockingAdmin(client: client, runtime: nextRuntime(), interruption: interruption)
     }
 
@@ -68,13 +70,14 @@ final class Worker: ConnectorHost, Sendable {
     {
         var own: OffsetStore?
         if let cluster, let sharedTopic = offsets.topic {
-            let client = try setup.clients.client(.producer, id: "connector-offsets-\(setup.name)")
+            let client = try setup.clients.clientConfiguration(
+                .producer, id: "connector-offsets-\(setup.name)")
             let name = setup.config[ConnectorSetting.offsetsTopic].map { Identifier($0) }
             // A transaction cannot span two clusters, so the offsets must be stored in the same cluster as the records.
             let isRemote =
                 isExactlyOnce && client.bootstrapServers != cluster.client.bootstrapServers
             if isRemote || (name ?? sharedTopic) != sharedTopic {
-                let topic = InternalTopic.offsets(named: name ?? sharedTopic, config)
+                let topic = InternalTopic.offsetsTopic(named: name ?? sharedTopic, config)
                 own = OffsetStore(topic: topic, client: client, runtime: nextRuntime(), log: log)
             }
         }
@@ -124,7 +127,7 @@ extension InternalTopic {
         isCreatedAutomatically = config[WorkerSetting.createsInternalTopics]
     }
 
-    static func offsets(named name: Identifier, _ config: Config) -> InternalTopic {
+    static func offsetsTopic(named name: Identifier, _ config: Config) -> InternalTopic {
         var topic = InternalTopic(
             name, prefix: "offset.storage.", partitions: config[WorkerSetting.offsetPartitions],
             replicas: config[WorkerSetting.offsetReplicas], config)

@@ -102,7 +102,7 @@ final class WorkerMetrics: Sendable {
         private var timeInState: [ConnectorOrTaskStatus.State: Duration] = [:]
 
         /// Copies the warnings to `activity`, with the reports of lost records first.
-        fileprivate mutating func showWarnings() {
+        fileprivate mutating func copyWarningsToActivity() {
             let all = losses + warnings.sorted { $0.key < $1.key }.flatMap(\.value)
             let omitted = all.count - WorkerMetrics.warningsMax
             activity.warnings =
@@ -117,7 +117,7 @@ final class WorkerMetrics: Sendable {
         }
 
         /// Returns the fraction of the time since its first start that the task has spent in a state.
-        func ratio(of wanted: ConnectorOrTaskStatus.State, now: Instant) -> Double {
+        func fractionOfTime(inState wanted: ConnectorOrTaskStatus.State, now: Instant) -> Double {
             var copy = self
             copy.enterState(wanted, now: now)
             let total = copy.timeInState.values.reduce(Duration.zero, +)
@@ -167,15 +167,15 @@ final class WorkerMetrics: Sendable {
     func setWarnings(_ warnings: [String], about subject: String, of job: Job) {
         updateMetrics(job) {
             $0.warnings[subject] = warnings
-            $0.showWarnings()
+            $0.copyWarningsToActivity()
         }
     }
 
     /// Adds a warning about lost records to a task's status. Above `lossesMax` such warnings, the oldest is removed.
-    func addLoss(_ report: String, of job: Job) {
+    func addRecordLossWarning(_ report: String, of job: Job) {
         updateMetrics(job) {
             $0.losses = ($0.losses.filter { $0 != report } + [report]).suffix(Self.lossesMax)
-            $0.showWarnings()
+            $0.copyWarningsToActivity()
         }
     }
 
@@ -192,13 +192,15 @@ final class WorkerMetrics: Sendable {
         updateMetrics(job) { task in
             task.enterState(.unassigned, now: SystemClock.monotonic())
             (task.activity, task.warnings) = (TaskActivity(), [:])
-            task.showWarnings()
+            task.copyWarningsToActivity()
             task.gauges = task.gauges.filter { $0.key == .lastError }
         }
     }
 
     /// Discards the metrics of tasks that are no longer assigned to this worker.
-    func retain(_ jobs: Set<Job>) { tasks.withLock { $0 = $0.filter { jobs.contains($0.key) } } }
+    func removeMetrics(ofJobsNotIn jobs: Set<Job>) {
+        tasks.withLock { $0 = $0.filter { jobs.contains($0.key) } }
+    }
 
     var snapshot: [Job: TaskMetrics] { tasks.withLock { $0 } }
     var startupCounts: [Startup: Int] { startups.withLock { $0 } }

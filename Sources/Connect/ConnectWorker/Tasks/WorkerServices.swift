@@ -70,11 +70,13 @@ extension PluginServices: WorkerServices {
         notice.log(as: role, to: log)
         switch notice {
         case .recordsLost(_, let expected, let actual):
-            if actual > expected { count(.lostOffsets, Int(actual.rawValue &- expected.rawValue)) }
+            if actual > expected {
+                incrementCounter(.lostOffsets, Int(actual.rawValue &- expected.rawValue))
+            }
         case .topicRecreated: break
         case .topicDeleted, .leftGroup: return
         }
-        worker.metrics.addLoss(notice.description, of: job)
+        worker.metrics.addRecordLossWarning(notice.description, of: job)
     }
 }
 

@@ -29,11 +29,12 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
         errors = try RecordErrorHandler(services)
         nullSource = NullReplacementWarnings.Source(sink: setup)
         commitTimeout = worker.config[WorkerSetting.flushTimeout]
-        var (settings, batchSize) = try setup.clients.consumer()
+        var (settings, batchSize) = try setup.clients.consumerConfiguration()
         stateMachine = SinkTaskStateMachine(
             batchSize: batchSize, commitInterval: worker.config[WorkerSetting.flushInterval],
             now: SystemClock.monotonic())
-        let client = try setup.clients.client(.consumer, id: "connector-consumer-\(services.job)")
+        let client = try setup.clients.clientConfiguration(
+            .consumer, id: "connector-consumer-\(services.job)")
         if setup.config[ConnectorSetting.topics].allSatisfy(\.isEmpty) {
             pattern = try PatternSubscription(
                 setup.config[ConnectorSetting.topicsPattern], client: client, services)
@@ -47,11 +48,13 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
     func run(_ type: any SinkConnector.Type, _ config: Config) throws(ConnectError) {
         let nullWarnings = NullReplacementWarnings(services)
         pipeline.nullWarnings = nullWarnings
-        try nullWarnings.recorder.record { () throws(ConnectError) in try performSteps(type, config)
+        try nullWarnings.recorder.record { () throws(ConnectError) in
+            try runStateMachine(type, config)
         }
     }
 
-    private func performSteps(_ type: any SinkConnector.Type, _ config: Config) throws(ConnectError)
+    private func runStateMachine(_ type: any SinkConnector.Type, _ config: Config)
+        throws(ConnectError)
     {
         defer { consumer.close(within: .seconds(1)) }
         let task = try type.makeTask(config: config, context: self)
@@ -92,21 +95,21 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
                     uniqueKeysWithValues: offsets.map { (TopicPartition($0), Offset($1)) }))
         case .setPaused(let partitions, let isPaused):
             consumer.setPaused(partitions.map(TopicPartition.init), isPaused)
-        case .convert(let records): stateMachine.converted(try convertRecords(records))
+        case .convert(let records): stateMachine.recordsConverted(try convertRecords(records))
         case .put(let records): try putRecords(records, task)
         case .preCommit(let current):
             commitStart = SystemClock.monotonic()
-            do { stateMachine.preCommitted(try task.preCommit(current)) } catch {
-                services.count(.commitFailures)
+            do { stateMachine.preCommitReturned(try task.preCommit(current)) } catch {
+                services.incrementCounter(.commitFailures)
                 throw error
             }
         case .flushDeadLetters:
             guard try !errors.flush(within: commitTimeout) else { return }
-            services.count(.commitFailures)
+            services.incrementCounter(.commitFailures)
             throw ConnectError(.retriable, "The dead-letter topic is unavailable.")
         case .commit(let offsets, let waitsForResponse):
             commitOffsets(offsets, waitsForResponse: waitsForResponse)
-        case .sleep(let delay): control.interruption.wait(for: delay)
+        case .sleep(let delay): control.interruption.sleepUnlessInterrupted(for: delay)
         case .warn(let event, let error): services.warn(event, error)
         case .finish: break
         }
@@ -119,7 +122,7 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
 
     func endOffset(of partition: SinkPartition) throws(ConnectError) -> Int64 {
         // Use the consumer's credentials, because they allow describing the topic. The admin client may have none.
-        let client = try services.setup.clients.client(
+        let client = try services.setup.clients.clientConfiguration(
             .consumer, id: "connector-consumer-\(services.job)")
         let admin = BlockingAdmin(
             client: client, runtime: services.worker.nextRuntime(),
@@ -177,7 +180,7 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
             for: timeout, takesRecords: takesRecords, control.interruption, onNotice: handleNotice)
         switch event {
         case .chunks(let chunks): for chunk in chunks { try acceptChunk(chunk) }
-        case .rebalance(let event): stateMachine.rebalanced(event)
+        case .rebalance(let event): stateMachine.rebalanceOccurred(event)
         case .failed(let error):
             guard error.isRetriable else { throw .failed("consume from Kafka", error) }
             services.warn("fetchFailed", error)
@@ -190,11 +193,11 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
         do { try chunk.forEachRecord { records.append($0) } } catch {
             throw .failed("consume from Kafka", error)
         }
-        stateMachine.fetched(records, of: partition, from: first)
+        stateMachine.recordsFetched(records, of: partition, from: first)
         if knownTopics.insert(chunk.partition.topic).inserted,
             services.worker.config[WorkerSetting.tracksTopics]
         {
-            control.track(topic: partition.topic)
+            control.trackTopic(partition.topic)
         }
     }
 
@@ -228,7 +231,7 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
     // MARK: Records
 
     private func convertRecords(_ records: [ConsumerRecord]) throws(ConnectError) -> [SinkRecord] {
-        services.count(.read, records.count)
+        services.incrementCounter(.read, records.count)
         var converted: [SinkRecord] = []
         let isStopping: @Sendable () -> Bool = { [control] in control.interruption.isRequested }
         for consumed in records {
@@ -246,13 +249,13 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
 
     private func putRecords(_ records: [SinkRecord], _ task: any SinkTask) throws(ConnectError) {
         let start = services.uptime
-        defer { pipeline.nullWarnings?.check(after: nullSource) }
+        defer { pipeline.nullWarnings?.warnIfNullWasReplaced(by: nullSource) }
         do { try task.put(records) } catch {
             if error.isRetriable { services.countRetry(after: error) }
             throw error
         }
-        services.showRetryCause(nil)
-        services.count(.sent, records.count)
+        services.reportRetryCause(nil)
+        services.incrementCounter(.sent, records.count)
         guard !records.isEmpty else { return }
         services.record(.putTime, since: start)
         services.record(.batchSize, records.count)

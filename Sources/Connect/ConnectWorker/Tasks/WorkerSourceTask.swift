@@ -49,11 +49,12 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
         pipeline = try RecordPipeline(setup.config, worker: worker.config, plugins: worker.plugins)
         errors = try RecordErrorHandler(services)
         topicRules = try TopicCreationRules(setup.config)
-        let settings = try setup.clients.producer(
+        let settings = try setup.clients.producerConfiguration(
             transactionalID: boundary == nil
                 ? nil : worker.cluster?.transactionalID(of: services.job),
             transactionLength: boundary == .interval ? commitInterval : .zero)
-        let client = try setup.clients.client(.producer, id: "connector-producer-\(services.job)")
+        let client = try setup.clients.clientConfiguration(
+            .producer, id: "connector-producer-\(services.job)")
         producer = TaskProducer(client, settings, runtime: worker.nextRuntime())
     }
 
@@ -61,11 +62,12 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
     func run(_ type: any SourceConnector.Type, _ config: Config) throws(ConnectError) {
         let nullWarnings = NullReplacementWarnings(services)
         pipeline.nullWarnings = nullWarnings
-        try nullWarnings.recorder.record { () throws(ConnectError) in try performSteps(type, config)
+        try nullWarnings.recorder.record { () throws(ConnectError) in
+            try runStateMachine(type, config)
         }
     }
 
-    private func performSteps(_ type: any SourceConnector.Type, _ config: Config)
+    private func runStateMachine(_ type: any SourceConnector.Type, _ config: Config)
         throws(ConnectError)
     {
         defer {
@@ -103,14 +105,15 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
             try control.herder.promise(of: RequestError?.self) {
                 $0.prepareExactlyOnceTask(spec, then: $1)
             }
-            .check("fence earlier tasks", interruption)
+            .waitForSuccess("fence earlier tasks", interruption)
         case .initializeProducer:
-            try producer.perform(.initialize).check("initialize transactions", interruption)
+            try producer.perform(.initialize).waitForSuccess(
+                "initialize transactions", interruption)
         case .checkTaskIsCurrent:
             try control.herder.promise(of: RequestError?.self) {
                 $0.checkTaskIsCurrent(spec, then: $1)
             }
-            .check("start the task", interruption)
+            .waitForSuccess("start the task", interruption)
         case .beginIteration:
             stateMachine.iterationBegan(
                 isPaused: control.confirmPauseState(),
@@ -122,22 +125,22 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
         case .waitWhilePaused(let timeout):
             if try waitForProducerCapacity() { try keepAlive() }
             control.waitWhilePaused(for: timeout)
-        case .sleep(let delay): interruption.wait(for: delay)
+        case .sleep(let delay): interruption.sleepUnlessInterrupted(for: delay)
         case .convert(let records): try convertNextBatch(of: records)
         case .submit(let offsets):
             transactionSize += batch.count
             producer.submit(exchange(&batch, with: []), offsets: offsets)
         case .waitForCapacity:
             while !interruption.isRequested, try !waitForProducerCapacity() { warnIfStalled() }
-        case .confirmRecords(let wereAborted): try confirmRecords(wereAborted: wereAborted)
+        case .confirmRecords(let wereAborted): try notifyTaskOfRecords(wereAborted: wereAborted)
         case .collectCommittableOffsets:
             stateMachine.offsetsBecameCommittable(producer.takeCommittable())
         case .storeOffsets(let offsets):
             do { try services.storedOffsets().write(offsets, within: flushTimeout) } catch {
-                services.count(.commitFailures)
+                services.incrementCounter(.commitFailures)
                 throw error
             }
-        case .confirmOffsets(let offsets): try confirmOffsets(offsets)
+        case .confirmOffsets(let offsets): try notifyTaskOfOffsets(offsets)
         case .beginTransaction:
             transactionSize = 0
             producer.beginTransaction()
@@ -152,7 +155,7 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
         case .abortTransaction: try endTransaction(.abort)
         case .flushOnShutdown: _ = try producer.waitUntilAcknowledged(for: shutdownStepTimeout)
         case .abortOnShutdown:
-            try producer.perform(.abort).check(
+            try producer.perform(.abort).waitForSuccess(
                 "abort the transaction", within: shutdownStepTimeout, nil)
         case .warn(let event, let error): services.warn(event, error)
         case .startTask, .finish: break
@@ -197,11 +200,11 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
     }
 
     func commitTransaction(afterRecordAt index: Int?) {
-        stateMachine.requestBoundary(afterRecordAt: index, commits: true)
+        stateMachine.requestTransactionBoundary(afterRecordAt: index, commits: true)
     }
 
     func abortTransaction(afterRecordAt index: Int?) {
-        stateMachine.requestBoundary(afterRecordAt: index, commits: false)
+        stateMachine.requestTransactionBoundary(afterRecordAt: index, commits: false)
     }
 
     // MARK: Records
@@ -213,8 +216,8 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
             if error.isRetriable { services.countRetry(after: error) }
             throw error
         }
-        services.showRetryCause(stall)
-        stateMachine.polled(records, now: SystemClock.monotonic())
+        services.reportRetryCause(stall)
+        stateMachine.recordsPolled(records, now: SystemClock.monotonic())
         guard !records.isEmpty else { return }
         services.record(.pollTime, since: start)
         services.record(.batchSize, records.count)
@@ -232,7 +235,7 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
     /// is no other sign of a missing topic.
     private func warnIfStalled() {
         guard producer.stallTime > Self.stallTimeout else {
-            if stall.take() != nil { services.showRetryCause(nil) }
+            if stall.take() != nil { services.reportRetryCause(nil) }
             return
         }
         let cause = ConnectError(
@@ -240,7 +243,7 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
             "Kafka has acknowledged no record for more than \(Self.stallTimeout.components.seconds) s.",
             remedy: "Check that the brokers are available and that the task's topics exist.")
         stall = cause
-        services.showRetryCause(cause)
+        services.reportRetryCause(cause)
         services.warn("produceStalled", cause)
     }
 
@@ -268,9 +271,9 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
             batch.append(encoded)
             bytes += (encoded.key?.count ?? 0) + (encoded.value?.count ?? 0)
         }
-        stateMachine.converted(count: count, hasOutput: !batch.isEmpty)
-        services.count(.polled, count)
-        services.count(.written, batch.count)
+        stateMachine.recordsConverted(count: count, hasOutput: !batch.isEmpty)
+        services.incrementCounter(.polled, count)
+        services.incrementCounter(.written, batch.count)
     }
 
     private func convertRecord(_ record: ConnectRecord) throws(ConnectError) -> ProducerRecord? {
@@ -294,14 +297,15 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
         if worker.config[WorkerSetting.createsTopics],
             let description = try topicRules.newTopic(topic.text)
         {
-            try worker.admin(for: services.setup, control.interruption).ensureTopic(description)
+            try worker.makeAdminClient(for: services.setup, control.interruption).ensureTopic(
+                description)
         }
-        if worker.config[WorkerSetting.tracksTopics] { control.track(topic: topic.text) }
+        if worker.config[WorkerSetting.tracksTopics] { control.trackTopic(topic.text) }
     }
 
     // MARK: Commits
 
-    private func confirmRecords(wereAborted: Bool) throws(ConnectError) {
+    private func notifyTaskOfRecords(wereAborted: Bool) throws(ConnectError) {
         guard unconfirmedRecords != nil else { return }
         for receipt in producer.takeReceipts() {
             guard let record = unconfirmedRecords?.removeValue(forKey: receipt.token) else {
@@ -311,11 +315,12 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
         }
     }
 
-    private func confirmOffsets(_ offsets: SourceTaskStateMachine.Offsets) throws(ConnectError) {
+    private func notifyTaskOfOffsets(_ offsets: SourceTaskStateMachine.Offsets) throws(ConnectError)
+    {
         if stateMachine.boundary != nil {
             try services.storedOffsets().copyToSharedStore(offsets, within: flushTimeout)
         }
-        services.count(.commits)
+        services.incrementCounter(.commits)
         services.record(.commitTime, since: stateMachine.lastCommit - Instant.zero)
         try task?.commit(offsets)
     }
@@ -338,7 +343,7 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
                 continue
             }
             guard let error = outcome else { return }
-            services.count(.commitFailures)
+            services.incrementCounter(.commitFailures)
             throw .failed("end the task's transaction", error)
         }
     }

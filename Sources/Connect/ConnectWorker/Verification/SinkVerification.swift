@@ -30,27 +30,27 @@ final class SinkVerification {
         let topics = try subscribedTopics()
         let ranges = try session.scanner.offsetRanges(of: topics)
         try waitUntilCommitted(ranges)
-        try session.readTopics(ranges) { try add($0, isInWindow: false) }
+        try session.readTopics(ranges) { try addExpectedChanges($0, isInWindow: false) }
         if let table = session.options.tables.first(where: { groups[$0] == nil }) {
             throw ConnectError(
                 .failed, "The connector's topics have no record for a table named \(table).",
                 remedy: "Use the name that the connector's table name format produces.")
         }
         for (table, group) in groups.sorted(by: <) {
-            do { try scan(table, group: group) } catch {
-                try session.skip("The table \(table)", in: group, after: error)
+            do { try scanTable(table, group: group) } catch {
+                try session.countAsSkipped("The table \(table)", in: group, after: error)
             }
         }
         let window = try session.scanner.offsetRanges(of: topics).starting(
             at: ranges.mapValues(\.upperBound))
-        try session.readTopics(window) { try add($0, isInWindow: true) }
+        try session.readTopics(window) { try addExpectedChanges($0, isInWindow: true) }
         if let cause = rejected.firstCause {
             if groups.isEmpty { session.addWarning(cause) }
             for group in groups.values {
-                session.comparison.skip(rejected.count, in: group, because: cause)
+                session.comparison.countAsSkipped(rejected.count, in: group, because: cause)
             }
         }
-        let results = try session.compare()
+        let results = try session.compareTablesWithTopics()
         session.warnOfDeletedRecords(in: ranges, results: results)
         for warning in reader.warnings { session.addWarning(warning) }
         return results
@@ -86,21 +86,21 @@ final class SinkVerification {
         }
     }
 
-    private func add(_ consumed: [ConsumerRecord], isInWindow: Bool) throws {
-        let changes = try reader.expectedChanges(for: consumed.compactMap(convert))
-        session.pipeline.nullWarnings?.check(after: nullSource)
+    private func addExpectedChanges(_ consumed: [ConsumerRecord], isInWindow: Bool) throws {
+        let changes = try reader.expectedChanges(for: consumed.compactMap(sinkRecord))
+        session.pipeline.nullWarnings?.warnIfNullWasReplaced(by: nullSource)
         for change in changes {
             // Ignore a table whose first record arrived after the scan began, because that table was not scanned.
             guard isInWindow ? groups[change.table] != nil : session.options.selects(change.table)
             else { continue }
             let record = change.record
-            let group = try session.comparison.register(
+            let group = try session.comparison.addToGroup(
                 table: change.table, topic: record.origin.topic
             ).group
             groups[change.table] = group
             switch change.effect {
             case .failure(let error):
-                try session.skip(
+                try session.countAsSkipped(
                     "The record at offset \(record.offset) of \(record.origin)", in: group,
                     after: error)
             case .success(let effect):
@@ -114,7 +114,7 @@ final class SinkVerification {
     }
 
     /// Returns the record that the sink's task receives, or nil if a transform drops or rejects the record.
-    private func convert(_ consumed: ConsumerRecord) throws -> SinkRecord? {
+    private func sinkRecord(_ consumed: ConsumerRecord) throws -> SinkRecord? {
         do throws(RecordFailure) {
             return try session.pipeline.transform(session.decode(consumed)).map {
                 SinkRecord(
@@ -132,7 +132,7 @@ final class SinkVerification {
         }
     }
 
-    private func scan(_ table: String, group: Int) throws(ConnectError) {
+    private func scanTable(_ table: String, group: Int) throws(ConnectError) {
         var count: Int64 = 0
         try reader.readRows(of: table) { row in
             if count.isMultiple(of: Self.rowsPerProgressReport) {

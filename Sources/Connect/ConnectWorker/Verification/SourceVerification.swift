@@ -38,11 +38,11 @@ final class SourceVerification {
         let topics = Set(
             routed.filter { session.options.selects($0.table.name) }.map(\.event.topic))
         for (table, event) in routed where topics.contains(event.topic) {
-            try scan(table, sample: event)
+            try scanTable(table, sample: event)
         }
         try reader.markLogPosition()
         var ranges = try readNewRecords()
-        var results = try session.compare()
+        var results = try session.compareTablesWithTopics()
         // If everything matches already, the changes that the connector has not delivered yet do not matter.
         if results.contains(where: \.hasFindings) {
             try session.waitForConnector {
@@ -51,7 +51,7 @@ final class SourceVerification {
                 return (offsets, try reader.isMarkReached(by: offsets))
             }
             ranges = try readNewRecords()
-            results = try session.compare()
+            results = try session.compareTablesWithTopics()
         }
         session.warnOfDeletedRecords(in: ranges, results: results)
         return session.options.repairs ? try results.map(requestingSnapshots) : results
@@ -68,11 +68,11 @@ final class SourceVerification {
         }
     }
 
-    private func scan(_ table: CapturedTableDescription, sample: ConnectRecord) throws {
+    private func scanTable(_ table: CapturedTableDescription, sample: ConnectRecord) throws {
         let topic = sample.topic
-        let (group, index) = try session.comparison.register(table: table.name, topic: topic)
+        let (group, index) = try session.comparison.addToGroup(table: table.name, topic: topic)
         guard !sample.key.value.isNull else {
-            return session.comparison.skip(
+            return session.comparison.countAsSkipped(
                 0, in: group,
                 because:
                     "The events of \(table.name) have no key. Add a primary key, or set message.key.columns."
@@ -104,7 +104,7 @@ final class SourceVerification {
                     key: expected.key,
                     columns: expected.columns.filter { !excluded.contains($0.name) })
             } catch {
-                return try session.skip("A row of \(table.name)", in: group, after: error)
+                return try session.countAsSkipped("A row of \(table.name)", in: group, after: error)
             }
             let origin = TableRowOrigin(
                 table: index, number: count, locator: session.options.repairs ? locator : "")
@@ -137,7 +137,7 @@ final class SourceVerification {
                 remedy: "Select other tables with --table.")
         }
         guard
-            case .write(let row) = ChangeEventContents.effect(
+            case .write(let row) = ChangeEventContents.rowEffect(
                 of: decoded, isPlaceholder: reader.isPlaceholder)
         else {
             throw ConnectError(.data, "The key or the value of its record is null.")
@@ -166,26 +166,26 @@ final class SourceVerification {
     private func readNewRecords() throws -> TopicScanner.OffsetRanges {
         let ranges = try session.scanner.offsetRanges(of: groups.keys.sorted())
         try session.readTopics(ranges.starting(at: positions)) { records in
-            for record in records { try add(record) }
+            for record in records { try addTopicRecord(record) }
         }
         positions = ranges.mapValues(\.upperBound)
         return ranges
     }
 
-    private func add(_ record: ConsumerRecord) throws {
+    private func addTopicRecord(_ record: ConsumerRecord) throws {
         guard let group = groups[record.partition.topic.text] else { return }
         var subject: String {
             "The record at offset \(record.offset.rawValue) of \(record.partition)"
         }
         let decoded: ConnectRecord
         do { decoded = try session.decode(record) } catch {
-            return try session.skip(subject, in: group, after: error.error)
+            return try session.countAsSkipped(subject, in: group, after: error.error)
         }
         guard
-            let effect = ChangeEventContents.effect(
+            let effect = ChangeEventContents.rowEffect(
                 of: decoded, isPlaceholder: reader.isPlaceholder)
         else {
-            return try session.skip(
+            return try session.countAsSkipped(
                 subject, in: group, after: ConnectError(.data, "The record has no key."))
         }
         let origin = session.scanner.origin(

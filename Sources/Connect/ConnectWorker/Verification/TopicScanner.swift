@@ -20,7 +20,7 @@ final class TopicScanner {
     init(_ services: PluginServices, role: ClientSettings.Role) throws(ConnectError) {
         self.services = services
         admin = BlockingAdmin(
-            client: try services.setup.clients.client(
+            client: try services.setup.clients.clientConfiguration(
                 role, id: "connector-verification-\(services.connectorName)"),
             runtime: services.worker.nextRuntime(), interruption: services.interruption)
     }

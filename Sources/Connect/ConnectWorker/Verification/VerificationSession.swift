@@ -79,9 +79,11 @@ final class VerificationSession {
 
     /// Counts a row or a record that a converter or a transform has rejected. Throws if the error is not caused by the
     /// data, for example if a schema registry is unavailable.
-    func skip(_ subject: String, in group: Int, after error: ConnectError) throws(ConnectError) {
+    func countAsSkipped(_ subject: String, in group: Int, after error: ConnectError)
+        throws(ConnectError)
+    {
         guard error.kind == .data else { throw error }
-        comparison.skip(
+        comparison.countAsSkipped(
             1, in: group,
             because: "\(subject) cannot be compared. \(error)".masking(services.secrets))
     }
@@ -112,7 +114,7 @@ final class VerificationSession {
         }
     }
 
-    func compare() throws -> [TableResult] {
+    func compareTablesWithTopics() throws -> [TableResult] {
         try comparison.compare {
             try reportProgress("comparing ranges of keys", completed: Int64($0), total: Int64($1))
         }

@@ -68,7 +68,9 @@ struct WorkerFailureTests {
     }
 
     @Test(arguments: [GroupProtocol.compatible, .eager])
-    func `a worker group uses an older protocol only while a member needs it`(older: GroupProtocol)
+    func `a worker group uses an older rebalance protocol only while a member needs it`(
+        older: GroupProtocol
+    )
         throws
     {
         let cluster = try startCluster(seed: 3, sessionTimeout: .seconds(3))

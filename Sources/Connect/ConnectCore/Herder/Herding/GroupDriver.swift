@@ -75,7 +75,7 @@ final class GroupDriver {
         let generation = membership.generation
         configLog.readToEnd { [self] error in
             if let error { log.warn("configTopicReadFailed", ["cause": error]) }
-            if generation == membership.generation { membership.configRead() }
+            if generation == membership.generation { membership.configReadEnded() }
             onEvent()
         }
     }
@@ -102,7 +102,7 @@ final class GroupDriver {
                 let members = try response.members.map { member throws(DecodeError) in
                     (id: member.memberID, metadata: try WorkerMetadata(member.metadata))
                 }
-                membership.joined(
+                membership.joinSucceeded(
                     as: response.memberID, generation: response.generationID, using: selected,
                     members: members, now: now)
             })
@@ -115,7 +115,7 @@ final class GroupDriver {
             membership, protocolName: Identifier(selected.wireName), assignments: encoded,
             then: responseHandler(of: "SyncGroup") { [self] response throws(DecodeError) in
                 let assignment = try WorkerAssignment(response.assignment)
-                membership.synced(assignment, now: now)
+                membership.syncSucceeded(assignment, now: now)
                 var durations = rebalanceTimes?.milliseconds ?? SampleWindow()
                 durations.record(
                     (now - (rebalanceStart.take() ?? now)) / .milliseconds(1), now: now)

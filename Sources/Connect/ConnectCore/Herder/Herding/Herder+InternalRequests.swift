@@ -60,7 +60,9 @@ extension Herder {
             if url == HerderConfiguration.Cluster.noURL,
                 configuration.cluster?.hasTransactionalLeader == false
             {
-                return configLog.write(ConfigRecord.tasks(of: name, tasks).map(\.entry)) {
+                return configLog.write(
+                    ConfigRecord.recordsReplacingTasks(of: name, tasks).map(\.entry)
+                ) {
                     [self] error in
                     if let error { return then(.failed("write to the config topic", error)) }
                     refreshConfig(then: then)

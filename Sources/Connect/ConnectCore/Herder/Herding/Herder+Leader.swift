@@ -121,7 +121,7 @@ extension Herder {
             // A repeated request must not restart the tasks.
             let isCurrent =
                 tasks == connector.tasks && connector.appliedSettings == connector.settings
-            return isCurrent ? [] : ConfigRecord.tasks(of: name, tasks)
+            return isCurrent ? [] : ConfigRecord.recordsReplacingTasks(of: name, tasks)
         }
         changeConfig(decide, then: then)
     }

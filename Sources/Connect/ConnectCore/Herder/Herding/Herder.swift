@@ -134,7 +134,7 @@ public final class Herder {
 
     public func runEnded(_ run: RunID, _ failure: ConnectorOrTaskFailure?) {
         activities[run.job] = nil
-        supervisor.ended(run, failure, now: now)
+        supervisor.runEnded(run, failure, now: now)
         scheduleAdvance()
     }
 
@@ -157,7 +157,7 @@ public final class Herder {
     }
 
     /// Adds a topic to the list of topics that a task's connector has used (KIP-558).
-    public func track(topic: String, usedBy job: Job) {
+    public func trackTopic(_ topic: String, usedBy job: Job) {
         guard config.contains(job), statuses.topics[job.connector]?.contains(topic) != true else {
             return
         }
@@ -264,10 +264,10 @@ public final class Herder {
         case .starting: break
         case .running:
             let assigned = superviseJobs()
-            group?.advance(config, hasReleasedJobs: supervisor.hasOnly(assigned))
+            group?.advance(config, hasReleasedJobs: supervisor.hasStoppedAllJobs(except: assigned))
         case .stopping(let then):
             superviseJobs()
-            if supervisor.hasOnly([]), statusWritesInFlight == 0 {
+            if supervisor.hasStoppedAllJobs(except: []), statusWritesInFlight == 0 {
                 return closeLogsAndLeaveGroup(then: then)
             }
             group?.advance(config, hasReleasedJobs: false)

@@ -163,15 +163,16 @@ enum S3Settings {
 
     /// Settings of Confluent's connector that must keep their defaults, because other values are not implemented.
     private static let fixed: [ConfigKey<String>] = [
-        .only("schema.compatibility", "NONE"), .only("store.kafka.keys", "false"),
-        .only("store.kafka.headers", "false"), .only("s3.object.tagging", "false"),
-        .only("s3.sse.customer.key", "").secret(),
-        .only("storage.class", "io.confluent.connect.s3.storage.S3Storage"),
-        .only("s3.schema.partition.affix.type", "NONE"),
-        .only("format.json.schema.enable", "false"),
-        .only("allow.optional.map.keys", "false"), .only("rotate.file.on.partition.change", "true"),
-        .only("partitioner.max.open.files", "-1"), .only("mode", "GENERIC"),
-        .only("hive.integration", "false"), .only("csfle.enabled", "false"),
+        .defaultOnly("schema.compatibility", "NONE"), .defaultOnly("store.kafka.keys", "false"),
+        .defaultOnly("store.kafka.headers", "false"), .defaultOnly("s3.object.tagging", "false"),
+        .defaultOnly("s3.sse.customer.key", "").secret(),
+        .defaultOnly("storage.class", "io.confluent.connect.s3.storage.S3Storage"),
+        .defaultOnly("s3.schema.partition.affix.type", "NONE"),
+        .defaultOnly("format.json.schema.enable", "false"),
+        .defaultOnly("allow.optional.map.keys", "false"),
+        .defaultOnly("rotate.file.on.partition.change", "true"),
+        .defaultOnly("partitioner.max.open.files", "-1"), .defaultOnly("mode", "GENERIC"),
+        .defaultOnly("hive.integration", "false"), .defaultOnly("csfle.enabled", "false"),
     ]
 
     static let definition =
