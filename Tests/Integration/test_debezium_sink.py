@@ -123,7 +123,7 @@ class ChangeEvents(SinkTestCase):
         self.assert_target("SELECT id FROM items ORDER BY id", [["1"], ["2"], ["3"]])
         self.wait_for_status("delete.enabled=true", "truncate.enabled=true", name="ignoring-sink")
 
-    def test_each_plug_in_that_replaces_null_with_a_default_warns_until_its_setting_is_set(self):
+    def test_each_plug_in_warns_when_it_replaces_null_with_a_default_unless_configured_explicitly(self):
         setup = "CREATE TABLE items (id int PRIMARY KEY, rank int DEFAULT 7);"
         self.prepare_pipeline(
             "nulls",
@@ -209,7 +209,7 @@ class ChangeEvents(SinkTestCase):
 
 
 class UnchangedValues(SinkTestCase):
-    def test_a_row_keeps_its_toast_value_in_the_copy_when_its_primary_key_changes(self):
+    def test_a_row_keeps_its_toast_value_in_the_target_table_when_its_primary_key_changes(self):
         self.prepare_pipeline("rekey", setup=LARGE, rows=3)
         self.start_streaming()
         self.start_sink()

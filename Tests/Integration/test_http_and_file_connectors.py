@@ -208,7 +208,7 @@ class HTTPSink(SinkTestCase):
         self.assertRegex(self.worker.log(), "sinkOffsetReset .*partition=expired-0 expected=[12] actual=4")
         self.assertRegex(self.worker.warnings("expired"), "Offsets [12] to 3 of expired-0 were skipped")
 
-    def test_records_that_kafka_deleted_while_the_sink_was_stopped_are_reported_until_it_is_stopped_again(self):
+    def test_sink_warns_about_records_deleted_while_it_was_stopped_and_clears_the_warning_at_its_next_stop(self):
         def set_state(action, task_count):
             self.worker.request("PUT", f"/connectors/gap/{action}")
             eventually(

@@ -121,7 +121,7 @@ class WithPostgreSQLBehindPgBouncer(RecordedScenarios, WorkerTestCase):
         config = {"connector.class": "JdbcSink", "topics": "t", "connection.url": f"{self.url}?user=martlet&password=x"}
         self.assertIn("Check the user name", self.worker.request("PUT", "/connectors/x/config", config)[1]["message"])
 
-    def test_source_keeps_the_values_that_confluents_connector_truncates_or_rejects(self):
+    def test_sql_source_preserves_column_values_that_confluents_jdbc_connector_truncates_or_rejects(self):
         query = (
             "SELECT 1.5::numeric AS plain, -1234.5::numeric::money::numeric * 1::money AS cost, '{1}'::int[] AS list"
         )
@@ -164,7 +164,7 @@ class WithPostgreSQLBehindPgBouncer(RecordedScenarios, WorkerTestCase):
         self.sink("defaulted", insert_mode="update", pk_mode="record_value", pk_fields="id")
         self.wait_for_status("defaulted", "value.converter.replace.null.with.default", "insert.mode=upsert")
 
-    def test_sink_refuses_a_kind_of_table_that_table_types_excludes(self):
+    def test_sql_sink_refuses_to_write_to_a_table_whose_type_the_table_types_setting_excludes(self):
         self.produce("events", (None, struct(KEY, 1)))
         self.sink("events", table_types="VIEW")
         self.wait_for_status("events", "is not in table.types")
@@ -191,7 +191,7 @@ class WithMariaDBAndUnusualDefaults(RecordedScenarios, WorkerTestCase):
         run = cls.database.sql
         cls.database.sql = lambda statements: run(f"SET autocommit = 1, sql_select_limit = 99; {statements}")
 
-    def test_source_reads_a_new_row_with_the_servers_local_time_at_once(self):
+    def test_sql_source_reads_a_row_timestamped_in_the_servers_local_time_zone_without_delay(self):
         self.database.sql(
             "CREATE TABLE fresh (id int, at datetime NOT NULL); INSERT INTO fresh VALUES (1, '1960-01-01')"
         )

@@ -304,7 +304,7 @@ class Snapshots(CaptureTestCase):
 
 
 class Streaming(CaptureTestCase):
-    def test_slot_advances_while_only_another_database_changes(self):
+    def test_replication_slot_advances_even_if_only_an_uncaptured_database_changes(self):
         self.prepare("quiet")
         self.start_streaming()
         ((end,),) = self.postgres.sql(
@@ -335,7 +335,7 @@ class Streaming(CaptureTestCase):
         self.assert_no_duplicates()
         self.assertNotIn("retrying", self.status())
 
-    def test_task_resumes_between_copied_rows_that_share_an_lsn(self):
+    def test_task_resumes_in_the_middle_of_a_copy_statement_whose_rows_share_an_lsn(self):
         self.prepare("copied", lsn_flush_mode="manual")
         self.start_streaming()
         start = self.worker.offset("copied")["lsn_commit"]
@@ -360,7 +360,7 @@ class Streaming(CaptureTestCase):
             self.wait(lambda: [event["after"]["id"] for event in self.events()[count:]][-1:] == [5], "the rows")
             self.assertEqual([event["after"]["id"] for event in self.events()[count:]], expected)
 
-    def test_missing_or_advanced_slot_fails_the_task_until_a_snapshot_is_allowed(self):
+    def test_replication_slot_that_is_missing_or_past_the_offset_fails_the_task_until_a_snapshot_is_allowed(self):
         for name, action, message in (
             ("dropped", "pg_drop_replication_slot('dropped')", "does not exist"),
             ("advanced", "pg_replication_slot_advance('advanced', pg_current_wal_lsn())", "ahead of the offset"),

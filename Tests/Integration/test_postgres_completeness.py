@@ -54,7 +54,7 @@ class History(CaptureTestCase):
         self.switch_to_copy(promotes=True)
         self.assert_fails_until_a_snapshot_is_allowed("which the server has lost")
 
-    def test_failover_that_loses_no_captured_transaction_resumes_at_the_switch_point(self):
+    def test_capture_resumes_after_a_postgresql_failover_that_loses_no_captured_transaction(self):
         self.start_and_copy_server("rewound")
         self.postgres.sql("CREATE TABLE rewound AS SELECT generate_series(1, 300)")
         self.switch_to_copy(promotes=True)
@@ -66,13 +66,13 @@ class History(CaptureTestCase):
         self.assert_no_duplicates()
         self.assertNotIn("warnings", self.status())
 
-    def test_restored_disk_snapshot_that_has_passed_the_offset_fails_the_task(self):
+    def test_task_fails_if_postgresql_was_restored_from_a_backup_and_its_wal_differs_at_the_offset(self):
         self.start_and_copy_server("restored")
         self.sql("INSERT INTO items SELECT generate_series(100, 400)")
         self.switch_to_copy(promotes=False)
         self.assert_fails_until_a_snapshot_is_allowed("differs from the WAL that the connector has read")
 
-    def test_offset_of_another_database_system_fails_the_task_unless_the_slot_is_trusted(self):
+    def test_offset_from_another_postgresql_cluster_fails_the_task_unless_configured_to_trust_the_slot(self):
         self.prepare("foreign_system", rows=1)
         self.start_streaming()
         self.stop_connector()
@@ -87,7 +87,7 @@ class History(CaptureTestCase):
         self.worker.create(self.name, {**self.config, "offset.mismatch.strategy": "trust_slot"})
         self.assert_converges()
 
-    def test_replay_from_a_lagging_slot_repeats_no_event(self):
+    def test_restarted_connector_emits_no_duplicates_although_its_replication_slot_lags(self):
         self.prepare("lagging", rows=1, lsn_flush_mode="manual")
         self.start_streaming()
         for key in (2, 3, 4):
@@ -111,7 +111,7 @@ class Publications(CaptureTestCase):
     def wait_for_check_of(self, table):
         self.wait(lambda: f'"public.{table}"' in self.worker.offset(self.name)["captured_tables"], "the check")
 
-    def test_everything_that_a_publication_omits_is_a_warning(self):
+    def test_connector_warns_about_each_kind_of_change_that_its_publication_omits(self):
         self.prepare_publication(
             "omitting",
             "FOR TABLE items (id) WHERE (id > 1) WITH (publish = 'insert')",
@@ -126,7 +126,7 @@ class Publications(CaptureTestCase):
             "receives no signals",
         )
 
-    def test_table_that_has_left_the_publication_for_a_time_is_a_warning_until_its_snapshot(self):
+    def test_connector_warns_about_a_temporarily_unpublished_table_until_the_table_is_snapshotted(self):
         self.prepare_publication("readded", "FOR TABLE items, signals")
         self.start_streaming()
         self.while_stopped("""ALTER PUBLICATION dbz_publication DROP TABLE items; INSERT INTO items VALUES (4);
@@ -138,7 +138,7 @@ class Publications(CaptureTestCase):
         self.assert_converges()
         eventually(lambda: "warnings" not in self.status(), self.status)
 
-    def test_foreign_partition_and_generated_column_are_warnings(self):
+    def test_connector_warns_that_it_cannot_capture_foreign_partitions_and_generated_columns(self):
         self.prepare_publication(
             "remote",
             "FOR ALL TABLES",
@@ -150,14 +150,14 @@ class Publications(CaptureTestCase):
         self.start_streaming()
         self.wait_for_status("write no WAL: public.far.", "dbz_publication: public.items.twice.")
 
-    def test_operation_that_was_unpublished_for_a_time_is_a_warning(self):
+    def test_connector_warns_if_the_publication_temporarily_excluded_deletes(self):
         self.prepare_publication("toggled", "FOR ALL TABLES")
         self.start_streaming()
         self.sql("""BEGIN; ALTER PUBLICATION dbz_publication SET (publish = 'insert'); DELETE FROM items;
             ALTER PUBLICATION dbz_publication SET (publish = 'insert, update, delete, truncate'); COMMIT""")
         self.wait_for_status("their publication was altered")
 
-    def test_ddl_that_changes_rows_without_events_is_a_warning(self):
+    def test_connector_warns_about_ddl_that_changes_rows_without_change_events(self):
         tables = "".join(
             f"CREATE TABLE {name} (id int PRIMARY KEY); INSERT INTO {name} VALUES (1);"
             for name in ("unlogged", "swapped", "dropped", "hidden")
@@ -183,7 +183,7 @@ class Publications(CaptureTestCase):
             "no delete events: public.dropped, public.old_part.",
         )
 
-    def test_maintenance_and_new_tables_cause_no_warning(self):
+    def test_table_maintenance_and_new_tables_cause_no_warning_about_missing_change_events(self):
         self.prepare_publication("routine", "FOR TABLE items, signals")
         self.config["skipped.operations"] = "none"
         self.start_streaming()
@@ -196,7 +196,7 @@ class Publications(CaptureTestCase):
 
 
 class Sessions(CaptureTestCase):
-    def test_paused_connector_does_not_block_a_fast_shutdown(self):
+    def test_paused_connector_does_not_block_a_fast_shutdown_of_postgresql(self):
         self.prepare("paused", rows=1)
         self.start_streaming()
         self.worker.request("PUT", f"/connectors/{self.name}/pause")
@@ -208,7 +208,7 @@ class Sessions(CaptureTestCase):
         self.assert_converges()
         self.assert_no_duplicates()
 
-    def test_slot_failover_is_applied_or_reported_as_ignored(self):
+    def test_slot_failover_setting_takes_effect_from_postgresql_17_and_causes_a_warning_on_older_servers(self):
         self.prepare("standbys", slot_failover="true")
         self.start_streaming()
         if int(self.sql("SHOW server_version_num")[0][0]) >= 170_000:
@@ -234,13 +234,13 @@ class Sessions(CaptureTestCase):
         self.wait_for_status("The surrogate-key of the signal 1 is ignored")
         self.wait(lambda: len(self.events()) == 2, "the snapshot")
 
-    def test_connector_that_never_advances_its_slot_does_not_block_a_fast_shutdown(self):
+    def test_connector_that_never_advances_its_slot_does_not_block_a_fast_shutdown_of_postgresql(self):
         self.prepare("manual", lsn_flush_mode="manual", status_update_interval_ms=600_000)
         self.start_streaming()
         self.postgres.halt(signal.SIGINT)
         self.postgres.start()
 
-    def test_values_do_not_depend_on_session_defaults_or_initial_statements(self):
+    def test_captured_values_do_not_depend_on_postgresql_session_defaults_or_initial_statements(self):
         formats = ("DateStyle = 'SQL, DMY'", "bytea_output = 'escape'", "extra_float_digits = -10")
         timeouts = ("wal_sender_timeout = 100", "idle_session_timeout = 300", "quote_all_identifiers = on")
         self.prepare(

@@ -118,7 +118,7 @@ class EdgeCases(CaptureTestCase):
         self.sql("INSERT INTO items VALUES (1)")
         self.wait_for_events(1)
 
-    def test_a_captured_table_that_the_publication_lacks_is_a_warning(self):
+    def test_connector_warns_if_a_captured_table_is_missing_from_the_publication(self):
         self.prepare("lacking", setup=ITEMS + SIGNALS + "CREATE PUBLICATION dbz_publication FOR TABLE signals;")
         self.start_streaming()
         self.wait_for_status("dbz_publication lacks them: public.items.")

@@ -8,7 +8,7 @@ from standalone_worker import WorkerTestCase
 
 
 class RecordedEvents(WorkerTestCase):
-    def test_events_equal_those_recorded_from_debezium(self):
+    def test_postgres_change_events_equal_the_events_recorded_from_debezium(self):
         postgres = self.start_database(PostgreSQL, DateStyle="German", IntervalStyle="iso_8601", bytea_output="escape")
         with open(debezium_cases.RECORDED) as file:
             recorded = json.load(file)

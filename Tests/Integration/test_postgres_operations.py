@@ -53,7 +53,7 @@ class Settings(CaptureTestCase):
             self.assertIn(f"Warning: The setting {name} has no effect", report)
         self.assertNotIn("database.", report)
 
-    def test_filters_that_match_nothing_are_a_warning_until_a_table_matches(self):
+    def test_connector_warns_about_filters_that_match_nothing_until_a_table_matches(self):
         self.prepare("unmatched", table_include_list="items,public.later")
         self.start_streaming()
         self.wait_for_status("the connector captures nothing")
@@ -96,7 +96,7 @@ class Tables(CaptureTestCase):
             self.assertEqual([event["after"] for event in self.events()], rows)
         self.assertEqual(self.reader.read(self.topic)[0].key(), b'{"id":3}')
 
-    def test_a_key_column_that_was_renamed_after_a_change_is_a_warning(self):
+    def test_connector_warns_if_a_key_column_is_renamed_before_an_earlier_change_is_decoded(self):
         self.prepare("rekeyed", setup=ITEMS + "ALTER TABLE items REPLICA IDENTITY FULL;")
         self.start_streaming()
         self.stop_connector()
@@ -104,7 +104,7 @@ class Tables(CaptureTestCase):
         self.resume_connector()
         self.wait_for_status("lack the key column number")
 
-    def test_a_new_table_that_a_filtered_publication_lacks_is_a_warning_before_and_after_a_restart(self):
+    def test_warning_about_a_new_table_missing_from_a_filtered_publication_survives_a_restart(self):
         self.prepare("late", publication_autocreate_mode="filtered")
         self.start_streaming()
         self.sql("CREATE TABLE added (id int PRIMARY KEY); INSERT INTO added VALUES (1)")
@@ -170,7 +170,7 @@ class Slots(CaptureTestCase):
             json.dump({"name": name, "config": self.config}, file)
         return "connect", "convert-slot", path, "--timeout-ms", "1"
 
-    def test_convert_slot_keeps_the_name_and_the_position_of_a_slot_of_another_plug_in(self):
+    def test_converting_a_replication_slot_to_pgoutput_keeps_its_name_and_position(self):
         command = self.prepare_conversion("convert", ITEMS + "CREATE PUBLICATION dbz_publication FOR ALL TABLES;")
         self.start()
         self.wait_for_status("uses the plug-in test_decoding", "martlet connect convert-slot")
@@ -179,7 +179,7 @@ class Slots(CaptureTestCase):
         self.worker.request("POST", f"/connectors/{self.name}/restart?includeTasks=true")
         self.assert_converges()
 
-    def test_convert_slot_waits_for_the_changes_that_are_older_than_the_publication(self):
+    def test_slot_conversion_waits_until_changes_older_than_the_publication_are_consumed(self):
         command = self.prepare_conversion("pending", ITEMS)
         refused = run(*command, check=False)
         self.assertIn("changes from before the publication", refused.stdout)

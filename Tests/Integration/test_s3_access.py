@@ -90,7 +90,7 @@ class S3Access(S3TestCase):
         bodies = (request.body for request in self.proxy.requests if request.body.startswith(b"Action="))
         return [dict(urllib.parse.parse_qsl(body.decode())) for body in bodies]
 
-    def test_a_user_who_may_not_write_stores_objects_only_through_a_role_that_trusts_the_user(self):
+    def test_an_iam_user_without_write_permission_can_upload_only_by_assuming_a_role_that_trusts_the_user(self):
         self.restart_with()
         role = {"s3_credentials_provider_class": ASSUME_ROLE, **CALLER}
         self.sink(
@@ -127,7 +127,7 @@ class S3Access(S3TestCase):
             self.store_batch("web", end := end + 3)
         self.assertEqual(set(statuses), {200})
 
-    def test_a_profile_assumes_its_role_with_the_keys_of_its_source_profile(self):
+    def test_an_aws_profile_assumes_its_role_with_the_access_keys_of_its_source_profile(self):
         config, credentials = self.files / "config", self.files / "credentials"
         config.write_text(f"[profile sink]\nrole_arn = {WRITER}\nsource_profile = base\n")
         credentials.write_text("[base]\n" + "".join(f"{name} = {value}\n" for name, value in CALLER.items()))
@@ -171,7 +171,7 @@ class S3Access(S3TestCase):
         self.assertIn(f"CONNECT 127.0.0.1:{self.tls_port}", log.read_text())
         self.assertIsNone(re.search("(proxy|wrong)(-|%2D)secret", self.worker.log()))
 
-    def test_sts_uses_the_proxy_of_the_environment_and_no_proxy_exempts_a_host_from_the_configured_proxy(self):
+    def test_sts_requests_use_the_http_proxy_variable_while_an_s3_host_listed_in_no_proxy_is_reached_directly(self):
         address, log = self.start_tinyproxy()
         self.restart_with(http_proxy=f"http://ann:proxy-secret@{address}", no_proxy="localhost")
         self.sink(

@@ -99,7 +99,7 @@ class ParquetFiles(S3TestCase):
                 self.assert_rows(path, table)
                 self.assert_statistics_are_exact(path)
 
-    def test_each_connect_type_has_its_logical_type_and_the_footer_has_the_avro_schema(self):
+    def test_a_parquet_file_declares_a_logical_type_for_each_connect_type_and_embeds_the_avro_schema(self):
         generator = ConnectGenerator(random.Random(0))
         fields = {kind: generator.required_schema(kind) for kind in SCALARS} | {"Decimal": decimal_schema(2, 7)}
         schema = struct(**fields) | {"name": "shop.Order"}

@@ -91,7 +91,7 @@ class S3Sink(S3TestCase):
             self.assertEqual(list(self.ids(f"{name}/defaults").values()), [[expected]], name)
             self.assertEqual("replaced NULL in the field 'id'" in self.worker.warnings(name), expected == 7, name)
 
-    def test_a_schema_change_starts_a_new_object(self):
+    def test_a_schema_change_makes_the_s3_sink_start_a_new_object(self):
         def record(kind, number):
             return {"schema": {"type": "struct", "fields": [{"field": "id", "type": kind}]}, "payload": {"id": number}}
 
@@ -176,7 +176,7 @@ class S3Sink(S3TestCase):
         )
         self.assertEqual(len(self.reader.read("odd-dead")), 3)
 
-    def test_extreme_record_times_do_not_stop_the_worker(self):
+    def test_s3_sink_stores_records_with_extreme_timestamps_without_crashing_the_worker(self):
         self.produce("extremes", [{"id": 0, "timestamp": time} for time in (2**63 - 1, -(2**63), -1)])
         self.sink(
             "extremes",
@@ -405,7 +405,7 @@ class S3Sink(S3TestCase):
         sizes = re.findall(r"batchWritten connector=wide .* records=(\d+)", self.worker.log())
         self.assertLess(max(map(int, sizes)), 80)
 
-    def test_full_batches_of_other_partitions_do_not_exceed_the_memory_limit_within_one_put(self):
+    def test_s3_sink_stays_within_its_memory_limit_when_one_put_fills_the_batches_of_several_partitions(self):
         self.cluster.create_topic("full", 3)
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True})
         for number in range(36):
@@ -440,7 +440,7 @@ class S3Sink(S3TestCase):
         self.assertEqual(self.ids("replay"), before)
         self.assertEqual(sum(request.command == "PUT" for request in self.proxy.requests[request_count:]), len(before))
 
-    def test_a_journal_that_lists_a_batch_beyond_the_end_of_the_partition_fails_the_task(self):
+    def test_s3_task_fails_if_its_rotation_journal_lists_a_batch_beyond_the_end_of_the_partition(self):
         def respond(request):
             is_journal = request.command == "GET" and "_rotations" in request.path
             return (200, {}, b"0 1000 999999 0\n") if is_journal else self.forward(request)
@@ -450,7 +450,7 @@ class S3Sink(S3TestCase):
         self.sink("beyond", rotate_schedule_interval_ms=300)
         self.assertRegex(self.failure("beyond"), "_rotations/beyond/beyond-0 .* offset 999999.* Delete the object")
 
-    def test_the_task_warns_if_a_journaled_batch_is_still_incomplete_after_a_minute(self):
+    def test_s3_task_warns_if_a_batch_from_its_rotation_journal_is_still_incomplete_after_a_minute(self):
         def respond(request):
             is_journal = request.command == "GET" and "_rotations" in request.path
             return (200, {}, b"0 1000 1 0\n") if is_journal else self.forward(request)
@@ -470,7 +470,7 @@ class S3Sink(S3TestCase):
         self.worker.wait("stalled", lambda: not self.worker.warnings("stalled"), "the warning to disappear")
         eventually(lambda: list(self.ids("stalled").values()) == [[0, 1]], "the object")
 
-    def test_a_journaled_batch_is_completed_although_the_task_never_receives_its_last_record(self):
+    def test_s3_task_uploads_a_batch_from_its_rotation_journal_even_if_the_last_record_never_arrives(self):
         def respond(request):
             is_journal = request.command == "GET" and "_rotations" in request.path
             return (200, {}, b"0 1000 2 0\n") if is_journal else self.forward(request)
@@ -566,7 +566,7 @@ class S3Sink(S3TestCase):
             self.assert_rejected(self.config("t", **settings), text)
         self.assert_rejected(self.config("t", store_url="http://user:secret@host"), "must not contain credentials")
 
-    def test_a_typical_configuration_of_confluents_connector_is_accepted(self):
+    def test_s3_sink_accepts_a_typical_configuration_of_confluents_s3_connector(self):
         self.produce("typical", rows(range(3)), timestamps=[1711839599000] * 3)
         self.sink(
             "typical",
@@ -590,7 +590,7 @@ class S3Sink(S3TestCase):
         )
         self.assertEqual(self.ids("typical"), {"year=2024/month=03/day=30/typical+0+0000000000.json": [0, 1, 2]})
 
-    def test_the_workers_credentials_come_from_each_source_of_the_default_chain(self):
+    def test_s3_sink_obtains_credentials_from_each_provider_of_the_default_aws_credential_chain(self):
         role = json.dumps({"AccessKeyId": ACCESS_KEY, "SecretAccessKey": SECRET_KEY}).encode()
         identity = f"<R><AccessKeyId>{ACCESS_KEY}</AccessKeyId><SecretAccessKey>{SECRET_KEY}</SecretAccessKey></R>"
 

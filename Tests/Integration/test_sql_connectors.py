@@ -162,7 +162,7 @@ class Scenarios(SQLConnectorFixture):
             "SELECT count(*), max(__connect_offset), max(__connect_topic) FROM many", [[1200, 1199, "many"]]
         )
 
-    def test_values_survive_a_round_trip_through_sink_and_source(self):
+    def test_values_written_by_the_sql_sink_are_read_back_unchanged_by_the_sql_source(self):
         self.database.sql(f"""CREATE TABLE typed (id bigint NOT NULL, small smallint, ratio double precision,
             name text, raw {self.BYTES}, price decimal(10,2), born date, clock {self.TIME}, at {self.TIMESTAMP})""")
         fields = [
@@ -203,7 +203,7 @@ class Scenarios(SQLConnectorFixture):
         self.assertEqual([f.get("name") for f in schema["fields"]], [f.get("name") for f in fields])
         self.assertEqual([f["optional"] for f in schema["fields"]], [False] + [True] * 8)
 
-    def test_sink_creates_a_column_for_every_type(self):
+    def test_sql_sink_creates_a_table_column_for_every_connect_type(self):
         fields = [
             field(f"c_{kind}", kind, default=value)
             for kind, value in (
@@ -352,7 +352,7 @@ class WithPostgreSQL(ServerScenarios, WorkerTestCase):
         self.sink("dotted", topics="server.inventory.customers", auto_create=True)
         self.assertIn("RegexRouter", eventually(lambda: self.worker.failure("dotted"), "the failure"))
 
-    def test_sink_without_quoting_writes_strings_to_typed_columns_with_lowercase_names(self):
+    def test_sql_sink_without_identifier_quoting_writes_strings_to_typed_columns_with_lowercase_names(self):
         self.database.sql("CREATE TABLE folded (id uuid, doc jsonb, tags text[])")
         fields = [
             field("ID", "string"),
@@ -379,7 +379,7 @@ class WithMariaDB(ServerScenarios, WorkerTestCase):
         super().setUpClass()
         cls.database = cls.start_database(MariaDB)
 
-    def test_verify_full_connects_only_if_the_servers_certificate_is_trusted(self):
+    def test_ssl_mode_verify_full_connects_to_mariadb_only_if_the_servers_certificate_is_trusted(self):
         server, other = (self.database.make_certificate(name, self.database.directory) for name in ("server", "other"))
         plain = self.database.options
         self.addCleanup(self.restart_database, plain)
@@ -409,7 +409,7 @@ class WithMariaDB(ServerScenarios, WorkerTestCase):
         self.assert_rows("SELECT id, length(name) FROM sizes ORDER BY id", [[0, 3], [2, 200_000], [3, 200_000]])
         eventually(lambda: len(self.reader.read("oversized")) == 1, "the dead letter")
 
-    def test_the_host_of_a_url_cannot_set_options_of_the_client_library(self):
+    def test_the_host_name_in_a_jdbc_url_cannot_inject_options_into_the_mariadb_client_library(self):
         url = f"jdbc:mariadb://host=127.0.0.1;local-infile=1;:{self.database.port}/test"
         self.assertIn("neither a name nor an IP address", self.validation_error({"connection.url": url}))
 
@@ -427,7 +427,7 @@ class WithSQLite(Scenarios, WorkerTestCase):
         super().setUpClass()
         cls.database = SQLite(cls.directory)
 
-    def test_replace_field_accepts_the_setting_names_of_kafka_3(self):
+    def test_the_replace_field_transform_accepts_the_setting_names_of_kafka_3(self):
         fields = [*ROW, field("card", "string"), field("pin", "int32")]
         self.produce("masked", (None, struct(fields, 1, "a", "4111", 7)))
         self.sink(

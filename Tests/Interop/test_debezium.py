@@ -13,7 +13,7 @@ needs_debezium = unittest.skipUnless(debezium.HOME, "DEBEZIUM_HOME is not set")
 
 @needs_debezium
 class Events(unittest.TestCase):
-    def test_debezium_still_writes_the_recorded_events(self):
+    def test_real_debezium_produces_the_same_change_events_as_the_recorded_fixture(self):
         """Tests/Integration/test_postgres_events.py compares Martlet with the same recording."""
         with open(debezium_cases.RECORDED) as file:
             self.assertEqual(list(debezium_cases.differences(json.load(file), debezium.capture_all())), [])

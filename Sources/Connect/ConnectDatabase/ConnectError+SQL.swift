@@ -13,7 +13,7 @@ extension ConnectError {
 
 extension Interruption {
     /// Runs blocking database calls so that an interruption cancels them, and converts their errors.
-    package func cancelling<Result>(
+    package func runCancellable<Result>(
         _ cancellation: SQLCancellation, during body: () throws -> Result
     ) throws(ConnectError) -> Result {
         do {

@@ -38,7 +38,7 @@ package struct NamePatterns: Sendable {
     }
 
     /// Returns the expressions that match none of `names`.
-    package func texts(matchingNoneOf names: [String]) throws -> [String] {
+    package func expressions(matchingNoneOf names: [String]) throws -> [String] {
         // Most expressions are plain names, so a set lookup avoids matching each expression against every name.
         let literals = Set(names)
         return try zip(texts, patterns).filter { text, pattern in
@@ -76,7 +76,7 @@ package struct NameFilter: Sendable {
 
 extension ConfigKey<NamePatterns> {
     /// Returns a setting that holds a comma-separated list of regular expressions, and is empty by default.
-    package static func patterns(_ name: String, _ documentation: String) -> Self {
+    package static func patternListSetting(_ name: String, _ documentation: String) -> Self {
         Self(name, kind: .list, defaultText: "", documentation) { text throws(InvalidValue) in
             try NamePatterns(list: text)
         }

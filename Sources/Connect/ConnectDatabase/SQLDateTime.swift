@@ -33,7 +33,9 @@ public struct SQLDateTime: Hashable, Sendable {
             (1...31).contains(day)
         else { return nil }
         var time: Int64 = 0
-        if scanner.skip(" ") || scanner.skip("T"), let clock = scanner.timeOfDay() { time = clock }
+        if scanner.skip(" ") || scanner.skip("T"), let clock = scanner.readTimeOfDay() {
+            time = clock
+        }
         _ = scanner.skip(" ") || scanner.skip("Z")
         if scanner.skip("B"), scanner.skip("C") { year = 1 - year }
         guard scanner.isAtEnd else { return nil }
@@ -44,7 +46,7 @@ public struct SQLDateTime: Hashable, Sendable {
     /// Parses a time, such as `03:04:05.6+02`, and applies any offset. The time `24:00:00` becomes one full day.
     public init?(time text: ArraySlice<UInt8>) {
         var scanner = TextScanner(text)
-        guard let time = scanner.timeOfDay(), scanner.isAtEnd else { return nil }
+        guard let time = scanner.readTimeOfDay(), scanner.isAtEnd else { return nil }
         self.init(microseconds: time)
     }
 
@@ -108,7 +110,7 @@ public struct SQLDateTime: Hashable, Sendable {
 
 extension TextScanner {
     /// Reads `HH:MM[:SS[.fraction]]` with an optional offset from UTC, as microseconds since midnight in UTC.
-    fileprivate mutating func timeOfDay() -> Int64? {
+    fileprivate mutating func readTimeOfDay() -> Int64? {
         guard let seconds = readClockSeconds() else { return nil }
         let local = seconds * 1_000_000 + fraction()
         let sign: Int64 = skip("+") ? 1 : skip("-") ? -1 : 0

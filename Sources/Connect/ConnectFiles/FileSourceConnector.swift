@@ -89,7 +89,7 @@ private final class FileSourceTask: SourceTask {
     }
 
     func poll() throws(ConnectError) -> [SourceRecord] {
-        try checkPath()
+        try warnIfFileIsMissingOrReplaced()
         var records: [SourceRecord] = []
         let now = context.currentTimeMillis
         while records.count < batchSize {
@@ -113,7 +113,7 @@ private final class FileSourceTask: SourceTask {
     func stop() { file?.close() }
 
     /// Shows a warning while the file is missing, or after another file has replaced it, as in a log rotation.
-    private func checkPath() throws(ConnectError) {
+    private func warnIfFileIsMissingOrReplaced() throws(ConnectError) {
         guard context.uptime >= nextPathCheck else { return }
         nextPathCheck = context.uptime + Self.pathCheckInterval
         guard let current = try path.open(.read) else {

@@ -21,7 +21,7 @@ final class HTTPSinkConnector: SinkConnector {
 
     func validate() -> [ConfigProblem] {
         do { _ = try HTTPClientRequest(config) } catch { return [error] }
-        return HTTPSinkSettings.conflicts(in: config)
+        return HTTPSinkSettings.reporterTopicProblems(in: config)
     }
 
     func taskConfigs(maxTasks: Int) -> [[String: String]] {

@@ -123,7 +123,7 @@ enum HTTPSinkSettings {
         ])
 
     /// Returns a problem if the settings skip failed records and name a reporter topic, which the sink does not write.
-    static func conflicts(in config: Config) -> [ConfigProblem] {
+    static func reporterTopicProblems(in config: Config) -> [ConfigProblem] {
         let reporter = "reporter.error.topic.name"
         guard config[errorBehavior] != .fail, config.properties[reporter]?.isEmpty == false else {
             return []

@@ -54,7 +54,9 @@ import Testing
         }
     }
 
-    @Test func `a snapshot's visibility is correct when transaction IDs wrap around`() throws {
+    @Test func `a PostgreSQL snapshot contains the right transactions when their IDs wrap around`()
+        throws
+    {
         let snapshot = try #require(SnapshotVisibility("4294967290:4294967298:4294967295"))
         #expect([UInt32.max - 1, .max, 1, 2].map(snapshot.contains) == [true, false, true, false])
     }

@@ -18,7 +18,8 @@ import Testing
         return position
     }
 
-    @Test func `an offset is accepted only if the server's history contains all of its events`() {
+    @Test func `a PostgreSQL offset is accepted only if the server's WAL has every captured event`()
+    {
         var afterSnapshot = position(timeline: 3, commit: 150, last: 50)
         afterSnapshot.snapshotLSN = LSN(120)
         // Timeline 3 ends at 100. An expected LSN of nil means that the offset is rejected.
@@ -35,13 +36,16 @@ import Testing
         ]
         for (stored, expected) in cases {
             var adopted = stored
-            let resumed = history.adopt(&adopted) == nil ? adopted.commit?.rawValue : nil
+            let resumed =
+                history.moveToCurrentTimeline(&adopted) == nil ? adopted.commit?.rawValue : nil
             #expect(resumed == expected, "\(stored.offset)")
             #expect((adopted.generation > 0) == (adopted.commit != stored.commit))
         }
     }
 
-    @Test func `an offset's last transaction is ignored once a user changes lsn_commit`() throws {
+    @Test func `editing lsn_commit in a PostgreSQL offset discards its stored last transaction`()
+        throws
+    {
         var stored = position(timeline: 3, commit: 150, last: 99)
         (stored.generation, stored.snapshotLSN, stored.streamOptions) = (2, LSN(7), "a b;c=d")
         _ = stored.tables.update(to: ["a.b": .init(id: 1, file: 2, membership: "m")], newestID: 1) {
@@ -53,7 +57,9 @@ import Testing
         #expect(try CapturePosition(offset).lastTransaction == nil)
     }
 
-    @Test func `the WAL check passes only if the server resends the same last transaction`() throws
+    @Test
+    func `capture resumes only if PostgreSQL resends the last captured transaction unchanged`()
+        throws
     {
         // An event with a time is a BEGIN message, and an event without a time is a keep-alive message.
         let cases:
@@ -73,7 +79,7 @@ import Testing
                     confirmed: LSN(confirmed)))
             let verdicts = events.map { lsn, time in
                 time == nil
-                    ? check.serverReached(LSN(lsn))
+                    ? check.keepAliveReceived(LSN(lsn))
                     : check.transactionBegan(.init(lsn: LSN(lsn), time: time))
             }
             #expect(
@@ -96,7 +102,7 @@ import Testing
 
     @Test func `DDL that may hide rows from change capture is recorded as missing events`() {
         let unpublished = State(id: 5, file: 5, membership: "")
-        let cases: [(State?, State, confirmedBy: TableLedger.Probe?, TableLedger.Gap?)] = [
+        let cases: [(State?, State, confirmedBy: TableLedger.RowProbe?, TableLedger.EventGap?)] = [
             (original, original, .hasRows, nil), (original, unpublished, nil, .republished),
             (original, State(id: 5, file: 5, membership: "n"), nil, .republished),
             (original, State(id: 10, file: 10, membership: "m"), nil, .replaced),
@@ -123,19 +129,19 @@ import Testing
         let rewritten = ["t": State(id: 5, file: 6, membership: "m")]
         _ = ledger.update(to: rewritten, newestID: 9) { _, _ in nil }
         _ = ledger.update(to: rewritten, newestID: 9) { _, _ in true }
-        #expect(ledger.names(with: .rewritten) == ["t"])
+        #expect(ledger.tableNames(with: .rewritten) == ["t"])
     }
 
-    @Test func `a snapshot clears only the missing-event warnings from before its start`() {
+    @Test func `a table snapshot clears a missing-event warning only if the warning is older`() {
         var ledger = ledger(original)
-        ledger.beginRepair(of: ["t"])
+        ledger.snapshotStarted(ofTables: ["t"])
         _ = ledger.update(to: ["t": State(id: 6, file: 6, membership: "m")], newestID: 9) { _, _ in
             true
         }
-        ledger.completeRepair(of: ["t"])
-        #expect(ledger.names(with: .replaced) == ["t"])
-        ledger.beginRepair(of: ["t"])
-        ledger.completeRepair(of: ["t"])
-        #expect(ledger.names(with: .replaced).isEmpty)
+        ledger.snapshotCompleted(ofTables: ["t"])
+        #expect(ledger.tableNames(with: .replaced) == ["t"])
+        ledger.snapshotStarted(ofTables: ["t"])
+        ledger.snapshotCompleted(ofTables: ["t"])
+        #expect(ledger.tableNames(with: .replaced).isEmpty)
     }
 }

@@ -56,9 +56,9 @@ private func sinkSettings(_ properties: [String: String]) throws -> SinkSettings
         let poller = try TablePoller(
             SQLTable(parts: ["t"]), settings: settings, context: context,
             warnings: TaskWarnings(context))
-        try poller.start(on: database)
+        try poller.startQuery(on: database)
         var ids: [Int64] = []
-        while ids.count < limit, let (record, _) = try poller.next(on: database) {
+        while ids.count < limit, let (record, _) = try poller.nextRecord(on: database) {
             ids.append(record.value.value.struct?["id"]?.integer ?? 0)
         }
         if let offset = poller.takeOffset() { context.storedOffsets[poller.partition] = offset }
@@ -74,7 +74,9 @@ private func sinkSettings(_ properties: [String: String]) throws -> SinkSettings
             """)
     }
 
-    @Test func `a source with an incrementing column resumes exactly after any row`() throws {
+    @Test func `a SQL source in incrementing mode resumes at the row after its stored offset`()
+        throws
+    {
         for mode in ["incrementing", "timestamp+incrementing"] {
             for count in 0...5 {
                 let (database, context) = (try fiveRows(), RecordingTaskContext())
@@ -100,7 +102,9 @@ private func sinkSettings(_ properties: [String: String]) throws -> SinkSettings
         }
     }
 
-    @Test func `a source without an offset reads negative IDs and timestamps before 1970`() throws {
+    @Test func `a new SQL source also reads rows with negative IDs or timestamps before 1970`()
+        throws
+    {
         for mode in ["incrementing", "timestamp", "timestamp+incrementing"] {
             let database = try openDatabase(
                 "CREATE TABLE t (id int NOT NULL, at timestamp NOT NULL)",
@@ -111,7 +115,9 @@ private func sinkSettings(_ properties: [String: String]) throws -> SinkSettings
         }
     }
 
-    @Test func `a source warns if its offset is later than the database's clock`() throws {
+    @Test func `a SQL source warns if its timestamp offset is later than the database's clock`()
+        throws
+    {
         let context = RecordingTaskContext()
         context.storedOffsets[["table": .string("t")]] = ["timestamp": .int64(32_503_680_000_000)]
         #expect(try read(.max, mode: "timestamp", from: fiveRows(), context).isEmpty)

@@ -39,7 +39,7 @@ struct S3RuleTests {
         }
     }
 
-    @Test func `a journal is corrupt if a line is malformed or its batches are out of order`() {
+    @Test func `an S3 rotation journal with a malformed line or unordered batches is rejected`() {
         let cases: [(text: String, entryCount: Int?)] = [
             ("", 0), ("0 -1 0 5\n1 7 9 5\n", 2), ("0 1 2\n", nil), ("0 1 2 x 3\n", nil),
             ("5 1 4 0\n", nil),
@@ -71,7 +71,7 @@ struct S3RuleTests {
         throws
     {
         let layout = ObjectLayout(try config(["s3.compression.type": "gzip"]))
-        let key = layout.key(startingWith: record(field: .null), in: "partition=2")
+        let key = layout.objectKey(startingWith: record(field: .null), in: "partition=2")
         #expect(key == "topics/orders/partition=2/orders+2+0000000042.json.gz")
     }
 }

@@ -59,7 +59,9 @@ struct CloudEventsTests {
         }
     }
 
-    @Test func `the source and the transaction of a change become extension attributes`() throws {
+    @Test func `a change event's source and transaction fields become CloudEvents extensions`()
+        throws
+    {
         let extensions =
             #""iodebeziumop":"c","iodebeziumconnector":"postgresql","iodebeziumname":"shop","#
             + #""iodebeziumtsms":"1700000000120","iodebeziumtxId":"5","iodebeziumlsn":"7","iodebeziumrow":0,"#
@@ -71,7 +73,7 @@ struct CloudEventsTests {
         #expect(try encode(change(), Self.plain) == Self.head + data)
     }
 
-    @Test func `an outbox event takes its metadata from headers and its data from the whole value`()
+    @Test func `an outbox CloudEvent takes its metadata from headers and its data from the value`()
         throws
     {
         let headers = [
@@ -85,7 +87,8 @@ struct CloudEventsTests {
         }
     }
 
-    @Test func `only tombstones and a connector's notifications are written without a value`()
+    @Test
+    func `the CloudEvents converter returns null for heartbeats and rejects other non-events`()
         throws
     {
         for data in [.null, make("io.debezium.connector.common.Heartbeat", ["ts_ms": long(1)])] {

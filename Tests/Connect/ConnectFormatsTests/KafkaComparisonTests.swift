@@ -43,7 +43,7 @@ import TextFormats
         }
     }
 
-    @Test func `the cases recorded from Kafka include a successful case for every plug-in`() {
+    @Test func `the results recorded from Kafka Connect include a success for every plug-in`() {
         var covered: Set<String> = []
         for test in cases
         where test["expected"]?.array?.contains(where: { $0 != .string("failed") }) == true {

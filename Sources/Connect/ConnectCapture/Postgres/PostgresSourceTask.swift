@@ -61,7 +61,7 @@ final class PostgresSourceTask: SourceTask {
 
     func poll() throws(ConnectError) -> [SourceRecord] {
         do throws(ConnectError) {
-            try context.interruption.cancelling(cancellation) { try fillBatch() }
+            try context.interruption.runCancellable(cancellation) { try fillBatch() }
             consecutiveFailures = 0
         } catch {
             // Each step updates the events and the position together, so a new session can resume at the position.
@@ -84,11 +84,13 @@ final class PostgresSourceTask: SourceTask {
         let session = try session ?? connect()
         try session.stream?.keepAlive()
         try sendHeartbeatIfDue(session)
-        try checkCompletenessIfDue(session)
+        try checkForMissingChangesIfDue(session)
         let deadline = context.uptime + Self.pollTimeout
         var (bytes, lingers, wait) = (0, 0, Duration.zero)
         while writer.records.count < batchSize, bytes < Self.batchBytesMax {
-            if case .handled(let size) = try session.step(position: &position, waiting: wait) {
+            if case .handled(let size) = try session.processNextRowOrMessage(
+                position: &position, waiting: wait)
+            {
                 if wait > .zero { writer.now = context.currentTimeMillis }
                 // A step that reads no data may run slow queries, so the poll's deadline is checked after that step.
                 if session.isServerWaiting || (size == 0 && context.uptime >= deadline) { break }
@@ -122,9 +124,9 @@ final class PostgresSourceTask: SourceTask {
     }
 
     /// Checks the catalog periodically, because the stream does not report DDL.
-    private func checkCompletenessIfDue(_ session: CaptureSession) throws {
+    private func checkForMissingChangesIfDue(_ session: CaptureSession) throws {
         guard context.uptime >= nextCheck else { return }
-        try session.checkCompletenessUnlessLocked(position: &position)
+        try session.checkForMissingChangesUnlessLocked(position: &position)
         nextCheck = context.uptime + checkInterval
     }
 
@@ -194,7 +196,7 @@ final class PostgresSourceTask: SourceTask {
 
     /// Sends a status update. After a connection failure, the next poll reconnects and resends the update.
     private func sendStatusUpdate(_ send: () throws -> Void) throws(ConnectError) {
-        do { try context.interruption.cancelling(cancellation, during: send) } catch {
+        do { try context.interruption.runCancellable(cancellation, during: send) } catch {
             session = nil
             guard error.isRetriable || error.kind == .interrupted else { throw error }
             if error.isRetriable { context.log.warn("databaseConnectionLost", ["error": error]) }

@@ -30,13 +30,13 @@ final class PostgresTableReader: CapturedTableReader {
         placeholder = ToastPlaceholder(String(decoding: settings.placeholderBytes, as: UTF8.self))
         // The running task already shows the warnings about columns.
         let warnings = TaskWarnings(log: PluginLog { _, _, _ in }, report: { _ in })
-        catalog = try context.interruption.cancelling(cancellation) { [cancellation] in
+        catalog = try context.interruption.runCancellable(cancellation) { [cancellation] in
             try PostgresCatalog(settings, warnings: warnings, cancellation: cancellation)
         }
     }
 
     func tables() throws(ConnectError) -> [CapturedTableDescription] {
-        let tables = try perform { try catalog.tablesWithEvents(among: catalog.tables()) }
+        let tables = try runCancellable { try catalog.tablesWithEvents(among: catalog.tables()) }
         knownTables = Dictionary(tables.map { ($0.name.description, $0) }) { first, _ in first }
         return tables.filter { $0.name.description != settings.signalTable }.map {
             CapturedTableDescription(name: $0.name.description, estimatedRows: $0.estimatedRows)
@@ -44,7 +44,7 @@ final class PostgresTableReader: CapturedTableReader {
     }
 
     func sampleEvent(of name: String) throws(ConnectError) -> ConnectRecord {
-        try perform {
+        try runCancellable {
             let table = try requireTable(name)
             var first: ConnectRecord?
             _ = try readChunk(of: table, request: SnapshotRequest(.incremental), rowsMax: 1) {
@@ -57,7 +57,7 @@ final class PostgresTableReader: CapturedTableReader {
     func readRows(of name: String, _ receive: (ConnectRecord, String) throws -> Void)
         throws(ConnectError)
     {
-        try perform {
+        try runCancellable {
             var next: SnapshotRequest? = SnapshotRequest(.incremental)
             while let request = next {
                 next = try readChunk(of: requireTable(name), request: request, receive)
@@ -75,7 +75,7 @@ final class PostgresTableReader: CapturedTableReader {
                 AND CASE WHEN pg_is_in_recovery() THEN false
                     ELSE pg_current_wal_insert_lsn() > pg_current_wal_flush_lsn() END
             """
-        mark = try perform {
+        mark = try runCancellable {
             try catalog.connection.execute(query)
             return try catalog.walPosition()
         }
@@ -88,10 +88,10 @@ final class PostgresTableReader: CapturedTableReader {
             && (settings[Keys.snapshotMode] == .initialOnly || position.commit ?? .zero >= mark)
     }
 
-    func checkSnapshotsCanBeRequested() throws(ConnectError) { _ = try perform(signalTable) }
+    func checkSnapshotsCanBeRequested() throws(ConnectError) { _ = try runCancellable(signalTable) }
 
     func requestSnapshot(of name: String, rows: RowSelection) throws(ConnectError) {
-        try perform {
+        try runCancellable {
             let columns = try catalog.definition(ofTable: requireTable(name).id).orderingKey
             let key = "(\(columns.map(SQLProduct.postgres.quoted).joined(separator: ", ")))"
             // Use the most selective filter that fits in the signal. Without a filter, the snapshot reads all rows.
@@ -100,10 +100,10 @@ final class PostgresTableReader: CapturedTableReader {
                 "\(key) >= \(rows.firstLocator) AND \(key) <= \(rows.lastLocator)",
             ]
             let signal = filters.compactMap { columns.isEmpty ? nil : $0 }.map {
-                Self.signal(for: name, filter: $0).text()
+                Self.snapshotSignalData(for: name, filter: $0).text()
             }
             .first { $0.utf8.count <= Self.signalBytesMax }
-            let data = signal ?? Self.signal(for: name, filter: nil).text()
+            let data = signal ?? Self.snapshotSignalData(for: name, filter: nil).text()
             let table = try signalTable().sql
             // The column `id` may have a text type or an integer type, and this number is valid for both.
             let id = String(Int32.random(in: 1_000_000_000...(.max)))
@@ -117,7 +117,7 @@ final class PostgresTableReader: CapturedTableReader {
     }
 
     /// Returns the data of a signal that requests an incremental snapshot of the rows that satisfy `filter`.
-    private static func signal(for table: String, filter: String?) -> JSONValue {
+    private static func snapshotSignalData(for table: String, filter: String?) -> JSONValue {
         let pattern = JSONValue.string(#"\Q\#(table)\E"#)
         return JSONValue(fields: [
             "data-collections": .array([pattern]),
@@ -144,8 +144,9 @@ final class PostgresTableReader: CapturedTableReader {
         return table
     }
 
-    private func perform<Result>(_ body: () throws -> Result) throws(ConnectError) -> Result {
-        try context.interruption.cancelling(cancellation, during: body)
+    private func runCancellable<Result>(_ body: () throws -> Result) throws(ConnectError) -> Result
+    {
+        try context.interruption.runCancellable(cancellation, during: body)
     }
 
     private func requireTable(_ name: String) throws(ConnectError) -> PostgresCatalog.Table {
@@ -171,7 +172,7 @@ final class PostgresTableReader: CapturedTableReader {
         while true {
             // The reader reads one row ahead, so the next event belongs to the row at which a restart would resume.
             let key = reader.progress?.cursor?.key ?? []
-            let step = try reader.step(waiting: Self.readTimeout)
+            let step = try reader.readNextRow(waiting: Self.readTimeout)
             if let event = writer.records.popLast()?.record {
                 try receive(
                     event, "(\(key.map(SQLProduct.postgres.literal).joined(separator: ", ")))")

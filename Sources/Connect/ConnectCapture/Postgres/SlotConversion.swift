@@ -63,19 +63,19 @@ package final class SlotConversion {
                         "If \(slot) has been created again since then, drop \(slot). Otherwise, drop \(backup). "
                         + "Then run the command again.")
             }
-            try drop(backup)
+            try dropSlot(backup)
         }
         guard original.plugin != "pgoutput" else { return .converted }
         let barrier = try barrier ?? preparePublication()
         self.barrier = barrier
         guard try canDecode(original, upTo: barrier) else { return .waitingForEarlierChanges }
         guard original.activeProcess == nil else { return .waitingForConnectorToStop }
-        try copy(slot, to: backup)
+        try copySlot(slot, to: backup)
         do {
-            try drop(slot)
+            try dropSlot(slot)
         } catch let error as SQLError where error.kind == .transient {
             // The connector was restarted after the check above, and is using the slot again.
-            try drop(backup)
+            try dropSlot(backup)
             return .waitingForConnectorToStop
         }
         return try restoreFromBackup()
@@ -90,7 +90,7 @@ package final class SlotConversion {
         let query: SQLStatement =
             "SELECT lsn FROM pg_create_logical_replication_slot(\(backup), 'pgoutput', true)"
         let lsn = try connection.row(query, count: 1)[0].lsn
-        try drop(backup)
+        try dropSlot(backup)
         guard let lsn else { throw PostgresConnection.unexpectedResult }
         return lsn
     }
@@ -99,7 +99,7 @@ package final class SlotConversion {
     private func canDecode(_ original: ReplicationSlot, upTo barrier: LSN) throws -> Bool {
         if original.confirmed ?? .zero >= barrier { return true }
         guard connection.serverVersion < Self.skipsEarlierChangesVersion else { return false }
-        try copy(slot, to: backup, isTemporary: true)
+        try copySlot(slot, to: backup, isTemporary: true)
         let publication = SQLProduct.postgres.quoted(settings[PostgresKeys.publication])
         do {
             try connection.execute(
@@ -113,23 +113,23 @@ package final class SlotConversion {
             // The server drops a temporary slot after an error.
             return false
         }
-        try drop(backup)
+        try dropSlot(backup)
         return true
     }
 
     private func restoreFromBackup() throws -> Progress {
-        try copy(backup, to: slot)
-        try drop(backup)
+        try copySlot(backup, to: slot)
+        try dropSlot(backup)
         return .converted
     }
 
-    private func copy(_ source: String, to target: String, isTemporary: Bool = false) throws {
+    private func copySlot(_ source: String, to target: String, isTemporary: Bool = false) throws {
         try connection.execute(
             "SELECT pg_copy_logical_replication_slot(\(source), \(target), \(sql: "\(isTemporary)"), 'pgoutput')"
         )
     }
 
-    private func drop(_ name: String) throws {
+    private func dropSlot(_ name: String) throws {
         try connection.execute(
             """
             SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots

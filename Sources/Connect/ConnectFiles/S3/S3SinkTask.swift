@@ -36,7 +36,7 @@ final class S3SinkTask: SinkTask {
         let stalls = sortedWriters.compactMap { $0.stallWarning(now: now) }
         if stalls != exchange(&reportedStalls, with: stalls) { context.reportWarnings(stalls) }
         var writtenCount = 0
-        client.beginPut(until: retrier.deadline())
+        client.setRequestDeadline(to: retrier.deadline())
         do {
             for record in pending {
                 if (writtenCount + 1).isMultiple(of: Self.recordsPerMemoryCheck) {
@@ -59,7 +59,7 @@ final class S3SinkTask: SinkTask {
         var safe = current
         for (partition, position) in current {
             if let writer = writers[partition] {
-                writer.advance(to: position)
+                writer.advanceConsumedPosition(to: position)
                 safe[partition] = writer.committableOffset(upTo: position)
             }
         }
@@ -67,7 +67,7 @@ final class S3SinkTask: SinkTask {
     }
 
     func close(_ partitions: [SinkPartition]) {
-        for partition in partitions { writers.removeValue(forKey: partition)?.discard() }
+        for partition in partitions { writers.removeValue(forKey: partition)?.discardOpenBatch() }
         retrier.forget(partitions)
     }
 
@@ -94,7 +94,8 @@ final class S3SinkTask: SinkTask {
                 .data, "The record is a tombstone.",
                 remedy: "To skip tombstones, set behavior.on.null.values=ignore.")
         }
-        let time = policy.needsTime ? try partitioner.time(of: next.record, now: now) : 0
+        let time =
+            policy.needsTime ? try partitioner.extractTimestamp(of: next.record, now: now) : 0
         let directory = try partitioner.directory(of: next, time: time)
         try layout.checkKeyLength(of: next, in: directory)
         return EncodedRecord(

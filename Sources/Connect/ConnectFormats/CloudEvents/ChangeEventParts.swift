@@ -27,7 +27,7 @@ struct ChangeEventParts {
     }
 
     /// Returns a field of `source` as text, which is "null" if the field is missing.
-    func sourceText(_ name: String) -> String { source.valueOrDefault(named: name).javaText }
+    func sourceFieldText(_ name: String) -> String { source.valueOrDefault(named: name).javaText }
 
     /// The time of the change in the database, in the format of RFC 3339.
     var time: String {
@@ -42,12 +42,14 @@ struct ChangeEventParts {
                 "The converter cannot generate an ID for an event of the connector \(connector).",
                 remedy: "Provide the ID in a header, and add id:header to metadata.source.")
         }
-        return (["name"] + fields).map { "\($0):\(sourceText($0))" }.joined(separator: ";")
+        return (["name"] + fields).map { "\($0):\(sourceFieldText($0))" }.joined(separator: ";")
     }
 
     /// The `iodebezium` extension attributes. CloudEvents has no 64-bit integers, so such values become strings.
     var extensions: [Attribute] {
-        func attribute(_ prefix: String, _ name: String, _ schema: Schema, _ value: Value)
+        func makeExtensionAttribute(
+            _ prefix: String, _ name: String, _ schema: Schema, _ value: Value
+        )
             -> Attribute
         {
             let isText = schema.kind == .int64 || schema.kind == .string
@@ -60,10 +62,10 @@ struct ChangeEventParts {
         }
         return [("iodebeziumop", .string, .string(operation))]
             + source.schema.fields.map {
-                attribute("iodebezium", $0.name, $0.schema, source.valueOrDefault($0))
+                makeExtensionAttribute("iodebezium", $0.name, $0.schema, source.valueOrDefault($0))
             }
             + Self.transactionFields.map {
-                attribute(
+                makeExtensionAttribute(
                     "iodebeziumtx", $0, .optionalString,
                     transaction?.valueOrDefault(named: $0) ?? .null)
             }

@@ -91,23 +91,24 @@ final class CloudEventsConverter: Converter {
             && Self.notificationSchemas.contains(where: name.hasSuffix)
         // As in Debezium, heartbeats, transaction boundaries and schema changes are written without a value.
         if data.value.isNull || isNotification { return nil }
-        let change = try changeEvent(data, headers)
+        let change = try parseChangeEvent(data, headers)
         let payload =
             try dataConverter.encode(try eventData(data, change, headers), topic: dataTopic(topic))
             ?? []
         var attributes = try attributes(of: change, headers, payload: payload)
         if registryURL != nil { attributes.append(("data", .bytes, .bytes(payload))) }
         let generatedName =
-            "\(change.sourceText("name")).\(change.sourceText("db")).CloudEvents.Envelope"
+            "\(change.sourceFieldText("name")).\(change.sourceFieldText("db")).CloudEvents.Envelope"
         let event = try makeStruct(
-            attributes, name: adjusted(schemaName ?? generatedName), reusing: &eventSchema)
+            attributes, name: adjustedSchemaName(schemaName ?? generatedName), reusing: &eventSchema
+        )
         let bytes = try eventConverter.encode(event, topic: topic) ?? []
         // JSON data is already encoded, so it is inserted before the closing brace of the event.
         return registryURL != nil
             ? bytes : bytes.dropLast() + #","data":"#.utf8 + payload + "}".utf8
     }
 
-    private func changeEvent(_ data: SchemaAndValue, _ headers: [Header]) throws(ConnectError)
+    private func parseChangeEvent(_ data: SchemaAndValue, _ headers: [Header]) throws(ConnectError)
         -> ChangeEventParts
     {
         let envelope = data.schema?.name?.hasSuffix(".Envelope") == true ? data.value.struct : nil
@@ -153,7 +154,7 @@ final class CloudEventsConverter: Converter {
                 fromHeader.contains("id")
                     ? try text(ofHeader: "id", headers) : try change.generatedID()
             ),
-            ("source", "/debezium/\(change.connector)/\(change.sourceText("name"))"),
+            ("source", "/debezium/\(change.connector)/\(change.sourceFieldText("name"))"),
             ("specversion", "1.0"),
             (
                 "type",
@@ -189,7 +190,7 @@ final class CloudEventsConverter: Converter {
     }
 
     /// Replaces the characters that Avro forbids in a full name, unless `schema.name.adjustment.mode` is `none`.
-    private func adjusted(_ name: String) -> String {
+    private func adjustedSchemaName(_ name: String) -> String {
         guard adjustsName else { return name }
         return name.split(separator: ".", omittingEmptySubsequences: false).map { part in
             let valid = String(part.map { $0.isASCII && ($0.isLetter || $0.isNumber) ? $0 : "_" })

@@ -9,7 +9,7 @@ internal import TextFormats
 /// COPY share an LSN. The position is therefore the end of the last complete transaction and the progress in the next.
 struct CapturePosition: Equatable {
     /// The task's progress in a transaction for which the task has returned only some of the events.
-    struct Partial: Equatable {
+    struct PartialTransaction: Equatable {
         var transactionID: UInt32
         /// The LSN of the last returned change.
         var lsn = LSN.zero
@@ -22,7 +22,7 @@ struct CapturePosition: Equatable {
     /// The task has returned all transactions that committed before this LSN. The value is nil until the slot exists,
     /// and zero if the stream must start at the slot's confirmed position.
     var commit: LSN?
-    var partial: Partial?
+    var partial: PartialTransaction?
     /// The time of the last transaction, in microseconds since 1970.
     var time: Int64 = 0
     /// The snapshots that are running or waiting, in order.
@@ -68,7 +68,7 @@ struct CapturePosition: Equatable {
         if let processed, let id = offset["txId"]?.integer, type != "COMMIT" {
             // Debezium does not count the changes that share an LSN. Assuming 1 may repeat rows, but loses no row.
             let count = offset[Self.countKey]?.integer ?? (type == "BEGIN" ? 0 : 1)
-            partial = Partial(
+            partial = PartialTransaction(
                 transactionID: UInt32(truncatingIfNeeded: id), lsn: count == 0 ? .zero : processed,
                 count: count, messageType: type ?? "INSERT")
         }
@@ -77,7 +77,7 @@ struct CapturePosition: Equatable {
         commit =
             LSN(offset["lsn_commit"])
             ?? LSN(offset["lsn"]).map { partial != nil || isSnapshot ? .zero : $0 }
-        try readHistory(from: offset)
+        try readServerHistoryMembers(from: offset)
         if let text = offset[Self.snapshotsKey]?.string {
             snapshots = try Self.parseSnapshotList(text).map(SnapshotRequest.init(stored:))
         } else if isSnapshot, offset["snapshot"] != .string("BLOCKING"),
@@ -103,7 +103,7 @@ struct CapturePosition: Equatable {
     }
 
     /// Reads the members that show whether the server's history has changed. Debezium ignores these members.
-    private mutating func readHistory(from offset: SourceOffset) throws(ConnectError) {
+    private mutating func readServerHistoryMembers(from offset: SourceOffset) throws(ConnectError) {
         if let systemID = offset["system_id"]?.string, let timeline = offset["timeline_id"]?.integer
         {
             wal = WALIdentity(systemID: systemID, timeline: UInt32(clamping: timeline))
@@ -119,11 +119,11 @@ struct CapturePosition: Equatable {
             streamOptions = fields[3]
         }
         if let text = offset[Self.tablesKey]?.string {
-            tables = TableLedger(stored: try Self.json(text, of: Self.tablesKey))
+            tables = TableLedger(stored: try Self.parseJSON(text, of: Self.tablesKey))
         }
     }
 
-    private func writeHistory(to offset: inout SourceOffset) {
+    private func writeServerHistoryMembers(to offset: inout SourceOffset) {
         offset["system_id"] = wal.map { .string($0.systemID) }
         offset["timeline_id"] = wal.map { .int64(Int64($0.timeline)) }
         if generation > 0 { offset[Self.generationKey] = .int64(generation) }
@@ -147,7 +147,7 @@ struct CapturePosition: Equatable {
             offset["messageType"] = .string(partial?.messageType ?? "COMMIT")
             offset["txId"] = partial.map { .int64(Int64($0.transactionID)) }
         }
-        writeHistory(to: &offset)
+        writeServerHistoryMembers(to: &offset)
         guard !snapshots.isEmpty else { return offset }
         offset[Self.snapshotsKey] = .string(JSONValue.array(snapshots.map(\.stored)).text())
         if snapshots.contains(where: { $0.kind == .initial }) {
@@ -160,10 +160,12 @@ struct CapturePosition: Equatable {
     }
 
     private static func parseSnapshotList(_ text: String) throws(ConnectError) -> [JSONValue] {
-        try json(text, of: "list of snapshots").array ?? []
+        try parseJSON(text, of: "list of snapshots").array ?? []
     }
 
-    private static func json(_ text: String, of member: String) throws(ConnectError) -> JSONValue {
+    private static func parseJSON(_ text: String, of member: String) throws(ConnectError)
+        -> JSONValue
+    {
         do { return try JSONValue(parsing: text) } catch {
             throw invalidOffsetError("its \(member) is \(error)")
         }

@@ -74,7 +74,7 @@ final class CaptureSession {
         let start = try setup.prepareSlot(on: replication, position: &position)
         let commit = position.commit ?? .zero
         replay = start.replay
-        try checkCompleteness(position: &position)
+        try checkForMissingChanges(position: &position)
         if let name = start.exportedSnapshot, !position.snapshots.isEmpty {
             try beginSnapshot(position: &position, exported: (name, commit))
         }
@@ -86,7 +86,7 @@ final class CaptureSession {
     var isReplaying: Bool { replay != nil }
 
     /// Checks for conditions under which the stream silently omits changes, and updates the task's warnings.
-    func checkCompleteness(position: inout CapturePosition) throws {
+    func checkForMissingChanges(position: inout CapturePosition) throws {
         let coverage = try PublicationCoverage(catalog)
         try PublicationCheck(catalog: catalog, coverage: coverage).updateWarnings()
         guard settings[PostgresKeys.snapshotMode] != .initialOnly else { return }
@@ -102,12 +102,12 @@ final class CaptureSession {
         if current.identity.systemID == position.wal?.systemID { position.wal = current.identity }
     }
 
-    /// Runs `checkCompleteness`, but gives up if a table stays locked. From PostgreSQL 16 on, the list of published
-    /// tables waits for exclusive locks, and the stream must not wait for another table's DDL.
-    func checkCompletenessUnlessLocked(position: inout CapturePosition) throws {
+    /// Runs `checkForMissingChanges`, but gives up if a table stays locked. From PostgreSQL 16 on, the list of
+    /// published tables waits for exclusive locks, and the stream must not wait for another table's DDL.
+    func checkForMissingChangesUnlessLocked(position: inout CapturePosition) throws {
         try catalog.connection.executeScript("SET lock_timeout = '1s'")
         do {
-            try checkCompleteness(position: &position)
+            try checkForMissingChanges(position: &position)
         } catch let error as SQLError where error.sqlState == TableCheck.lockNotAvailableState {
             context.log.info("completenessCheckPostponed", ["error": error])
         }
@@ -115,15 +115,17 @@ final class CaptureSession {
     }
 
     /// Processes one snapshot row or one replication message, and waits at most `limit` for the server.
-    func step(position: inout CapturePosition, waiting limit: Duration) throws -> Step {
+    func processNextRowOrMessage(position: inout CapturePosition, waiting limit: Duration) throws
+        -> Step
+    {
         if replay != nil, let stream {
-            return try replayStep(stream, position: &position, waiting: limit)
+            return try processReplayedMessage(stream, position: &position, waiting: limit)
         }
         if reader == nil, !decoder.isInTransaction, position.snapshots.first?.isPaused == false,
             context.uptime >= nextSnapshotAttempt
         {
             do { try beginSnapshot(position: &position, exported: nil) } catch {
-                try dropSnapshot(after: error, position: &position)
+                try discardSnapshotIfInvalid(after: error, position: &position)
             }
         }
         if let reader,
@@ -158,7 +160,7 @@ final class CaptureSession {
     }
 
     /// Processes a replication message that precedes the stored offset. Such a message produces no event.
-    private func replayStep(
+    private func processReplayedMessage(
         _ stream: PostgresReplicationStream, position: inout CapturePosition,
         waiting limit: Duration
     ) throws -> Step {
@@ -166,7 +168,7 @@ final class CaptureSession {
         switch try readReplicationMessage(stream, waiting: limit) {
         case nil: return .idle
         case .keepAlive(let sent, _):
-            verdict = replay?.serverReached(sent)
+            verdict = replay?.keepAliveReceived(sent)
             // The server sends no further keep-alive message for a position that it has already reported.
             if verdict == .passed { position.commit = max(position.commit ?? .zero, sent) }
         case .data(let lsn):
@@ -178,7 +180,7 @@ final class CaptureSession {
                 if verdict == .passed { try decodeMessage(at: lsn, position: &position) }
             case "M" where lsn > position.commit ?? .zero:
                 // A logical decoding message after the offset is non-transactional, so its LSN ends its WAL record.
-                verdict = replay?.serverReached(lsn)
+                verdict = replay?.keepAliveReceived(lsn)
                 if verdict == .passed { try decodeMessage(at: lsn, position: &position) }
             // The server describes each table only once, so the decoder needs the description for later changes.
             case "R": try decodeMessage(at: lsn, position: &position)
@@ -202,8 +204,8 @@ final class CaptureSession {
             context.log.info("snapshotCompleted", ["kind": reader.request.kind.rawValue])
             context.reportProgress(nil)
             context.requestCommit()
-            position.tables.completeRepair(of: repairedTables)
-            TableCheck.report(position.tables, to: warnings)
+            position.tables.snapshotCompleted(ofTables: repairedTables)
+            TableCheck.updateWarnings(position.tables, to: warnings)
             position.snapshots.removeFirst()
             (self.reader, snapshotTables) = (nil, nil)
             if position.snapshots.isEmpty { snapshotCatalog = nil }
@@ -250,7 +252,7 @@ final class CaptureSession {
         _ reader: SnapshotReader, position: inout CapturePosition, waiting limit: Duration
     ) throws -> Step {
         do {
-            switch try reader.step(waiting: limit) {
+            switch try reader.readNextRow(waiting: limit) {
             case .row(let bytes): return .handled(bytes: bytes)
             case .waiting: return .idle
             case .finished:
@@ -258,13 +260,15 @@ final class CaptureSession {
                 self.reader = nil
             }
         } catch {
-            try dropSnapshot(after: error, position: &position)
+            try discardSnapshotIfInvalid(after: error, position: &position)
         }
         return .handled(bytes: 0)
     }
 
     /// Discards a snapshot that a signal requested if its query is invalid. This method rethrows other errors.
-    private func dropSnapshot(after error: any Error, position: inout CapturePosition) throws {
+    private func discardSnapshotIfInvalid(after error: any Error, position: inout CapturePosition)
+        throws
+    {
         let kind = error is MissingPrivilege ? .permission : (error as? SQLError)?.kind
         guard position.snapshots.first?.kind != .initial, let kind,
             [.statement, .data, .permission].contains(kind)
@@ -334,8 +338,8 @@ final class CaptureSession {
             .map(\.name.description)
         if request.cursor == nil, stream != nil {
             // Record new gaps in the table ledger first, so that this snapshot also counts as repairing those gaps.
-            try checkCompleteness(position: &position)
-            position.tables.beginRepair(of: repairedTables)
+            try checkForMissingChanges(position: &position)
+            position.tables.snapshotStarted(ofTables: repairedTables)
         }
         return tables
     }

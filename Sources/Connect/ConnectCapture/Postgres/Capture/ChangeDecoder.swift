@@ -97,7 +97,7 @@ final class ChangeDecoder {
             source: EventSource(
                 time: time, transactionID: Int64(id), lsn: lsn, previousCommit: previousCommit))
         guard position.partial?.transactionID != id else { return id }
-        position.partial = CapturePosition.Partial(transactionID: id)
+        position.partial = CapturePosition.PartialTransaction(transactionID: id)
         position.time = time
         if describesTransactions {
             writer.writeTransactionEvent(id: "\(id):\(lsn.rawValue)", time: time, counts: nil)
@@ -136,7 +136,7 @@ final class ChangeDecoder {
             position.lastTransaction = LastTransaction(lsn: lsn)
             return
         }
-        var place = CapturePosition.Partial(
+        var place = CapturePosition.PartialTransaction(
             transactionID: id, lsn: lsn, count: previous == lsn ? count + 1 : 1)
         transaction?.lsn = lsn
         transaction?.count = place.count
@@ -216,8 +216,8 @@ final class ChangeDecoder {
         }
         writeChangeEvent(
             .delete, to: table, rows: (before, nil),
-            headers: [Header(ChangeEventHeader.newKey, writer.key(of: after, in: table))])
-        var headers = [Header(ChangeEventHeader.oldKey, writer.key(of: before, in: table))]
+            headers: [Header(ChangeEventHeader.newKey, writer.recordKey(of: after, in: table))])
+        var headers = [Header(ChangeEventHeader.oldKey, writer.recordKey(of: before, in: table))]
         if isSuperseded {
             headers.append(
                 Header(ChangeEventHeader.superseded, SchemaAndValue(.boolean, .boolean(true))))
@@ -232,7 +232,7 @@ final class ChangeDecoder {
     ) throws
         -> Bool
     {
-        let indexes = table.missingValues(in: new, changesKey: changesKey)
+        let indexes = table.unchangedToastIndexes(in: new, changesKey: changesKey)
         guard !indexes.isEmpty, let reselector, let transactionID = transaction?.id else {
             return true
         }
@@ -283,14 +283,15 @@ final class ChangeDecoder {
     ) {
         guard !skipped.contains(operation), let source = transaction?.source else { return }
         let order =
-            describesTransactions ? transactionBlock(counting: table.name.description) : .null
+            describesTransactions
+            ? transactionField(countingEventOf: table.name.description) : .null
         writer.write(
             operation, to: table, rows: rows,
             blocks: (writer.sourceField(source, table: table.name), order), extraHeaders: headers)
     }
 
     /// Counts a change event in the current transaction, and returns the event's `transaction` field.
-    private func transactionBlock(counting table: String) -> Value {
+    private func transactionField(countingEventOf table: String) -> Value {
         guard var current = transaction.take() else { return .null }
         defer { transaction = current }
         let index =
@@ -312,7 +313,7 @@ final class ChangeDecoder {
         writer.writeMessage(
             prefix: prefix, content: Array(message.bytes[content]), source: source,
             transaction: describesTransactions
-                ? transactionBlock(counting: "LOGICAL_DECODING_MESSAGE") : .null)
+                ? transactionField(countingEventOf: "LOGICAL_DECODING_MESSAGE") : .null)
     }
 
     /// Executes the signal in `new`, which is a row of the signal table with the columns `id`, `type` and `data`.

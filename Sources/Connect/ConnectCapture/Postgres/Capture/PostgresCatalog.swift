@@ -39,7 +39,7 @@ final class PostgresCatalog {
         connection = try PostgresConnection(settings.address, cancellation: cancellation)
         // The user's statements run first, so that they cannot change the formats that the decoders expect.
         try connection.executeScript(settings[PostgresKeys.initialStatements])
-        try connection.executeScript(connection.captureSettings(isLocal: false))
+        try connection.executeScript(connection.sessionSettingsSQL(isLocal: false))
         let scale = try connection.row("SELECT scale(0::money::numeric)", count: 1)[0].integer ?? 2
         mapper = TypeMapper(settings, moneyScale: Int32(min(max(scale, 0), 18)))
     }
@@ -47,7 +47,7 @@ final class PostgresCatalog {
     /// Runs `body` in a read-only transaction that has the connector's session settings.
     func inTransaction<Result>(_ body: () throws -> Result) throws -> Result {
         try connection.executeScript(
-            "BEGIN READ ONLY; " + connection.captureSettings(isLocal: true))
+            "BEGIN READ ONLY; " + connection.sessionSettingsSQL(isLocal: true))
         do {
             let result = try body()
             try connection.executeScript("COMMIT")
@@ -223,7 +223,7 @@ extension PostgresConnection {
     ///
     /// - Parameter isLocal: true for the current transaction only. A connection pooler may run each transaction in
     ///   another session, so every transaction that reads rows repeats the settings.
-    func captureSettings(isLocal: Bool) -> String {
+    func sessionSettingsSQL(isLocal: Bool) -> String {
         // Timeouts would abort a long snapshot or close an idle connection.
         var settings = [
             "statement_timeout = 0", "idle_in_transaction_session_timeout = 0",

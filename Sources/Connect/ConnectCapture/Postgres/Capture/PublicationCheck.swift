@@ -99,7 +99,7 @@ struct PublicationCheck {
                     + "captures nothing. Check schema.include.list and table.include.list, whose patterns must "
                     + "match schema.table.")
         }
-        let unmatched = try settings[PostgresKeys.tablesIncluded].texts(
+        let unmatched = try settings[PostgresKeys.tablesIncluded].expressions(
             matchingNoneOf: coverage.captured.map(\.name.description))
         setWarning("noTableCaptured", names: unmatched) {
             "These patterns of table.include.list match no captured table: \($0). A pattern must match "

@@ -44,7 +44,7 @@ struct ReplayCheck {
     }
 
     /// Handles a keep-alive message, which states that the server has sent all transactions before `sent`.
-    func serverReached(_ sent: LSN) -> Verdict {
+    func keepAliveReceived(_ sent: LSN) -> Verdict {
         if let expected { return sent > expected.lsn ? .failed : .replaying }
         return sent >= offset ? .passed : .replaying
     }

@@ -55,7 +55,7 @@ struct ReplicationSetup {
                 settings.replicationAddress, cancellation: cancellation)
             // A short server default for `wal_sender_timeout` could expire between two of the task's status updates.
             try connection.executeScript(
-                connection.captureSettings(isLocal: false) + "; SET wal_sender_timeout = '60s'"
+                connection.sessionSettingsSQL(isLocal: false) + "; SET wal_sender_timeout = '60s'"
             )
             return connection
         } remedy: {
@@ -247,7 +247,9 @@ struct ReplicationSetup {
             (position.wal, position.snapshotLSN, position.tables) = (nil, .zero, TableLedger())
             position.generation += 1
         }
-        if let cause = try history.adopt(&position) ?? gap(between: position, and: state) {
+        if let cause = try history.moveToCurrentTimeline(&position)
+            ?? lostChangesCause(between: position, and: state)
+        {
             try handleLostChanges(cause, &position)
             position.wal = history.identity
         }
@@ -275,7 +277,8 @@ struct ReplicationSetup {
     }
 
     /// Returns the reason why the slot cannot deliver all changes after `position`, or nil if the slot can.
-    private func gap(between position: CapturePosition, and state: ReplicationSlot?) throws
+    private func lostChangesCause(between position: CapturePosition, and state: ReplicationSlot?)
+        throws
         -> String?
     {
         if let state, state.isLost {

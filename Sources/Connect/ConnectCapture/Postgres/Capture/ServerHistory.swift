@@ -20,7 +20,7 @@ struct ServerHistory {
     /// point, provided that the task has returned no event from after that point.
     ///
     /// - Returns: nil on success, or the cause if the returned events do not belong to the server's history.
-    func adopt(_ position: inout CapturePosition) -> String? {
+    func moveToCurrentTimeline(_ position: inout CapturePosition) -> String? {
         guard let stored = position.wal, let commit = position.commit, stored != identity else {
             position.wal = identity
             return nil

@@ -80,7 +80,7 @@ final class SnapshotReader {
             exported.map { "; SET TRANSACTION SNAPSHOT \(SQLProduct.postgres.literal($0.name))" }
             ?? ""
         try connection.executeScript("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY" + adoption)
-        try connection.executeScript(connection.captureSettings(isLocal: true))
+        try connection.executeScript(connection.sessionSettingsSQL(isLocal: true))
         visibility = try connection.currentVisibility()
         watermark = try exported?.lsn ?? catalog.walPosition()
         source = EventSource(
@@ -114,7 +114,7 @@ final class SnapshotReader {
     }
 
     /// Reads one row and writes the event of the previous row. Waits at most `limit` for the server.
-    func step(waiting limit: Duration) throws -> Step {
+    func readNextRow(waiting limit: Duration) throws -> Step {
         guard let scan else { return try startNextTable() }
         switch try catalog.connection.readCopyData(into: &incoming.bytes, waiting: limit) {
         case .pending: return .waiting
@@ -175,7 +175,8 @@ final class SnapshotReader {
             id: table.id, name: table.name, columns: definition.columns.map(\.column))
         let order = definition.orderingKey
         let needed =
-            try CapturedTable.key(of: relation, definition: definition, settings: settings) + order
+            try CapturedTable.keyColumnNames(
+                of: relation, definition: definition, settings: settings) + order
         relation.columns = try relation.columns.filter {
             try needed.contains($0.name) || settings.columns.accepts("\(table.name).\($0.name)")
         }

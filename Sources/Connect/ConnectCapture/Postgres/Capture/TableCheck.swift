@@ -15,7 +15,7 @@ struct TableCheck {
     ///
     /// - Parameter truncated: the OIDs of the tables for which the stream has reported a TRUNCATE since the last check.
     func run(ledger: inout TableLedger, truncated: Set<UInt32>) throws {
-        let memberships = try memberships()
+        let memberships = try publicationMembershipHashes()
         var (states, tables) = ([String: TableLedger.State](), [String: PostgresCatalog.Table]())
         for table in coverage.capturedLeaves {
             let membership = coverage.isStreamed(table) ? memberships[table.id] ?? "" : ""
@@ -23,7 +23,7 @@ struct TableCheck {
                 id: table.id, file: table.fileID, membership: membership)
             tables[table.name.description] = table
             if truncated.contains(table.id) || truncated.contains(table.rootID) {
-                ledger.truncated(tableID: table.id, newFile: table.fileID)
+                ledger.recordTruncation(tableID: table.id, newFile: table.fileID)
             }
         }
         let newestID = coverage.tables.map(\.id).max() ?? 0
@@ -41,13 +41,13 @@ struct TableCheck {
                     + "Check the consumers that keep a copy of them."
             )
         }
-        Self.report(ledger, to: catalog.warnings)
+        Self.updateWarnings(ledger, to: catalog.warnings)
     }
 
     /// Shows a warning for each kind of gap in the ledger, and removes the warnings of repaired gaps.
-    static func report(_ ledger: TableLedger, to warnings: TaskWarnings) {
-        for gap in TableLedger.Gap.allCases {
-            let names = ledger.names(with: gap)
+    static func updateWarnings(_ ledger: TableLedger, to warnings: TaskWarnings) {
+        for gap in TableLedger.EventGap.allCases {
+            let names = ledger.tableNames(with: gap)
             let (event, cause) =
                 switch gap {
                 case .earlierRows:
@@ -77,7 +77,7 @@ struct TableCheck {
 
     /// Returns for each table a hash of the catalog rows that publish the table or an ancestor. PostgreSQL gives such a
     /// row a new `xmin` whenever the row changes, even if a later statement restores the previous contents.
-    private func memberships() throws -> [UInt32: String] {
+    private func publicationMembershipHashes() throws -> [UInt32: String] {
         let schemaRows =
             catalog.connection.serverVersion < 150_000
             ? "''"
@@ -100,7 +100,7 @@ struct TableCheck {
     }
 
     /// Tests the condition `probe` on the table's first rows. Returns nil if the table is locked.
-    private func evaluate(_ probe: TableLedger.Probe, about table: PostgresCatalog.Table) throws
+    private func evaluate(_ probe: TableLedger.RowProbe, about table: PostgresCatalog.Table) throws
         -> Bool?
     {
         let id = "\(table.id)::oid"

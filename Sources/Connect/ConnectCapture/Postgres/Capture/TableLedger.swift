@@ -8,7 +8,7 @@ internal import TextFormats
 /// which the task was not running.
 struct TableLedger: Equatable {
     /// The reason why a table's topic may lack events.
-    enum Gap: String, CaseIterable {
+    enum EventGap: String, CaseIterable {
         /// The table had rows when capture of the table began.
         case earlierRows = "earlier_rows"
         /// The table has left the publication, or its publication has been altered.
@@ -29,7 +29,7 @@ struct TableLedger: Equatable {
     }
 
     /// A condition that the task tests on the rows of a table.
-    enum Probe {
+    enum RowProbe {
         case hasRows
         /// Tests whether any row was written before the table was renamed, attached as a partition or published.
         case hasRowsFromBeforeCapture
@@ -39,7 +39,7 @@ struct TableLedger: Equatable {
 
     struct Entry: Equatable {
         var state: State
-        var gap: Gap?
+        var gap: EventGap?
         /// True if a snapshot of the table has begun since the gap occurred. The offset does not store this flag.
         var isBeingRepaired = false
     }
@@ -65,9 +65,9 @@ struct TableLedger: Equatable {
             }
             entries[member.name] = Entry(
                 state: State(id: id, file: file, membership: String(parts[2])),
-                gap: Gap(rawValue: String(parts[3])))
+                gap: EventGap(rawValue: String(parts[3])))
         }
-        encode()
+        updateStoredJSON()
     }
 
     /// Records the current state of the captured tables, and the gaps that the differences imply.
@@ -76,13 +76,13 @@ struct TableLedger: Equatable {
     ///   update repeats the comparison for a locked table.
     /// - Returns: the names of the tables that are no longer captured.
     mutating func update(
-        to states: [String: State], newestID: UInt32, probe: (Probe, String) throws -> Bool?
+        to states: [String: State], newestID: UInt32, probe: (RowProbe, String) throws -> Bool?
     ) rethrows -> [String] {
         var updated: [String: Entry] = [:]
         var isComplete = true
         for (name, state) in states.sorted(by: { $0.key < $1.key }) {
             var entry = entries[name] ?? Entry(state: state)
-            if let (gap, condition) = suspicion(from: entries[name]?.state, to: state) {
+            if let (gap, condition) = possibleGap(from: entries[name]?.state, to: state) {
                 guard let isConfirmed = try condition.map({ try probe($0, name) }) ?? true else {
                     updated[name] = entries[name]
                     isComplete = isComplete && entries[name] != nil
@@ -96,12 +96,12 @@ struct TableLedger: Equatable {
         let removed = entries.keys.filter { states[$0] == nil }.sorted()
         entries = updated
         if isComplete { self.newestID = newestID }
-        encode()
+        updateStoredJSON()
         return removed
     }
 
     /// Returns the gap that a table's change of state suggests, and the probe that must confirm the gap, if any.
-    private func suspicion(from old: State?, to new: State) -> (Gap, Probe?)? {
+    private func possibleGap(from old: State?, to new: State) -> (EventGap, RowProbe?)? {
         guard let newestID else { return nil }
         guard let old else {
             guard !new.membership.isEmpty else { return nil }
@@ -116,28 +116,30 @@ struct TableLedger: Equatable {
         return old.file == new.file ? nil : (.rewritten, .wasRewrittenByAlterTable)
     }
 
-    func names(with gap: Gap) -> [String] { entries.filter { $0.value.gap == gap }.keys.sorted() }
+    func tableNames(with gap: EventGap) -> [String] {
+        entries.filter { $0.value.gap == gap }.keys.sorted()
+    }
 
     /// Records that a snapshot has started to read all rows of the named tables.
-    mutating func beginRepair(of names: [String]) {
+    mutating func snapshotStarted(ofTables names: [String]) {
         for name in names { entries[name]?.isBeingRepaired = true }
     }
 
     /// Removes the gaps that occurred before the snapshot of the named tables began.
-    mutating func completeRepair(of names: [String]) {
+    mutating func snapshotCompleted(ofTables names: [String]) {
         for name in names where entries[name]?.isBeingRepaired == true { entries[name]?.gap = nil }
-        encode()
+        updateStoredJSON()
     }
 
     /// Records a table's new data file after a TRUNCATE, so that the new file is not mistaken for a table rewrite.
-    mutating func truncated(tableID: UInt32, newFile: UInt32) {
+    mutating func recordTruncation(tableID: UInt32, newFile: UInt32) {
         for (name, entry) in entries where entry.state.id == tableID {
             entries[name]?.state.file = newFile
             if entry.gap == .rewritten { entries[name]?.gap = nil }
         }
     }
 
-    private mutating func encode() {
+    private mutating func updateStoredJSON() {
         guard let newestID else { return }
         let tables = entries.sorted { $0.key < $1.key }.map { name, entry in
             let (state, gap) = (entry.state, entry.gap?.rawValue ?? "")

@@ -45,8 +45,8 @@ struct CapturedColumn {
             builder.defaultValue = mapping.decoder.defaultValue(
                 expression: expression, type: type, schema: mapping.schema)
         }
-        fallback = definition.isRequired ? decoder.fallback(schema: schema) : .null
-        placeholder = ValueDecoder.placeholder(marker, schema: schema)
+        fallback = definition.isRequired ? decoder.missingColumnValue(schema: schema) : .null
+        placeholder = ValueDecoder.toastPlaceholder(marker, schema: schema)
     }
 
     /// Applies a redaction to the column. Masks and hashes apply to text, and truncation applies to text and bytes.

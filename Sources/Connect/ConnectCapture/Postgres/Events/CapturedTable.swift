@@ -43,7 +43,7 @@ final class CapturedTable {
         topic = String(
             decoding: units.map { $0 < 128 && UInt8($0).isValidInTopic ? UInt8($0) : 95 },
             as: UTF8.self)
-        let key = try Self.key(of: relation, definition: definition, settings: settings)
+        let key = try Self.keyColumnNames(of: relation, definition: definition, settings: settings)
         identityContainsKey = relation.columns.allSatisfy {
             $0.isInReplicaIdentity || !key.contains($0.name)
         }
@@ -76,7 +76,7 @@ final class CapturedTable {
     /// Returns the positions of the unchanged TOAST values that the event of an update needs.
     ///
     /// - Parameter changesKey: true if the update becomes a delete and a create event.
-    func missingValues(in tuple: Tuple, changesKey: Bool) -> [Int] {
+    func unchangedToastIndexes(in tuple: Tuple, changesKey: Bool) -> [Int] {
         guard changesKey || !reselectedIndexes.isEmpty, tuple.cells.count == cellCount else {
             return []
         }
@@ -237,7 +237,9 @@ final class CapturedTable {
         return captured
     }
 
-    static func key(of relation: Relation, definition: TableDefinition, settings: PostgresSettings)
+    static func keyColumnNames(
+        of relation: Relation, definition: TableDefinition, settings: PostgresSettings
+    )
         throws -> [String]
     {
         let names = relation.columns.map(\.name)

@@ -2,7 +2,7 @@ internal import ConnectAPI
 
 /// The schemas of Debezium's events that do not depend on a table.
 enum EventSchemas {
-    static let source = Schema.debezium(
+    static let source = Schema.debeziumSchema(
         "connector.postgresql.Source",
         [
             "version": .string, "connector": .string, "name": .string, "ts_ms": .int64,
@@ -17,26 +17,27 @@ enum EventSchemas {
         "event.block", ["id": .string, "total_order": .int64, "data_collection_order": .int64])
     static let tableCount = optionalStruct(
         "event.collection", ["data_collection": .string, "event_count": .int64])
-    static let transactionKey = Schema.debezium(
+    static let transactionKey = Schema.debeziumSchema(
         "connector.common.TransactionMetadataKey", ["id": .string])
-    static let transactionValue = Schema.debezium(
+    static let transactionValue = Schema.debeziumSchema(
         "connector.common.TransactionMetadataValue",
         [
             "status": .string, "id": .string, "event_count": .optionalInt64,
             "data_collections": .array(of: tableCount).optional(), "ts_ms": .int64,
         ])
 
-    static let heartbeatKey = Schema.debezium(
+    static let heartbeatKey = Schema.debeziumSchema(
         "connector.common.ServerNameKey", ["serverName": .string])
-    static let heartbeatValue = Schema.debezium("connector.common.Heartbeat", ["ts_ms": .int64])
-    static let messageKey = Schema.debezium(
+    static let heartbeatValue = Schema.debeziumSchema(
+        "connector.common.Heartbeat", ["ts_ms": .int64])
+    static let messageKey = Schema.debeziumSchema(
         "connector.postgresql.MessageKey", ["prefix": .optionalString])
 
-    static func messageValue(content: Schema) -> Schema {
-        let message = Schema.debezium(
+    static func logicalMessageSchema(content: Schema) -> Schema {
+        let message = Schema.debeziumSchema(
             "connector.postgresql.Message",
             ["prefix": .optionalString, "content": content.optional()])
-        return .debezium(
+        return .debeziumSchema(
             "connector.postgresql.MessageValue",
             [
                 "op": .string, "ts_ms": .optionalInt64, "source": source,

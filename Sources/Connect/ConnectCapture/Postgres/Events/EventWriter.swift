@@ -49,7 +49,8 @@ final class EventWriter {
         writesTombstones = settings[PostgresKeys.writesTombstones]
         transactionTopic =
             prefix + settings[PostgresKeys.topicDelimiter] + settings[PostgresKeys.transactionTopic]
-        messageSchema = EventSchemas.messageValue(content: settings[PostgresKeys.binaryMode].schema)
+        messageSchema = EventSchemas.logicalMessageSchema(
+            content: settings[PostgresKeys.binaryMode].schema)
         guard settings[PostgresKeys.writesContextHeaders] else { return }
         let runID = [4, 2, 2, 2, 6].map {
             (0..<$0).map { _ in UInt8.random(in: 0...255) }.hexadecimal
@@ -101,7 +102,7 @@ final class EventWriter {
             .int64(now &* 1_000), .int64(now &* 1_000_000),
         ]
         var record = ConnectRecord(
-            topic: table.topic, key: key(of: rows.after ?? rows.before, in: table),
+            topic: table.topic, key: recordKey(of: rows.after ?? rows.before, in: table),
             value: SchemaAndValue(Struct(table.envelopeSchema, values: values)),
             headers: extraHeaders.isEmpty ? headers : extraHeaders + headers)
         append(record)
@@ -110,7 +111,7 @@ final class EventWriter {
         append(record)
     }
 
-    func key(of row: CapturedTable.Row?, in table: CapturedTable) -> SchemaAndValue {
+    func recordKey(of row: CapturedTable.Row?, in table: CapturedTable) -> SchemaAndValue {
         guard let row, let schema = table.keySchema else { return .null }
         return SchemaAndValue(Struct(schema, values: row.key))
     }
@@ -120,7 +121,7 @@ final class EventWriter {
     {
         let message = Struct(
             messageSchema.fields[4].schema,
-            values: [.string(key), settings[PostgresKeys.binaryMode].value(content)])
+            values: [.string(key), settings[PostgresKeys.binaryMode].connectValue(content)])
         let values: [Value] = [
             .string("m"), .int64(now), sourceField(source, table: TableName(schema: "", table: "")),
             transaction, .struct(message),

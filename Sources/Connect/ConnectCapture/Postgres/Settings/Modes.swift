@@ -15,21 +15,21 @@ enum SnapshotMode: String, CaseIterable {
     case exported
 }
 
-enum MismatchStrategy: String, CaseIterable {
+enum OffsetMismatchStrategy: String, CaseIterable {
     case noValidation = "no_validation"
     case trustOffset = "trust_offset"
     case trustSlot = "trust_slot"
     case trustGreater = "trust_greater_lsn"
 }
 
-enum FlushMode: String, CaseIterable {
+enum LSNFlushMode: String, CaseIterable {
     case manual, connector
     case connectorAndDriver = "connector_and_driver"
 }
 
 enum DecimalMode: String, CaseIterable { case precise, double, string }
 
-enum TimeMode: String, CaseIterable {
+enum TimePrecisionMode: String, CaseIterable {
     case adaptive, connect, isostring, microseconds, nanoseconds
     case adaptiveTimeMicroseconds = "adaptive_time_microseconds"
 }
@@ -43,7 +43,7 @@ enum HStoreMode: String, CaseIterable { case json, map }
 
 enum IntervalMode: String, CaseIterable { case numeric, string }
 
-enum FailureMode: String, CaseIterable { case fail, warn, skip }
+enum FailureHandlingMode: String, CaseIterable { case fail, warn, skip }
 
 extension UInt8 {
     /// True for the characters that Kafka allows in a topic name.

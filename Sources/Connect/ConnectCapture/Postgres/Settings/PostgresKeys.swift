@@ -93,12 +93,12 @@ enum PostgresKeys {
     static let replicaIdentities = ConfigKey.string(
         "replica.identity.autoset.values", default: "",
         "The replica identities that the connector sets on tables, such as public.orders:FULL.")
-    static let mismatchStrategy = ConfigKey<MismatchStrategy>.choice(
+    static let mismatchStrategy = ConfigKey<OffsetMismatchStrategy>.choice(
         "offset.mismatch.strategy",
         "What the task does if the replication slot is ahead of the stored offset. By default, the task fails."
     )
     .optional()
-    static let flushMode = ConfigKey<FlushMode>.choice(
+    static let flushMode = ConfigKey<LSNFlushMode>.choice(
         "lsn.flush.mode", default: .connector,
         "Whether the connector advances the replication slot. With manual, it never does."
     )
@@ -115,35 +115,36 @@ enum PostgresKeys {
         "max.batch.size", default: 2_048, in: 1...1_000_000,
         "The maximum number of change events that the task returns from one poll.")
 
-    static let schemasIncluded = ConfigKey.patterns(
+    static let schemasIncluded = ConfigKey.patternListSetting(
         "schema.include.list", "The schemas to capture.")
-    static let schemasExcluded = ConfigKey.patterns("schema.exclude.list", "The schemas to ignore.")
-    static let tablesIncluded = ConfigKey.patterns(
+    static let schemasExcluded = ConfigKey.patternListSetting(
+        "schema.exclude.list", "The schemas to ignore.")
+    static let tablesIncluded = ConfigKey.patternListSetting(
         "table.include.list", "The tables to capture, as schema.table.")
-    static let tablesExcluded = ConfigKey.patterns(
+    static let tablesExcluded = ConfigKey.patternListSetting(
         "table.exclude.list", "The tables to ignore, as schema.table.")
-    static let columnsIncluded = ConfigKey.patterns(
+    static let columnsIncluded = ConfigKey.patternListSetting(
         "column.include.list", "The columns to capture, as schema.table.column.")
-    static let columnsExcluded = ConfigKey.patterns(
+    static let columnsExcluded = ConfigKey.patternListSetting(
         "column.exclude.list", "The columns to ignore, as schema.table.column.")
-    static let prefixesIncluded = ConfigKey.patterns(
+    static let prefixesIncluded = ConfigKey.patternListSetting(
         "message.prefix.include.list", "The prefixes of the logical decoding messages to capture.")
-    static let prefixesExcluded = ConfigKey.patterns(
+    static let prefixesExcluded = ConfigKey.patternListSetting(
         "message.prefix.exclude.list", "The prefixes of the logical decoding messages to ignore.")
     static let keyColumns = ConfigKey.string(
         "message.key.columns", default: "",
         "The columns that form each table's record key, such as public.a:x,y;public.b:z.")
-    static let columnsWithType = ConfigKey.patterns(
+    static let columnsWithType = ConfigKey.patternListSetting(
         "column.propagate.source.type",
         "The columns whose field schemas include the original SQL type as a parameter.")
-    static let typesWithType = ConfigKey.patterns(
+    static let typesWithType = ConfigKey.patternListSetting(
         "datatype.propagate.source.type",
         "The SQL types, as schema.table.type, that field schemas include as a parameter.")
 
     static let snapshotMode = ConfigKey<SnapshotMode>.choice(
         "snapshot.mode", default: .initial,
         "When the connector takes a snapshot of the existing rows in the captured tables.")
-    static let snapshotTables = ConfigKey.patterns(
+    static let snapshotTables = ConfigKey.patternListSetting(
         "snapshot.include.collection.list", "The captured tables that the initial snapshot reads.")
     static let snapshotOverrides = ConfigKey.list(
         "snapshot.select.statement.overrides", default: [],
@@ -183,7 +184,7 @@ enum PostgresKeys {
     static let decimalMode = ConfigKey<DecimalMode>.choice(
         "decimal.handling.mode", default: .precise,
         "How change events represent the values of numeric and money columns.")
-    static let timeMode = ConfigKey<TimeMode>.choice(
+    static let timeMode = ConfigKey<TimePrecisionMode>.choice(
         "time.precision.mode", default: .adaptive,
         "How change events represent the values of date, time and timestamp columns."
     )
@@ -202,7 +203,7 @@ enum PostgresKeys {
     static let placeholder = ConfigKey.string(
         "unavailable.value.placeholder", default: "__debezium_unavailable_value",
         "The replacement for an unchanged TOAST value. The prefix hex: marks hexadecimal bytes.")
-    static let conversionFailures = ConfigKey<FailureMode>.choice(
+    static let conversionFailures = ConfigKey<FailureHandlingMode>.choice(
         "event.converting.failure.handling.mode", default: .warn,
         "What the task does if a column's schema cannot represent a value. With warn or skip, the value becomes null."
     )

@@ -14,12 +14,12 @@ enum ExtensionType: String {
             }
         }
         return switch self {
-        case .geometry: .debezium("data.geometry.Geometry", doc: "Geometry", shape)
-        case .geography: .debezium("data.geometry.Geography", doc: "Geography", shape)
+        case .geometry: .debeziumSchema("data.geometry.Geometry", doc: "Geometry", shape)
+        case .geography: .debeziumSchema("data.geometry.Geography", doc: "Geography", shape)
         case .vector: vectorSchema("DoubleVector", of: .float64)
         case .halfvec: vectorSchema("FloatVector", of: .float32)
         case .sparsevec:
-            .debezium(
+            .debeziumSchema(
                 "data.SparseDoubleVector", doc: "Sparse double vector",
                 ["dimensions": .int16, "vector": .map(keys: .int16, values: .float64)])
         }

@@ -10,9 +10,10 @@ struct HStore {
     init?(_ text: ArraySlice<UInt8>) {
         var scanner = TextScanner(text)
         var hashes: [UInt32] = []
-        while let key = scanner.quoted()?.string {
+        while let key = scanner.readQuotedText()?.string {
             guard scanner.skip("="), scanner.skip(">") else { return nil }
-            entries.append(MapEntry(key, scanner.quoted().map { .string($0.string) } ?? .null))
+            entries.append(
+                MapEntry(key, scanner.readQuotedText().map { .string($0.string) } ?? .null))
             hashes.append(key.utf16.reduce(0) { $0 &* 31 &+ UInt32($1) })
             _ = scanner.take { $0 != UInt8(ascii: "\"") }
         }

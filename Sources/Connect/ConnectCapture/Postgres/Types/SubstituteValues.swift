@@ -47,7 +47,7 @@ extension ValueDecoder {
     }
 
     /// Returns a substitute for a required column that is not in the replica identity, and so is missing from old rows.
-    func fallback(schema: Schema) -> Value {
+    func missingColumnValue(schema: Schema) -> Value {
         guard schema.defaultValue.isNull else { return schema.defaultValue }
         let text =
             switch self {
@@ -68,7 +68,7 @@ extension ValueDecoder {
     }
 
     /// Returns the marker for an unchanged TOAST value, or nil if the schema cannot hold a marker.
-    static func placeholder(_ marker: [UInt8], schema: Schema) -> Value? {
+    static func toastPlaceholder(_ marker: [UInt8], schema: Schema) -> Value? {
         let text = Value.string(marker[...].string)
         switch (schema.kind, schema.valueSchema?.kind) {
         case (.string, _): return text
@@ -79,7 +79,7 @@ extension ValueDecoder {
         case (.array, .int64) where schema.valueSchema?.name == nil:
             return .array(marker.map { .int64(Int64($0)) })
         case (.array, _):
-            return schema.valueSchema.flatMap { placeholder(marker, schema: $0) }.map {
+            return schema.valueSchema.flatMap { toastPlaceholder(marker, schema: $0) }.map {
                 .array([$0])
             }
         default: return nil

@@ -24,7 +24,7 @@ enum TemporalFormat {
         }
     }
 
-    func date(_ text: ArraySlice<UInt8>) -> Value? {
+    func decodeDate(_ text: ArraySlice<UInt8>) -> Value? {
         let date = SQLDateTime(timestamp: text)
         guard self != .text else {
             var bytes: [UInt8] = []
@@ -38,7 +38,7 @@ enum TemporalFormat {
         return self == .connect ? .date(days) : .int32(days)
     }
 
-    func time(_ text: ArraySlice<UInt8>) -> Value? {
+    func decodeTime(_ text: ArraySlice<UInt8>) -> Value? {
         guard let time = SQLDateTime(time: text), let microseconds = time.epochMicroseconds else {
             return nil
         }
@@ -54,7 +54,7 @@ enum TemporalFormat {
         }
     }
 
-    func timestamp(_ text: ArraySlice<UInt8>) -> Value? {
+    func decodeTimestamp(_ text: ArraySlice<UInt8>) -> Value? {
         guard self != .text else { return Self.isoTimestamp(text, digits: nil) }
         let parsed = SQLDateTime(timestamp: text)
         if parsed == nil, self == .nanoseconds {

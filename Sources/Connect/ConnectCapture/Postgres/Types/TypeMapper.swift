@@ -68,7 +68,7 @@ struct TypeMapper {
         if let labels = type.labels { return (.debeziumEnum(allowed: labels), .string) }
         if Self.plainStrings.contains(type.name) { return (.string, .string) }
         if let name = Self.namedStrings[type.name] {
-            return (.debezium(.string, "data.\(name)"), .string)
+            return (.debeziumSchema(.string, "data.\(name)"), .string)
         }
         if let known = ExtensionType(rawValue: type.name) {
             return (known.schema, .extended(known))
@@ -91,14 +91,17 @@ struct TypeMapper {
             guard modifier != 1 else { return (.boolean, .boolean) }
             let length = String(modifier < 0 ? .max : modifier)
             return (
-                Schema.debezium(.bytes, "data.Bits").modified { $0.setParameter("length", length) },
+                Schema.debeziumSchema(.bytes, "data.Bits").modified {
+                    $0.setParameter("length", length)
+                },
                 .bits
             )
         case "hstore":
             let isMap = settings[PostgresKeys.hstoreMode] == .map
             let schema: Schema =
                 isMap
-                ? .map(keys: .string, values: .optionalString) : .debezium(.string, "data.Json")
+                ? .map(keys: .string, values: .optionalString)
+                : .debeziumSchema(.string, "data.Json")
             return (schema, .hstore(asMap: isMap))
         default: return temporalMapping(type.name, digits: modifier < 0 ? 6 : Int(modifier))
         }
@@ -144,25 +147,30 @@ struct TypeMapper {
         switch name {
         case "date":
             let schema: Schema =
-                unit == .text ? .debezium(.string, "time.IsoDate") : .debezium(.int32, "time.Date")
+                unit == .text
+                ? .debeziumSchema(.string, "time.IsoDate") : .debeziumSchema(.int32, "time.Date")
             return (unit == .connect ? .date : schema, .date(unit))
         case "time":
-            let schema = Schema.debezium(
+            let schema = Schema.debeziumSchema(
                 unit == .milliseconds ? .int32 : kind, "time.\(unit.prefix)Time")
             return (unit == .connect ? .time : schema, .time(unit))
         case "timestamp":
             return (
-                unit == .connect ? .timestamp : .debezium(kind, "time.\(unit.prefix)Timestamp"),
+                unit == .connect
+                    ? .timestamp : .debeziumSchema(kind, "time.\(unit.prefix)Timestamp"),
                 .timestamp(unit)
             )
         case "timestamptz":
-            return (.debezium(.string, "time.ZonedTimestamp"), .zonedTimestamp(digits: digits))
-        case "timetz": return (.debezium(.string, "time.ZonedTime"), .zonedTime)
+            return (
+                .debeziumSchema(.string, "time.ZonedTimestamp"), .zonedTimestamp(digits: digits)
+            )
+        case "timetz": return (.debeziumSchema(.string, "time.ZonedTime"), .zonedTime)
         case "interval":
             let isText = settings[PostgresKeys.intervalMode] == .string
             let schema: Schema =
                 isText
-                ? .debezium(.string, "time.Interval") : .debezium(.int64, "time.MicroDuration")
+                ? .debeziumSchema(.string, "time.Interval")
+                : .debeziumSchema(.int64, "time.MicroDuration")
             return (schema, .interval(asText: isText))
         default: return nil
         }
@@ -171,12 +179,12 @@ struct TypeMapper {
 
 extension Schema {
     /// Returns version 1 of the schema `io.debezium.NAME`.
-    static func debezium(_ kind: Kind, _ name: String) -> Schema {
+    static func debeziumSchema(_ kind: Kind, _ name: String) -> Schema {
         SchemaBuilder(kind, name: "io.debezium." + name, version: 1).build()
     }
 
     /// Returns version 1 of the struct schema `io.debezium.NAME`.
-    static func debezium(
+    static func debeziumSchema(
         _ name: String, doc: String? = nil, _ fields: KeyValuePairs<String, Schema>
     ) -> Schema {
         Schema.struct(name: "io.debezium." + name, fields).modified {
@@ -186,13 +194,13 @@ extension Schema {
     }
 
     static func debeziumEnum(allowed labels: String) -> Schema {
-        debezium(.string, "data.Enum").modified { $0.setParameter("allowed", labels) }
+        debeziumSchema(.string, "data.Enum").modified { $0.setParameter("allowed", labels) }
     }
 
-    static let variableScaleDecimal = debezium(
+    static let variableScaleDecimal = debeziumSchema(
         "data.VariableScaleDecimal", doc: "Variable scaled decimal",
         ["scale": .int32, "value": .bytes])
-    static let point = debezium(
+    static let point = debeziumSchema(
         "data.geometry.Point", doc: "Geometry (POINT)",
         ["x": .float64, "y": .float64, "wkb": .optionalBytes, "srid": .optionalInt32])
 }

@@ -35,18 +35,18 @@ enum ValueDecoder {
         case .float32: Float(text.string).map { .float32($0) }
         case .float64: Double(text.string).map { .float64($0) }
         case .string: .string(text.string)
-        case .bytea(let mode): text.byteaContents.map(mode.value)
-        case .unknown(let mode): mode.value(Array(text))
+        case .bytea(let mode): text.byteaContents.map(mode.connectValue)
+        case .unknown(let mode): mode.connectValue(Array(text))
         case .decimal(let scale): BigDecimal(utf8: text)?.rescaled(to: scale).map { .decimal($0) }
         case .variableScaleDecimal: Self.decodeVariableScaleDecimal(text, schema)
         case .decimalText: .string(Self.specialDecimals[text.string] ?? text.string)
         case .money(let mode, let localeScale, let scale):
             Self.decodeMoney(text, mode, localeScale: localeScale, scale: scale)
-        case .date(let unit): unit.date(text)
-        case .time(let unit): unit.time(text)
-        case .timestamp(let unit): unit.timestamp(text)
+        case .date(let unit): unit.decodeDate(text)
+        case .time(let unit): unit.decodeTime(text)
+        case .timestamp(let unit): unit.decodeTimestamp(text)
         case .zonedTimestamp(let digits): TemporalFormat.isoTimestamp(text, digits: digits)
-        case .zonedTime: TemporalFormat.text.time(text)
+        case .zonedTime: TemporalFormat.text.decodeTime(text)
         case .interval(let asText):
             Interval(text).map { asText ? .string($0.isoText) : .int64($0.microseconds) }
         case .bits: .bytes(Self.decodeBitString(text))
@@ -124,7 +124,7 @@ enum ValueDecoder {
         var elements: [Value] = []
         while !scanner.skip("}") {
             guard elements.isEmpty || scanner.skip(delimiter) else { return nil }
-            let quoted = scanner.quoted()
+            let quoted = scanner.readQuotedText()
             let element =
                 quoted ?? scanner.take { $0 != UInt8(ascii: delimiter) && $0 != UInt8(ascii: "}") }
             let isNull = quoted == nil && element.elementsEqual("NULL".utf8)
@@ -140,7 +140,7 @@ enum ValueDecoder {
 extension BinaryMode {
     var schema: Schema { self == .bytes ? .bytes : .string }
 
-    func value(_ bytes: [UInt8]) -> Value {
+    func connectValue(_ bytes: [UInt8]) -> Value {
         switch self {
         case .bytes: return .bytes(bytes)
         case .hex: return .string(bytes.hexadecimal)
@@ -155,7 +155,7 @@ extension BinaryMode {
 
 extension TextScanner {
     /// Reads text in double quotes with backslash escapes. Returns nil if no quote is next.
-    mutating func quoted() -> ArraySlice<UInt8>? {
+    mutating func readQuotedText() -> ArraySlice<UInt8>? {
         guard skip("\"") else { return nil }
         var contents: [UInt8] = []
         while let byte = next(), byte != UInt8(ascii: "\"") {

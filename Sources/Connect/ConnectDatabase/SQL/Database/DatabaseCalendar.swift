@@ -25,18 +25,18 @@ struct DatabaseCalendar {
     let product: SQLProduct
 
     /// Returns true if a column holds local times. MariaDB displays even its `TIMESTAMP` columns without an offset.
-    func isLocal(_ kind: SQLColumn.Kind) -> Bool {
+    func holdsLocalTime(_ kind: SQLColumn.Kind) -> Bool {
         product != .postgres || (kind != .zonedTimestamp && kind != .zonedTime)
     }
 
     /// Converts a timestamp column's value to an instant. An ambiguous local time resolves to the later instant.
-    func instant(_ value: SQLDateTime, from kind: SQLColumn.Kind) -> SQLDateTime {
+    func convertToInstant(_ value: SQLDateTime, from kind: SQLColumn.Kind) -> SQLDateTime {
         let local = SQLDateTime(
             days: epochDay(ofDate: value.days), microseconds: value.microseconds)
-        guard isLocal(kind) else { return local }
+        guard holdsLocalTime(kind) else { return local }
         let milliseconds = local.epochMilliseconds
-        let later = offset(at: local.adding(milliseconds: 86_400_000))
-        let isLaterValid = offset(at: local.adding(milliseconds: -later)) == later
+        let later = utcOffsetMilliseconds(at: local.adding(milliseconds: 86_400_000))
+        let isLaterValid = utcOffsetMilliseconds(at: local.adding(milliseconds: -later)) == later
         return local.adding(
             milliseconds: isLaterValid
                 ? -later : zone.millis(fromLocal: milliseconds) &- milliseconds)
@@ -44,7 +44,8 @@ struct DatabaseCalendar {
 
     /// Converts an instant to the value of a timestamp column.
     func localDateTime(_ instant: SQLDateTime, for kind: SQLColumn.Kind) -> SQLDateTime {
-        let local = instant.adding(milliseconds: isLocal(kind) ? offset(at: instant) : 0)
+        let local = instant.adding(
+            milliseconds: holdsLocalTime(kind) ? utcOffsetMilliseconds(at: instant) : 0)
         return SQLDateTime(days: date(ofEpochDay: local.days), microseconds: local.microseconds)
     }
 
@@ -70,14 +71,14 @@ struct DatabaseCalendar {
     }
 
     /// Converts a time of day to or from UTC with the zone's offset on 1970-01-01. The result wraps at midnight.
-    func timeOfDay(_ time: SQLDateTime, toUTC: Bool) -> SQLDateTime {
+    func convertTimeOfDay(_ time: SQLDateTime, toUTC: Bool) -> SQLDateTime {
         let offset = zone.offset(atMillis: 0)
         guard offset != 0 else { return time }
         return SQLDateTime(
             microseconds: time.adding(milliseconds: toUTC ? -offset : offset).microseconds)
     }
 
-    private func offset(at instant: SQLDateTime) -> Int64 {
+    private func utcOffsetMilliseconds(at instant: SQLDateTime) -> Int64 {
         guard instant.days < Self.zoneHistoryStart else {
             return zone.offset(atMillis: instant.epochMilliseconds)
         }

@@ -6,7 +6,7 @@ internal import TimeFormats
 
 /// The connection settings that the SQL source and the SQL sink share.
 struct DatabaseSettings {
-    enum Quoting: String, CaseIterable { case always, never }
+    enum IdentifierQuoting: String, CaseIterable { case always, never }
 
     enum CalendarSystem: String, CaseIterable {
         case legacy = "LEGACY"
@@ -30,7 +30,7 @@ struct DatabaseSettings {
         guard let zone = TimeZone(id: id) else { throw InvalidValue("The time zone is unknown.") }
         return zone
     }
-    static let quoting = ConfigKey<Quoting>.choice(
+    static let quoting = ConfigKey<IdentifierQuoting>.choice(
         "quote.sql.identifiers", default: .always,
         "Whether PostgreSQL table and column names keep their case. The value never converts them to lower case."
     )

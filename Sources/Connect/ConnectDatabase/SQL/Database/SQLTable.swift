@@ -12,7 +12,7 @@ struct SQLTable: Hashable, CustomStringConvertible {
     /// The quoted name of the table's PostgreSQL schema. An unqualified table is assumed to be in `public`.
     var schemaSQL: String { SQLProduct.postgres.quoted(parts.dropLast().last ?? "public") }
 
-    func grant(_ privileges: String, to user: String) -> String {
+    func grantRemedy(_ privileges: String, to user: String) -> String {
         "Run GRANT USAGE ON SCHEMA \(schemaSQL) TO \(user); GRANT \(privileges) ON \(sql(.postgres)) TO \(user)."
     }
 }

@@ -179,7 +179,7 @@ struct DebeziumSinkSettings {
             + config.problems(unsupported: Self.unsupported)
     }
 
-    func selects(field: String, of topic: String) -> Bool {
+    func includes(field: String, of topic: String) -> Bool {
         let names = [field, "\(topic):\(field)"]
         let included = config[Self.included]
         return !config[Self.excluded].contains(where: names.contains)

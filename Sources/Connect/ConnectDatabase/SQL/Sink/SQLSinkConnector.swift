@@ -58,7 +58,7 @@ final class SQLSinkTask: SinkTask {
     func put(_ records: [SinkRecord]) throws(ConnectError) {
         guard !records.isEmpty else { return }
         do {
-            try context.interruption.cancelling(connections.cancellation) {
+            try context.interruption.runCancellable(connections.cancellation) {
                 do {
                     if let writer { return try write(records, with: writer) }
                 } catch let error as SQLError where error.kind == .connection {

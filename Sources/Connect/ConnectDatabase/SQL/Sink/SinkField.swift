@@ -62,7 +62,7 @@ struct SinkField {
         }
         let others = schema.fields.filter { field in
             !keys.contains { $0.name == field.name }
-                && settings.selects(field: field.name, of: shape.topic)
+                && settings.includes(field: field.name, of: shape.topic)
         }
         guard !keys.isEmpty || !others.isEmpty else {
             throw ConnectError(.data, "The record has no field to write to the table.")
@@ -94,14 +94,16 @@ struct SinkField {
             guard let schema = mode == .recordKey ? shape.key : shape.value else {
                 throw ConnectError(
                     .data, "The record's \(part) is null or has no schema.",
-                    remedy: "Change \(settings.name(of: SinkSettings.keyMode)) or the converter.")
+                    remedy:
+                        "Change \(settings.settingName(of: SinkSettings.keyMode)) or the converter."
+                )
             }
             if mode == .recordKey, schema.kind != .struct {
                 guard names.count == 1 else {
                     throw ConnectError(
                         .data, "The record's key is not a struct.",
                         remedy:
-                            "Name the key's column in \(settings.name(of: SinkSettings.keyFields))."
+                            "Name the key's column in \(settings.settingName(of: SinkSettings.keyFields))."
                     )
                 }
                 return [SinkField(name: names[0], schema: schema, origin: .key, isKey: true)]
@@ -110,7 +112,7 @@ struct SinkField {
             guard !fields.isEmpty, fields.count >= names.count else {
                 throw ConnectError(
                     .data, "The record's \(part) lacks a field of the primary key.",
-                    remedy: "Correct \(settings.name(of: SinkSettings.keyFields)).")
+                    remedy: "Correct \(settings.settingName(of: SinkSettings.keyFields)).")
             }
             return fields.map {
                 SinkField(

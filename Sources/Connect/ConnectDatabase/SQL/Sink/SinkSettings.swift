@@ -114,13 +114,13 @@ struct SinkSettings {
     }
 
     /// Returns the name under which the user configures a setting, for use in error messages.
-    func name(of key: some AnyConfigKey) -> String {
+    func settingName(of key: some AnyConfigKey) -> String {
         debezium == nil
             ? key.entry.name : DebeziumSinkSettings.names[key.entry.name] ?? key.entry.name
     }
 
     /// Returns the `name=value` text that enables `auto.create` or `auto.evolve`, for use in error messages.
-    func enabling(_ key: ConfigKey<Bool>) -> String {
+    func settingTextToEnable(_ key: ConfigKey<Bool>) -> String {
         debezium == nil ? "\(key.name)=true" : "schema.evolution=basic"
     }
 
@@ -145,8 +145,8 @@ struct SinkSettings {
     }
 
     /// Returns true if a field of the value becomes a column.
-    func selects(field: String, of topic: String) -> Bool {
-        debezium?.selects(field: field, of: topic)
+    func includes(field: String, of topic: String) -> Bool {
+        debezium?.includes(field: field, of: topic)
             ?? (self[Self.valueFields].isEmpty || self[Self.valueFields].contains(field))
     }
 

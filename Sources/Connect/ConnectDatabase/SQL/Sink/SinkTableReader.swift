@@ -38,11 +38,11 @@ final class SinkTableReader: WrittenTableReader {
                 .failed,
                 "The sink writes rows without a key, so a row cannot be matched with a record.",
                 remedy:
-                    "A verification needs another \(settings.name(of: SinkSettings.keyMode)) than none."
+                    "A verification needs another \(settings.settingName(of: SinkSettings.keyMode)) than none."
             )
         }
         (self.settings, self.context) = (settings, context)
-        connection = try context.interruption.cancelling(cancellation) { [cancellation] in
+        connection = try context.interruption.runCancellable(cancellation) { [cancellation] in
             try settings.database.connect(context, cancellation: cancellation)
         }
         changeReader = RowChangeReader(settings, warnings: taskWarnings)
@@ -53,7 +53,7 @@ final class SinkTableReader: WrittenTableReader {
     var warnings: [String] { taskWarnings.texts }
 
     func expectedChanges(for records: [SinkRecord]) throws(ConnectError) -> [ExpectedChange] {
-        try context.interruption.cancelling(cancellation) {
+        try context.interruption.runCancellable(cancellation) {
             var changes: [ExpectedChange] = []
             var batches: [(plan: WritePlan, rows: [PendingRow])] = []
             for record in records {
@@ -82,7 +82,7 @@ final class SinkTableReader: WrittenTableReader {
                         effect: effect))
             }
             for (plan, rows) in batches {
-                try setEffects(
+                try computeExpectedEffects(
                     of: rows[...], plan: plan, query: StoredValueQuery(plan, on: connection),
                     in: &changes)
             }
@@ -96,14 +96,14 @@ final class SinkTableReader: WrittenTableReader {
         }
         let (product, columns) = (connection.product, written.keyColumns + written.otherColumns)
         let list = columns.map(product.quoted).joined(separator: ", ")
-        try context.interruption.cancelling(cancellation) {
+        try context.interruption.runCancellable(cancellation) {
             try connection.begin(isolation: nil, writes: false)
             try settings.database.address.explainingPermissionErrors(
                 in: {
                     _ = try connection.start(
                         "SELECT \(sql: list) FROM \(sql: written.table.sql(product))")
                 },
-                remedy: { written.table.grant("SELECT", to: $0) })
+                remedy: { written.table.grantRemedy("SELECT", to: $0) })
             while let values = try connection.nextRow() {
                 try receive(
                     digestedRow(values, columns: columns, keyCount: written.keyColumns.count))
@@ -132,7 +132,7 @@ final class SinkTableReader: WrittenTableReader {
 
     /// Computes the expected effect of each row on the table. If the rows exceed the limits of a statement, or if the
     /// database rejects a value, this method splits the rows in half and processes each half.
-    private func setEffects(
+    private func computeExpectedEffects(
         of rows: ArraySlice<PendingRow>, plan: WritePlan, query: StoredValueQuery,
         in changes: inout [ExpectedChange]
     ) throws {
@@ -141,7 +141,8 @@ final class SinkTableReader: WrittenTableReader {
         let fitsInStatement =
             rows.count <= limits.rows && rows.count * plan.columnNames.count <= limits.parameters
             && values.joined().reduce(0) { $0 + $1.size } <= limits.bytes
-        if fitsInStatement || rows.count == 1, let stored = try acceptedValues(values, query: query)
+        if fitsInStatement || rows.count == 1,
+            let stored = try storedValuesIfAccepted(values, query: query)
         {
             for (pending, values) in zip(rows, stored) {
                 changes[pending.index].effect = .success(
@@ -149,7 +150,8 @@ final class SinkTableReader: WrittenTableReader {
             }
         } else if let rejected = rows.first, rows.count == 1 {
             // The sink cannot write this row. Expect the unconverted values, so the row is reported as different.
-            let key = try acceptedValues([Array(values[0].prefix(plan.keyCount))], query: query)?
+            let key = try storedValuesIfAccepted(
+                [Array(values[0].prefix(plan.keyCount))], query: query)?
                 .first
             changes[rejected.index].effect =
                 key.map {
@@ -161,13 +163,13 @@ final class SinkTableReader: WrittenTableReader {
                 ?? .failure(ConnectError(.data, "The database rejects its key."))
         } else {
             let middle = rows.startIndex + rows.count / 2
-            try setEffects(of: rows[..<middle], plan: plan, query: query, in: &changes)
-            try setEffects(of: rows[middle...], plan: plan, query: query, in: &changes)
+            try computeExpectedEffects(of: rows[..<middle], plan: plan, query: query, in: &changes)
+            try computeExpectedEffects(of: rows[middle...], plan: plan, query: query, in: &changes)
         }
     }
 
     /// Returns the stored form of rows, or nil if the database rejects a value.
-    private func acceptedValues(_ rows: [[SQLValue]], query: StoredValueQuery) throws
+    private func storedValuesIfAccepted(_ rows: [[SQLValue]], query: StoredValueQuery) throws
         -> [[SQLValue]]?
     {
         do { return try query.storedValues(of: rows) } catch  where error.isCausedByRecord {

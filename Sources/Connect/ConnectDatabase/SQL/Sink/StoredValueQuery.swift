@@ -29,14 +29,15 @@ struct StoredValueQuery {
     /// columns of the plan. Throws an error of the kind `data` if a column cannot store its value.
     func storedValues(of rows: [[SQLValue]]) throws -> [[SQLValue]] {
         let stored =
-            try connection.product == .postgres ? cast(rows) : passThroughTemporaryTable(rows)
+            try connection.product == .postgres
+            ? castToColumnTypes(rows) : passThroughTemporaryTable(rows)
         guard stored.map(\.count) == rows.map(\.count) else {
             throw SQLError(.statement, "The database returned other rows than it received")
         }
         return stored
     }
 
-    private func cast(_ rows: [[SQLValue]]) throws -> [[SQLValue]] {
+    private func castToColumnTypes(_ rows: [[SQLValue]]) throws -> [[SQLValue]] {
         var query: SQLStatement = "VALUES "
         for (number, row) in rows.enumerated() {
             for (index, value) in row.enumerated() {

@@ -87,7 +87,7 @@ final class TableWriter {
     private func writeRowWithPlaceholders(_ row: WritePlan.Row, of plan: WritePlan) throws {
         let updated = try execute(plan.updateStatement(row.values, except: row.unchanged), of: plan)
         guard updated == 0, plan.operation == .upsert else { return }
-        let columns = plan.names(at: row.unchanged)
+        let columns = plan.quotedColumnList(at: row.unchanged)
         let headers = row.record.record.headers.map(\.key)
         let isSuperseded = headers.contains(ChangeEventHeader.superseded)
         guard isSuperseded || !headers.contains(ChangeEventHeader.oldKey) else {
@@ -116,7 +116,7 @@ final class TableWriter {
             try settings.database.address.explainingPermissionErrors {
                 try connection.execute(statement)
             } remedy: {
-                plan.table.grant(plan.privileges, to: $0)
+                plan.table.grantRemedy(plan.privileges, to: $0)
             }
             return connection.affectedRows
         }
@@ -128,7 +128,7 @@ final class TableWriter {
     }
 
     /// Throws if `table.types` is set and excludes the kind of an existing table.
-    private func checkType(of table: SQLTable) throws {
+    private func checkTableTypeIsAllowed(of table: SQLTable) throws {
         let types = settings[Keys.tableTypes].map { $0.uppercased() }
         guard !types.isEmpty else { return }
         let allowed = try connection.tables(
@@ -147,14 +147,14 @@ final class TableWriter {
         if let plan = plans[shape] { return plan }
         let table = settings.table(for: shape)
         let fields = try SinkField.fields(of: shape, settings: settings)
-        try checkNames(of: table, fields: fields)
+        try validateIdentifiers(of: table, fields: fields)
         let existing = try settings.database.address.explainingPermissionErrors {
             try self.columns(of: table)
         } remedy: {
             "Run GRANT USAGE ON SCHEMA \(table.schemaSQL) TO \($0)."
         }
         if existing == nil, shape.action != .write, settings[SinkSettings.creates] { return nil }
-        if existing != nil { try checkType(of: table) }
+        if existing != nil { try checkTableTypeIsAllowed(of: table) }
         var columns = try existing ?? createTable(table, fields: fields)
         for field in fields where columnIndex(of: field, in: columns) == nil {
             columns = try addColumn(field, to: table)
@@ -178,7 +178,7 @@ final class TableWriter {
             ?? columns.index(named: settings.database.columnName(field.name))
     }
 
-    private func checkNames(of table: SQLTable, fields: [SinkField]) throws(ConnectError) {
+    private func validateIdentifiers(of table: SQLTable, fields: [SinkField]) throws(ConnectError) {
         guard !fields.contains(where: { $0.name.utf8.contains(0) }) else {
             throw ConnectError(.data, "The name of a field contains the character U+0000.")
         }
@@ -190,7 +190,8 @@ final class TableWriter {
                 .failed,
                 "The table name '\(table)' is invalid, because a dot separates the schema from the table.",
                 remedy:
-                    "Set \(settings.name(of: Keys.tableFormat)), or rename the topic with the transform RegexRouter."
+                    "Set \(settings.settingName(of: Keys.tableFormat)), "
+                    + "or rename the topic with the transform RegexRouter."
             )
         }
     }
@@ -205,8 +206,8 @@ final class TableWriter {
             throw ConnectError(
                 .failed, "The table \(table) does not exist.",
                 remedy:
-                    "Create the table, correct \(settings.name(of: Keys.tableFormat)), "
-                    + "or set \(settings.enabling(Keys.creates))."
+                    "Create the table, correct \(settings.settingName(of: Keys.tableFormat)), "
+                    + "or set \(settings.settingTextToEnable(Keys.creates))."
             )
         }
         var parts = try fields.map { try columnDefinition(of: $0, isNewTable: true) }
@@ -230,8 +231,8 @@ final class TableWriter {
             throw ConnectError(
                 .data, "The table \(table) has no column '\(field.name)'.",
                 remedy: field.isKey
-                    ? "Correct \(settings.name(of: Keys.keyFields)) or the table's key."
-                    : "Add the column, or set \(settings.enabling(Keys.evolves)).")
+                    ? "Correct \(settings.settingName(of: Keys.keyFields)) or the table's key."
+                    : "Add the column, or set \(settings.settingTextToEnable(Keys.evolves)).")
         }
         let column = try columnDefinition(of: field, isNewTable: false)
         let sql = "ALTER TABLE \(table.sql(connection.product)) ADD COLUMN \(column)"
@@ -281,15 +282,15 @@ final class TableWriter {
                 "The field '\(field.name)' has the type \(field.schema), for which the database has no column type.",
                 remedy:
                     "Use a transform such as ExtractNewRecordState or Flatten, or leave the field out of "
-                    + "\(settings.name(of: Keys.valueFields))."
+                    + "\(settings.settingName(of: Keys.valueFields))."
             )
         }
         var sql = "\(quotedName(field)) \(type.sql)"
-        if let value = encoder.parameter(
+        if let value = encoder.statementParameter(
             field.schema.defaultValue, schema: field.schema, kind: type.kind,
             typeName: type.sql.lowercased()), value != .null
         {
-            sql += " DEFAULT \(encoder.literal(value))"
+            sql += " DEFAULT \(encoder.sqlLiteral(value))"
         }
         return sql
             + (isNewTable && (field.isKey || !field.schema.isOptional) ? " NOT NULL" : "")

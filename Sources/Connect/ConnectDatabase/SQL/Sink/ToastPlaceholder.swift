@@ -40,7 +40,7 @@ package struct ToastPlaceholder {
     }
 
     /// Returns the value to insert if the row does not exist. Returns nil if the column accepts the placeholder itself.
-    func substitute(in column: TableColumn, schema: Schema) -> SQLValue? {
+    func replacementValue(in column: TableColumn, schema: Schema) -> SQLValue? {
         let type = column.typeName
         if type.hasSuffix("[]") {
             return Self.textTypes.contains(String(type.dropLast(2))) ? nil : .text("{}")

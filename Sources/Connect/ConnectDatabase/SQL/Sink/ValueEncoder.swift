@@ -94,7 +94,7 @@ struct ValueEncoder {
     /// Converts a value to a statement parameter. Returns nil if a column of the given kind cannot store the value.
     ///
     /// - Parameter typeName: the name of the column's type, which matters only for PostgreSQL.
-    func parameter(_ value: Value, schema: Schema, kind: SQLColumn.Kind, typeName: String)
+    func statementParameter(_ value: Value, schema: Schema, kind: SQLColumn.Kind, typeName: String)
         -> SQLValue?
     {
         if product == .postgres,
@@ -103,11 +103,11 @@ struct ValueEncoder {
             return .text(text)
         }
         if [.date, .time, .timestamp, .zonedTimestamp].contains(kind) {
-            if let infinity = Self.infinity(value, schema: schema) {
+            if let infinity = Self.postgresInfinityText(value, schema: schema) {
                 return product == .postgres ? .text(infinity) : nil
             }
             if let time = debeziumTime(value, schema: schema, kind: kind) {
-                return text(time, kind: kind)
+                return formatDateTime(time, kind: kind)
             }
         }
         let holdsText = kind == .text || kind == .other
@@ -145,7 +145,7 @@ struct ValueEncoder {
     }
 
     /// Returns a value as SQL text, for the default of a column.
-    func literal(_ value: SQLValue) -> String {
+    func sqlLiteral(_ value: SQLValue) -> String {
         if case .bytes(let bytes) = value {
             return product == .postgres
                 ? product.literal("\\x" + bytes.hexadecimal) : "x'\(bytes.hexadecimal)'"
@@ -195,13 +195,13 @@ struct ValueEncoder {
     }
 
     /// Returns `infinity` or `-infinity` if a date or a timestamp is a number that stands for that PostgreSQL value.
-    private static func infinity(_ value: Value, schema: Schema) -> String? {
+    private static func postgresInfinityText(_ value: Value, schema: Schema) -> String? {
         let number: Int64
         let isMilliseconds: Bool
         switch value {
         case .date(let days): return days == .max ? "infinity" : days == .min ? "-infinity" : nil
         case .int32(let days) where schema.name == "io.debezium.time.Date":
-            return infinity(.date(days), schema: schema)
+            return postgresInfinityText(.date(days), schema: schema)
         case .timestamp(let time): (number, isMilliseconds) = (time, true)
         case .int64(let time):
             guard let unit = schema.name.flatMap({ debeziumUnits[$0] }) else { return nil }
@@ -226,14 +226,15 @@ struct ValueEncoder {
         if case .decimal = kind { return .integer(time.epochMilliseconds) }
         guard kind != .int64 else { return .integer(time.epochMilliseconds) }
         if valueKind == .date {
-            let date = text(localDate(Int32(clamping: time.days)), kind: .date)
+            let date = formatDateTime(localDate(Int32(clamping: time.days)), kind: .date)
             return kind == .year ? .text(String((date.text ?? "").prefix(4))) : date
         }
         guard valueKind == .time else {
-            return text(calendar.localDateTime(time, for: kind), kind: .timestamp)
+            return formatDateTime(calendar.localDateTime(time, for: kind), kind: .timestamp)
         }
-        let keepsUTC = isDebeziumSink || !calendar.isLocal(kind)
-        return text(keepsUTC ? time : calendar.timeOfDay(time, toUTC: false), kind: .time)
+        let keepsUTC = isDebeziumSink || !calendar.holdsLocalTime(kind)
+        return formatDateTime(
+            keepsUTC ? time : calendar.convertTimeOfDay(time, toUTC: false), kind: .time)
     }
 
     private func localDate(_ days: Int32) -> SQLDateTime {
@@ -242,7 +243,7 @@ struct ValueEncoder {
             : SQLDateTime(days: calendar.date(ofEpochDay: Int64(days)))
     }
 
-    private func text(_ time: SQLDateTime, kind: SQLColumn.Kind) -> SQLValue {
+    private func formatDateTime(_ time: SQLDateTime, kind: SQLColumn.Kind) -> SQLValue {
         guard kind != .time || time != SQLDateTime(days: 1) else { return .text("24:00:00") }
         return .text(time.sqlText(hasDate: kind != .time, hasTime: kind != .date))
     }
@@ -271,7 +272,7 @@ struct ValueEncoder {
         else { return nil }
         var items: [String?] = []
         for element in elements {
-            switch parameter(element, schema: schema, kind: kind, typeName: elementType) {
+            switch statementParameter(element, schema: schema, kind: kind, typeName: elementType) {
             case nil: return nil
             case .bytes(let bytes): items.append("\\x" + bytes.hexadecimal)
             case let value?: items.append(value.text)

@@ -76,7 +76,7 @@ final class WritePlan {
         overriding =
             settings.debezium != nil && settings.database.product == .postgres
             ? " OVERRIDING SYSTEM VALUE" : ""
-        fieldsSetting = settings.name(of: SinkSettings.valueFields)
+        fieldsSetting = settings.settingName(of: SinkSettings.valueFields)
     }
 
     var privileges: String {
@@ -88,7 +88,9 @@ final class WritePlan {
         }
     }
 
-    func names(at indexes: [Int]) -> String { indexes.map { names[$0] }.joined(separator: ", ") }
+    func quotedColumnList(at indexes: [Int]) -> String {
+        indexes.map { names[$0] }.joined(separator: ", ")
+    }
 
     /// The names of the columns without quotes, in the order of a row's values.
     var columnNames: [String] { columns.map(\.target.name) }
@@ -126,13 +128,14 @@ final class WritePlan {
             }
             if !field.isKey, placeholder?.matches(value) == true {
                 row.unchanged.append(row.values.count)
-                if let substitute = placeholder?.substitute(in: target, schema: field.schema) {
+                if let substitute = placeholder?.replacementValue(in: target, schema: field.schema)
+                {
                     row.values.append(substitute)
                     continue
                 }
             }
             guard
-                let parameter = encoder.parameter(
+                let parameter = encoder.statementParameter(
                     value, schema: field.schema, kind: target.kind, typeName: target.typeName)
             else {
                 throw ConnectError(
@@ -171,9 +174,10 @@ final class WritePlan {
     func updateStatement(_ row: [SQLValue], except unchanged: [Int]) -> SQLStatement {
         var statement: SQLStatement = "UPDATE \(sql: table.sql(product)) SET "
         let changed = row.indices.dropFirst(keyCount).filter { !unchanged.contains($0) }
-        append(changed.isEmpty ? [0] : changed, of: row, separator: ", ", to: &statement)
+        appendColumnsWithValues(
+            changed.isEmpty ? [0] : changed, of: row, separator: ", ", to: &statement)
         statement.append(sql: " WHERE ")
-        append(Array(0..<keyCount), of: row, separator: " AND ", to: &statement)
+        appendColumnsWithValues(Array(0..<keyCount), of: row, separator: " AND ", to: &statement)
         return statement
     }
 
@@ -186,7 +190,8 @@ final class WritePlan {
         }
         for (index, row) in rows.enumerated() {
             statement.append(sql: index == 0 ? "" : " OR ")
-            append(Array(0..<keyCount), of: row, separator: " AND ", to: &statement)
+            appendColumnsWithValues(
+                Array(0..<keyCount), of: row, separator: " AND ", to: &statement)
         }
         return statement
     }
@@ -205,7 +210,7 @@ final class WritePlan {
         return " ON CONFLICT (\(names.prefix(keyCount).joined(separator: ", "))) DO \(action)"
     }
 
-    private func append(
+    private func appendColumnsWithValues(
         _ indexes: [Int], of row: [SQLValue], separator: String, to statement: inout SQLStatement
     ) {
         for index in indexes {

@@ -31,7 +31,7 @@ struct DatabaseClock {
         delay: Int64, kind: SQLColumn.Kind, calendar: DatabaseCalendar,
         on connection: any SQLConnection
     ) throws {
-        func select(_ expressions: [String]) throws -> [SQLDateTime] {
+        func queryTimestamps(_ expressions: [String]) throws -> [SQLDateTime] {
             let row = try connection.rows("SELECT \(sql: expressions.joined(separator: ", "))")
                 .first
             return (row ?? []).compactMap {
@@ -40,12 +40,13 @@ struct DatabaseClock {
         }
         try self.init(delay: delay) { shifts in
             guard connection.product != .mariaDB else {
-                return try select(shifts.map { "FROM_UNIXTIME(@@timestamp + \($0) / 1000)" })
+                return try queryTimestamps(
+                    shifts.map { "FROM_UNIXTIME(@@timestamp + \($0) / 1000)" })
             }
             let clock =
                 connection.product == .sqlite
                 ? "strftime('%Y-%m-%d %H:%M:%f', 'now')" : "CURRENT_TIMESTAMP"
-            return try select([clock]).flatMap { now in
+            return try queryTimestamps([clock]).flatMap { now in
                 shifts.map { calendar.localDateTime(now.adding(milliseconds: $0), for: kind) }
             }
         }

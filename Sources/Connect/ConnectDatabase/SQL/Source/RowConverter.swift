@@ -73,14 +73,14 @@ struct RowConverter {
     }
 
     /// Returns the UTC instant of a value in a timestamp column, or nil if the value cannot be parsed.
-    func instant(_ value: SQLValue, kind: SQLColumn.Kind) -> SQLDateTime? {
+    func convertToInstant(_ value: SQLValue, kind: SQLColumn.Kind) -> SQLDateTime? {
         // SQLite's JDBC driver stores dates and times as milliseconds.
         if case .integer(let milliseconds) = value {
             return SQLDateTime(milliseconds: milliseconds)
         }
         let text = value.text ?? ""
         if let time = SQLDateTime(timestamp: Array(text.utf8)[...]) {
-            return calendar.instant(time, from: kind)
+            return calendar.convertToInstant(time, from: kind)
         }
         let (positive, negative) = DatabaseCalendar.infinity
         return ["infinity": positive, "-infinity": negative][text].map(
@@ -138,7 +138,7 @@ struct RowConverter {
 
     private func convert(_ value: SQLValue, kind: SQLColumn.Kind, schema: Schema) -> Value? {
         if kind == .timestamp || kind == .zonedTimestamp {
-            return instant(value, kind: kind).flatMap(timestampValue)
+            return convertToInstant(value, kind: kind).flatMap(timestampValue)
         }
         if case .bytes(let bytes) = value {
             if schema.kind == .bytes, schema.logicalType == nil { return .bytes(bytes) }
@@ -147,8 +147,8 @@ struct RowConverter {
         let text = value.text ?? ""
         switch schema.logicalType {
         case .decimal(let scale): return BigDecimal(text)?.rescaled(to: scale).map { .decimal($0) }
-        case .date: return date(kind == .year ? .text(text + "-01-01") : value)
-        case .time: return time(value, kind: kind)
+        case .date: return convertDate(kind == .year ? .text(text + "-01-01") : value)
+        case .time: return convertTime(value, kind: kind)
         case .timestamp, nil: break
         }
         switch schema.kind {
@@ -158,7 +158,8 @@ struct RowConverter {
         case .int32: return Int32(text).map { .int32($0) }
         case .int64: return value.integer.map { .int64($0) }
         case .float32: return Float(text).map { .float32($0) }
-        case .float64: return (kind == .money ? amount(text) : Double(text)).map { .float64($0) }
+        case .float64:
+            return (kind == .money ? parseMoney(text) : Double(text)).map { .float64($0) }
         case .bytes:
             return calendar.product == .postgres && kind == .bytes
                 ? Array(text.utf8)[...].byteaContents.map { .bytes($0) } : .bytes(Array(text.utf8))
@@ -167,12 +168,12 @@ struct RowConverter {
     }
 
     /// Parses a `money` value in any locale, such as `-$1,234.50` or `(1.234,50 €)`.
-    private func amount(_ text: String) -> Double? {
+    private func parseMoney(_ text: String) -> Double? {
         let digits = text.filter { $0.isASCII && $0.isNumber }
         return Double("\(text.contains { "-(".contains($0) } ? "-" : "")\(digits)e-\(moneyScale)")
     }
 
-    private func date(_ value: SQLValue) -> Value? {
+    private func convertDate(_ value: SQLValue) -> Value? {
         let days =
             if case .integer(let milliseconds) = value {
                 SQLDateTime(milliseconds: milliseconds).days as Int64?
@@ -185,14 +186,14 @@ struct RowConverter {
     }
 
     /// Converts a time of day. Returns nil for a MariaDB `TIME` that is negative or longer than a day.
-    private func time(_ value: SQLValue, kind: SQLColumn.Kind) -> Value? {
+    private func convertTime(_ value: SQLValue, kind: SQLColumn.Kind) -> Value? {
         if case .integer(let milliseconds) = value {
             return Int32(exactly: milliseconds).map { .time($0) }
         }
         guard let time = SQLDateTime(time: Array((value.text ?? "").utf8)[...]) else { return nil }
         guard kind != .zonedTime else { return .time(Int32(time.microseconds / 1_000)) }
         guard (0...86_400_000).contains(time.epochMilliseconds) else { return nil }
-        return .time(Int32(calendar.timeOfDay(time, toUTC: true).epochMilliseconds))
+        return .time(Int32(calendar.convertTimeOfDay(time, toUTC: true).epochMilliseconds))
     }
 
     /// Converts a timestamp. As in Confluent's connector, integers saturate, so `9999-12-31` does not fail the task.

@@ -79,7 +79,7 @@ final class SQLSourceTask: SourceTask {
         var records: [SourceRecord] = []
         activePoller = nil
         do {
-            try context.interruption.cancelling(connections.cancellation) {
+            try context.interruption.runCancellable(connections.cancellation) {
                 try readRecords(into: &records)
             }
         } catch {
@@ -115,7 +115,7 @@ final class SQLSourceTask: SourceTask {
         let batchSize = min(settings[Keys.batchSize], bufferSize > 0 ? bufferSize : .max)
         var bytes = 0
         while records.count < batchSize, bytes < Self.batchBytesMax,
-            let (record, size) = try poller.next(on: connection)
+            let (record, size) = try poller.nextRecord(on: connection)
         {
             records.append(
                 SourceRecord(sourcePartition: poller.partition, sourceOffset: nil, record: record))
@@ -140,9 +140,9 @@ final class SQLSourceTask: SourceTask {
         try connection.begin(isolation: settings[Keys.isolation].level, writes: false)
         activePoller = poller
         try settings.database.address.explainingPermissionErrors {
-            try poller.start(on: connection)
+            try poller.startQuery(on: connection)
         } remedy: { user in
-            poller.table?.grant("SELECT", to: user)
+            poller.table?.grantRemedy("SELECT", to: user)
                 ?? "Grant \(user) the SELECT privilege on the query's tables."
         }
     }
@@ -155,7 +155,7 @@ final class SQLSourceTask: SourceTask {
             let found = try connection.tables(
                 types: settings[Keys.tableTypes].map { $0.uppercased() },
                 schemaPattern: pattern.isEmpty ? nil : pattern
-            ).filter(settings.selects)
+            ).filter(settings.includesTable)
             warnOfMissingTables(found)
             guard !found.isEmpty else {
                 throw ConnectError(
@@ -189,7 +189,7 @@ final class SQLSourceTask: SourceTask {
 
     private func warnOfMissingTables(_ found: [SQLTable]) {
         let names = Set(
-            found.flatMap { settings.names(of: $0) + [$0.sql(settings.database.product)] })
+            found.flatMap { settings.acceptedNames(of: $0) + [$0.sql(settings.database.product)] })
         let missing = settings[Keys.namesIncluded].filter { !names.contains($0) }
         let text =
             "These tables of table.whitelist were not found: \(missing.joined(separator: ", ")). "

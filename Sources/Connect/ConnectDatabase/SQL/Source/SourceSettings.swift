@@ -3,7 +3,7 @@ internal import SQLClient
 
 /// The settings of the SQL source, with the names and defaults of the JDBC source connector.
 struct SourceSettings {
-    enum Mode: String, CaseIterable {
+    enum PollingMode: String, CaseIterable {
         case bulk, incrementing, timestamp
         case timestampAndIncrementing = "timestamp+incrementing"
 
@@ -54,7 +54,7 @@ struct SourceSettings {
         }
     }
 
-    static let mode = ConfigKey<Mode>.choice("mode", "How the connector finds new rows.")
+    static let mode = ConfigKey<PollingMode>.choice("mode", "How the connector finds new rows.")
     static let incrementingColumn = ConfigKey.string(
         "incrementing.column.name", default: "",
         "The strictly increasing column that identifies new rows. The default is the table's auto-increment column."
@@ -85,9 +85,9 @@ struct SourceSettings {
         "table.whitelist", default: [], "The names of the tables to read.")
     static let namesExcluded = ConfigKey.list(
         "table.blacklist", default: [], "The names of the tables to ignore.")
-    static let included = ConfigKey.patterns(
+    static let included = ConfigKey.patternListSetting(
         "table.include.list", "Regular expressions that select the tables to read.")
-    static let excluded = ConfigKey.patterns(
+    static let excluded = ConfigKey.patternListSetting(
         "table.exclude.list", "Regular expressions that select the tables to ignore.")
     static let schemaPattern = ConfigKey.string(
         "schema.pattern", default: "", "A LIKE pattern that selects the PostgreSQL schemas to read."
@@ -211,14 +211,14 @@ struct SourceSettings {
     }
 
     /// Returns the names by which a setting or an offset may refer to a table. The unqualified name comes last.
-    func names(of table: SQLTable) -> [String] {
+    func acceptedNames(of table: SQLTable) -> [String] {
         let withDatabase =
             database.product == .postgres ? ["\(database.address.database).\(table)"] : []
         return [table.description] + withDatabase + [table.name]
     }
 
-    func selects(_ table: SQLTable) throws -> Bool {
-        let names = names(of: table) + [table.sql(database.product)]
+    func includesTable(_ table: SQLTable) throws -> Bool {
+        let names = acceptedNames(of: table) + [table.sql(database.product)]
         guard !self[Self.namesExcluded].contains(where: names.contains),
             try !names.contains(where: self[Self.excluded].matches)
         else { return false }
@@ -229,7 +229,7 @@ struct SourceSettings {
 
     /// Returns the columns that a mapping setting assigns to a table, or nil if no pattern matches the table.
     func columns(_ key: ConfigKey<[ColumnMapping]>, of table: SQLTable?) throws -> [String]? {
-        let names = table.map(names(of:)) ?? []
+        let names = table.map(acceptedNames(of:)) ?? []
         return try self[key].first { try names.contains(where: $0.tables.matches) }?.columns
     }
 

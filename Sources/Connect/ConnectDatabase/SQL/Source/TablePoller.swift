@@ -48,7 +48,7 @@ final class TablePoller {
         topic = settings[Keys.topicPrefix] + (table?.name ?? "")
         var candidates: [SourcePartition] = [["query": .string("query")]]
         if let table {
-            let names = settings.names(of: table).dropLast()
+            let names = settings.acceptedNames(of: table).dropLast()
             candidates =
                 names.map { ["protocol": .string("1"), "table": .string($0)] } + [
                     ["table": .string(table.name)]
@@ -70,7 +70,7 @@ final class TablePoller {
     /// The table or the query, for use in messages.
     private var subject: String { table.map { "table \($0)" } ?? "query" }
 
-    /// Returns the offset after the rows that `next` has returned, or nil if the previous call returned that offset.
+    /// Returns the offset after the rows that `nextRecord` has returned, or nil if the last call returned that offset.
     func takeOffset() -> SourceOffset? {
         var offset: SourceOffset = [:]
         offset["incrementing"] = incrementing.map { .int64($0) }
@@ -86,7 +86,7 @@ final class TablePoller {
     }
 
     /// Starts the next query. The connection must be in a transaction.
-    func start(on connection: any SQLConnection) throws {
+    func startQuery(on connection: any SQLConnection) throws {
         var query = settings[Keys.query]
         while query.last == ";" { query.removeLast() }
         let (mode, suffix) = (settings[Keys.mode], "\n" + settings[Keys.querySuffix])
@@ -118,7 +118,7 @@ final class TablePoller {
         }
         let converter = try RowConverter(
             result, name: table?.name, settings: settings, moneyScale: Int(moneyScale ?? 0))
-        warn(
+        setWarning(
             "columnsOmitted",
             if: !converter.omittedColumns.isEmpty
                 && settings.config.properties[Keys.includesUnknownTypes.name] == nil,
@@ -131,7 +131,8 @@ final class TablePoller {
     }
 
     /// Returns the next record and its size in bytes, or nil at the end of the query.
-    func next(on connection: any SQLConnection) throws -> (record: ConnectRecord, size: Int)? {
+    func nextRecord(on connection: any SQLConnection) throws -> (record: ConnectRecord, size: Int)?
+    {
         guard var current = scan else { return nil }
         guard let row = try connection.nextRow() else {
             timestamp = current.pendingTimestamp ?? timestamp
@@ -147,7 +148,9 @@ final class TablePoller {
             incrementing = number
         }
         if let kind = current.timestampKind {
-            guard let time = row.last.flatMap({ current.converter.instant($0, kind: kind) }) else {
+            guard
+                let time = row.last.flatMap({ current.converter.convertToInstant($0, kind: kind) })
+            else {
                 throw trackingColumnError("has a timestamp that cannot be read")
             }
             if current.incrementingIndex != nil {
@@ -170,7 +173,7 @@ final class TablePoller {
         guard table != nil, context.uptime >= nextTableCheckTime else { return }
         if connection.product == .postgres {
             let row = try connection.rows("SELECT row_security_active(\(source)::text)").first
-            warn(
+            setWarning(
                 "rowSecurityActive", if: row?.first?.isTrue == true,
                 "Row-level security may hide rows of the \(subject). To read all rows, give the database user the "
                     + "attribute BYPASSRLS.")
@@ -179,7 +182,7 @@ final class TablePoller {
             let column = connection.product.quoted(key.name)
             let highest = try connection.rows("SELECT max(\(sql: column)) FROM \(sql: source)")
                 .first?.first?.integer
-            warn(
+            setWarning(
                 "offsetAheadOfTable", if: highest ?? .max < incrementing,
                 "The offset \(incrementing) is above the highest \(key.name) in the \(subject), so new rows up to "
                     + "that value are skipped. If the table was recreated or restored, reset the connector's offsets."
@@ -189,7 +192,8 @@ final class TablePoller {
     }
 
     /// Shows a warning about this table in the task's status, or removes the warning if `condition` is false.
-    private func warn(_ event: String, if condition: Bool, _ text: @autoclosure () -> String) {
+    private func setWarning(_ event: String, if condition: Bool, _ text: @autoclosure () -> String)
+    {
         warnings.set(event, about: subject, condition ? text() : nil)
     }
 
@@ -204,15 +208,16 @@ final class TablePoller {
         if timestamp == nil, initial != 0 {
             timestamp =
                 initial < 0
-                ? calendar.instant(clock.now, from: kind) : SQLDateTime(milliseconds: initial)
+                ? calendar.convertToInstant(clock.now, from: kind)
+                : SQLDateTime(milliseconds: initial)
         }
         let start =
             timestamp.map { calendar.localDateTime($0, for: kind) } ?? Self.earliestTimestamp
-        warn(
+        setWarning(
             "repeatedHour", if: clock.isInRepeatedHour,
             "Daylight saving time is ending, so local timestamps are ambiguous. New rows of the \(subject) are "
                 + "delayed for up to two hours, until the repeated hour has passed.")
-        warn(
+        setWarning(
             "offsetAheadOfClock",
             if: !clock.isInRepeatedHour && start.epochMilliseconds > clock.now.epochMilliseconds,
             "The offset of the \(subject) is later than the database's clock, so new rows are skipped. Check "

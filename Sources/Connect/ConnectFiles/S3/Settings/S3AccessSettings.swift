@@ -7,7 +7,7 @@ internal import ObjectStore
 /// Confluent's connector.
 enum S3AccessSettings {
     /// The meaning of a class name in `s3.credentials.provider.class`.
-    enum Provider: Equatable, Sendable {
+    enum CredentialsProvider: Equatable, Sendable {
         case defaultChain
         /// The default chain or the configured keys, followed by the assumption of a role.
         case assumedRole
@@ -20,7 +20,7 @@ enum S3AccessSettings {
         "com.amazonaws.auth.", "software.amazon.awssdk.auth.credentials.",
     ]
     /// The providers of versions 1 and 2 of the AWS SDK for Java, by their names within `sdkPackages`.
-    private static let sdkProviders: [String: Provider] = [
+    private static let sdkProviders: [String: CredentialsProvider] = [
         "DefaultAWSCredentialsProviderChain": .defaultChain,
         "DefaultCredentialsProvider": .defaultChain,
         "EnvironmentVariableCredentialsProvider": .only(.environmentVariables),
@@ -40,7 +40,7 @@ enum S3AccessSettings {
     static let provider = ConfigKey.className(
         "s3.credentials.provider.class", default: "",
         "Confluent's AwsAssumeRoleCredentialsProvider, or a provider of the AWS SDK. By default, AWS's default chain."
-    ).map { name throws(InvalidValue) -> Provider in
+    ).map { name throws(InvalidValue) -> CredentialsProvider in
         if name.isEmpty { return .defaultChain }
         if name == assumeRoleClass || assumeRoleClass.hasSuffix("." + name) { return .assumedRole }
         let shortName = name.dropFirst(sdkPackages.first(where: name.hasPrefix)?.count ?? 0)
@@ -120,7 +120,7 @@ enum S3AccessSettings {
     }
 
     /// Sets the credentials, the role and the proxy of `store`.
-    static func apply(_ config: Config, to store: inout S3Configuration) {
+    static func applyAccessSettings(_ config: Config, to store: inout S3Configuration) {
         if !config[accessKey].isEmpty {
             store.credentials = AWSCredentials(
                 accessKey: config[accessKey], secretKey: config[secretKey].value)

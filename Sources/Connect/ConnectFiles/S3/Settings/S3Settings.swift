@@ -100,7 +100,7 @@ enum S3Settings {
             ("none", .uncompressed), ("uncompressed", .uncompressed), ("snappy", .snappy),
             ("gzip", .gzip), ("zstd", .zstd), ("lz4", .lz4Raw), ("lz4_raw", .lz4Raw),
         ], default: "snappy", "The compression of the pages in ParquetFormat.")
-    static let enhancedAvro = AvroOptions.enhancedSupport(default: true)
+    static let enhancedAvro = AvroOptions.enhancedSchemaSupportKey(default: true)
     static let bytesExtension = ConfigKey.string(
         "format.bytearray.extension", default: ".bin",
         "The extension of objects in ByteArrayFormat.")

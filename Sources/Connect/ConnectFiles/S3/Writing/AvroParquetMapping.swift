@@ -15,7 +15,7 @@ struct AvroParquetMapping {
 
     mutating func parquetSchema() throws(ParquetError) -> ParquetSchema {
         guard case .record = avro.kind(of: avro.root),
-            case .group(let fields) = try type(of: avro.root, depth: 0)
+            case .group(let fields) = try parquetType(of: avro.root, depth: 0)
         else {
             throw ParquetError(
                 "A row must be a struct, but the value has the type \(avro.kind(of: avro.root).keyword)."
@@ -24,29 +24,32 @@ struct AvroParquetMapping {
         return try ParquetSchema(name: avro[avro.root].label, fields: fields)
     }
 
-    private mutating func type(of id: AvroTypeID, depth: Int) throws(ParquetError) -> ParquetType {
+    private mutating func parquetType(of id: AvroTypeID, depth: Int) throws(ParquetError)
+        -> ParquetType
+    {
         // A union with null takes a level here, but no level in Parquet. `ParquetSchema` checks the exact depth.
         guard depth <= 2 * ParquetSchema.depthMax else { throw .tooDeep }
         var children: [ParquetField] = []
         switch avro.kind(of: id) {
         case .record(let fields):
             for field in fields {
-                let type = try type(of: field.type, depth: depth + 1)
+                let type = try parquetType(of: field.type, depth: depth + 1)
                 children.append(ParquetField(field.name, type, isOptional: isNullable(field.type)))
             }
         case .union(let branches):
             let members = branches.filter { !isNull($0) }
-            if members.count == 1 { return try type(of: members[0], depth: depth + 1) }
+            if members.count == 1 { return try parquetType(of: members[0], depth: depth + 1) }
             for (index, member) in members.enumerated() {
-                let type = try type(of: member, depth: depth + 1)
+                let type = try parquetType(of: member, depth: depth + 1)
                 children.append(ParquetField("member\(index)", type, isOptional: true))
             }
         case .array(let items):
             return .list(
-                of: try type(of: items, depth: depth + 1), hasOptionalElements: isNullable(items))
+                of: try parquetType(of: items, depth: depth + 1),
+                hasOptionalElements: isNullable(items))
         case .map(let values):
             return .map(
-                keys: .string, values: try type(of: values, depth: depth + 1),
+                keys: .string, values: try parquetType(of: values, depth: depth + 1),
                 hasOptionalValues: isNullable(values))
         case .null, .boolean, .int, .long, .float, .double, .bytes, .string, .enumeration, .fixed:
             break
@@ -92,7 +95,7 @@ struct AvroParquetMapping {
     // MARK: Values
 
     /// Converts a value that `AvroRecordEncoder` has produced for the type `id`.
-    func value(_ avroValue: AvroValue, of id: AvroTypeID) -> ParquetValue {
+    func parquetValue(_ avroValue: AvroValue, of id: AvroTypeID) -> ParquetValue {
         switch (avroValue, avro.kind(of: id)) {
         case (.null, _), (.union(_, .null), _): return .null
         case (.boolean(let flag), _): return .boolean(flag)
@@ -104,13 +107,14 @@ struct AvroParquetMapping {
         case (.string(let text), _): return .string(text)
         case (.enumeration(let index), .enumeration(let symbols)): return .string(symbols[index])
         case (.array(let elements), .array(let items)):
-            return .list(elements.map { value($0, of: items) })
+            return .list(elements.map { parquetValue($0, of: items) })
         case (.map(let entries), .map(let values)):
-            return .list(entries.map { .group([.string($0.key), value($0.value, of: values)]) })
+            return .list(
+                entries.map { .group([.string($0.key), parquetValue($0.value, of: values)]) })
         case (.record(let values), .record(let fields)):
-            return .group(zip(values, fields).map { value($0, of: $1.type) })
+            return .group(zip(values, fields).map { parquetValue($0, of: $1.type) })
         case (.union(let selected, let inner), .union(let branches)):
-            let member = value(inner, of: branches[selected])
+            let member = parquetValue(inner, of: branches[selected])
             if branches.count(where: { !isNull($0) }) == 1 { return member }
             return .group(
                 branches.filter { !isNull($0) }.map { $0 == branches[selected] ? member : .null })

@@ -61,7 +61,7 @@ struct ObjectLayout {
             format = .parquet(
                 ParquetRecordEncoder(
                     options: options, codec: codec, rowGroupBytes: config[S3Settings.partSize]))
-            (separator, plainExtension) = ([], Self.extensionPrefix(for: codec) + ".parquet")
+            (separator, plainExtension) = ([], Self.fileNameSuffix(for: codec) + ".parquet")
         case .json:
             format = .json(
                 JSONConverter(
@@ -87,7 +87,7 @@ struct ObjectLayout {
     }
 
     /// Returns the text that Parquet's Java library puts before the extension `.parquet`.
-    private static func extensionPrefix(for codec: ParquetCodec) -> String {
+    private static func fileNameSuffix(for codec: ParquetCodec) -> String {
         switch codec {
         case .uncompressed: ""
         case .snappy: ".snappy"
@@ -99,7 +99,7 @@ struct ObjectLayout {
 
     /// Returns the key of the object that starts with the record `first`. The key contains the record's original topic,
     /// because a transform could give records of different topics the same topic and offset.
-    func key(startingWith first: SinkRecord, in directory: String) -> String {
+    func objectKey(startingWith first: SinkRecord, in directory: String) -> String {
         let (topic, digits) = (first.origin.topic, String(first.offset))
         let offset = String(repeating: "0", count: max(offsetWidth - digits.count, 0)) + digits
         let name =

@@ -42,7 +42,7 @@ final class ParquetRecordEncoder {
         let schemas = try schemas(for: data.schema)
         let record = try avroEncoder.avroValue(for: SchemaAndValue(schemas.connect, data.value))
         let mapping = AvroParquetMapping(schemas.avro)
-        guard case .group(let fields) = mapping.value(record, of: schemas.avro.root) else {
+        guard case .group(let fields) = mapping.parquetValue(record, of: schemas.avro.root) else {
             preconditionFailure("The value of an Avro record must become a Parquet group.")
         }
         do { return try ParquetRow(fields, schema: schemas.parquet) } catch {

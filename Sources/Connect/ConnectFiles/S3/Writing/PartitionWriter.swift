@@ -73,7 +73,7 @@ final class PartitionWriter {
 
     /// Ends a journaled batch once the worker's position has passed its end. The task never receives the batch's last
     /// record if compaction or a transform has removed the record.
-    func advance(to position: Int64) {
+    func advanceConsumedPosition(to position: Int64) {
         if let batch, let end = batch.journaledEnd, position > end { batch.isClosing = true }
     }
 
@@ -101,7 +101,7 @@ final class PartitionWriter {
         let directory = policy.hasOneDirectory ? batch.first.directory : record.directory
         let directoryBytes = Array(directory.utf8)
         if batch.positions[directoryBytes] == nil {
-            let key = layout.key(startingWith: record.source, in: directory)
+            let key = layout.objectKey(startingWith: record.source, in: directory)
             let container = try layout.makeContainer(startingWith: record.source.record)
             batch.objects.append(
                 try ObjectUpload(
@@ -160,7 +160,7 @@ final class PartitionWriter {
     }
 
     /// Discards the open batch and aborts its uploads. The batch's records will be consumed again.
-    func discard() {
+    func discardOpenBatch() {
         // The first failure ends the loop, so that an unreachable object store does not delay a rebalance.
         do { for object in batch?.objects ?? [] { try object.abort() } } catch {
             context.log.warn("uploadNotAborted", ["partition": partition, "cause": error])

@@ -98,7 +98,7 @@ struct Partitioner {
     }
 
     /// Returns the time that `timestamp.extractor` selects, in milliseconds since the Unix epoch.
-    func time(of record: ConnectRecord, now: Int64) throws(ConnectError) -> Int64 {
+    func extractTimestamp(of record: ConnectRecord, now: Int64) throws(ConnectError) -> Int64 {
         let time: Int64?
         switch timeSource {
         case .wallClock: time = now

@@ -13,14 +13,14 @@ final class SinkBucket {
     private let client: S3Client
     /// The uptime after which requests throw `PutRetrier.deadlineReached`, unless no request has succeeded yet.
     private var deadline = Duration.zero
-    /// Whether a request has succeeded since `beginPut`.
+    /// Whether a request has succeeded since `setRequestDeadline`.
     private(set) var hasProgressed = false
 
     init(_ config: Config, context: any PluginContext) {
         var store = S3Configuration(
             bucket: config[S3Settings.bucket], region: config[S3Settings.region])
         if !config[S3Settings.endpoint].isEmpty { store.endpoint = config[S3Settings.endpoint] }
-        S3AccessSettings.apply(config, to: &store)
+        S3AccessSettings.applyAccessSettings(config, to: &store)
         store.usesPathStyle = config[S3Settings.usesPathStyle]
         store.encryption = config[S3Settings.encryption]
         store.kmsKey = config[S3Settings.kmsKey]
@@ -31,7 +31,9 @@ final class SinkBucket {
     }
 
     /// Sets the deadline for the requests of one `put`. The first request is sent even after the deadline.
-    func beginPut(until deadline: Duration) { (self.deadline, hasProgressed) = (deadline, false) }
+    func setRequestDeadline(to deadline: Duration) {
+        (self.deadline, hasProgressed) = (deadline, false)
+    }
 
     func checkAccess() throws(ConnectError) {
         do { try client.checkAccess() } catch { throw ConnectError(error) }

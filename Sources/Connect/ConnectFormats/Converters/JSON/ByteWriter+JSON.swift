@@ -2,12 +2,12 @@ internal import Bytes
 
 /// Methods that write JSON tokens exactly as Jackson does. Unlike `JSONWriter`, they create no intermediate strings.
 extension ByteWriter {
-    @inline(__always) mutating func ascii(_ character: Unicode.Scalar) {
+    @inline(__always) mutating func writeASCII(_ character: Unicode.Scalar) {
         integer(UInt8(truncatingIfNeeded: character.value))
     }
 
-    mutating func jsonInteger(_ number: Int64) {
-        if number < 0 { ascii("-") }
+    mutating func writeJSONInteger(_ number: Int64) {
+        if number < 0 { writeASCII("-") }
         var digits = InlineArray<20, UInt8>(repeating: 0)
         var (rest, count) = (number.magnitude, 0)
         repeat {
@@ -21,8 +21,8 @@ extension ByteWriter {
         }
     }
 
-    mutating func jsonString(_ text: String) {
-        ascii("\"")
+    mutating func writeJSONString(_ text: String) {
+        writeASCII("\"")
         let bytes = text.utf8.span
         var needsEscapes = false
         for index in bytes.indices {
@@ -35,17 +35,17 @@ extension ByteWriter {
             }
         }
         if needsEscapes { writeEscaped(bytes) } else { utf8(text) }
-        ascii("\"")
+        writeASCII("\"")
     }
 
-    mutating func jsonFloat(_ text: String, isFinite: Bool) {
-        if isFinite { utf8(text) } else { jsonString(text) }
+    mutating func writeJSONFloat(_ text: String, isFinite: Bool) {
+        if isFinite { utf8(text) } else { writeJSONString(text) }
     }
 
-    mutating func jsonBase64(_ bytes: [UInt8]) {
-        ascii("\"")
+    mutating func writeJSONBase64(_ bytes: [UInt8]) {
+        writeASCII("\"")
         utf8(SharedBytes(bytes).base64)
-        ascii("\"")
+        writeASCII("\"")
     }
 
     private mutating func writeEscaped(_ bytes: Span<UInt8>) {

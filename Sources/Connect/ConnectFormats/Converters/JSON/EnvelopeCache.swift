@@ -16,7 +16,9 @@ struct EnvelopeCache {
     init(capacity: Int) { self.capacity = capacity }
 
     /// Returns the schema and the payload's bytes, or nil unless the record starts with a known envelope.
-    mutating func split(_ bytes: [UInt8]) -> (schema: Schema, payload: ArraySlice<UInt8>)? {
+    mutating func splitCachedEnvelope(_ bytes: [UInt8]) -> (
+        schema: Schema, payload: ArraySlice<UInt8>
+    )? {
         guard bytes.last == UInt8(ascii: "}") else { return nil }
         if latest.map({ $0.prefix == SharedBytes(bytes.prefix($0.prefix.count)) }) != true {
             guard let prefix = Self.envelopePrefix(of: bytes), let schema = schemas[prefix] else {

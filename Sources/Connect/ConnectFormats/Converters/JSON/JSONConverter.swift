@@ -82,7 +82,7 @@ public final class JSONConverter: Converter, HeaderConverter {
             if schemasEnabled { writer.utf8(#"{"schema":null,"payload":"#) }
             try encoder.write(data.value, nil, to: &writer)
         }
-        if schemasEnabled { writer.ascii("}") }
+        if schemasEnabled { writer.writeASCII("}") }
         previousSize = writer.count
         return writer.finish().array
     }
@@ -92,12 +92,15 @@ public final class JSONConverter: Converter, HeaderConverter {
         decoder.beginRecord(size: bytes.count)
         guard schemasEnabled, fixedSchema == nil else {
             let isBlank = fixedSchema == nil && bytes.allSatisfy { $0 <= 0x20 }
-            return try decoder.data(from: isBlank ? .null : Self.parseJSON(bytes[...]), fixedSchema)
+            return try decoder.decodeSchemaAndValue(
+                from: isBlank ? .null : Self.parseJSON(bytes[...]), fixedSchema)
         }
-        if let (schema, payload) = envelopes.split(bytes) {
+        if let (schema, payload) = envelopes.splitCachedEnvelope(bytes) {
             let result = Result { () throws(ConnectError) in try Self.parseJSON(payload) }
             // After a failure, the whole record is parsed below, so that the error describes the whole record.
-            if case .success(let json) = result { return try decoder.data(from: json, schema) }
+            if case .success(let json) = result {
+                return try decoder.decodeSchemaAndValue(from: json, schema)
+            }
         }
         let json = try Self.parseJSON(bytes[...])
         guard json.members?.count == 2, let schemaJSON = json["schema"],
@@ -110,9 +113,12 @@ public final class JSONConverter: Converter, HeaderConverter {
                     "To read plain JSON, set schemas.enable=false in the converter's configuration."
             )
         }
-        guard schemaJSON != .null else { return try decoder.data(from: payload, nil) }
+        guard schemaJSON != .null else {
+            return try decoder.decodeSchemaAndValue(from: payload, nil)
+        }
         let schema = try decoder.schema(from: schemaJSON)
-        return try decoder.data(from: payload, envelopes.cacheSchema(schema, of: bytes))
+        return try decoder.decodeSchemaAndValue(
+            from: payload, envelopes.cacheSchema(schema, of: bytes))
     }
 
     static func parseJSON(_ bytes: ArraySlice<UInt8>) throws(ConnectError) -> JSONValue {

@@ -16,9 +16,9 @@ final class JSONLayout {
         self.envelope = envelope
         fields = schema.fields.map { field in
             var prefix = ByteWriter(capacity: field.name.utf8.count + 4)
-            if field.index > 0 { prefix.ascii(",") }
-            prefix.jsonString(field.name)
-            prefix.ascii(":")
+            if field.index > 0 { prefix.writeASCII(",") }
+            prefix.writeJSONString(field.name)
+            prefix.writeASCII(":")
             return (prefix.finish(), JSONLayout(field.schema))
         }
         key = schema.keySchema.map { JSONLayout($0) }

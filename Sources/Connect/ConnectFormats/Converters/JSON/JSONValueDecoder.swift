@@ -15,7 +15,9 @@ final class JSONValueDecoder {
     /// Resets the limit on the expanded size of a record. Call this method before decoding each record.
     func beginRecord(size: Int) { expansion = ExpandedSize(encodedBytes: size) }
 
-    func data(from json: JSONValue, _ schema: Schema?) throws(ConnectError) -> SchemaAndValue {
+    func decodeSchemaAndValue(from json: JSONValue, _ schema: Schema?) throws(ConnectError)
+        -> SchemaAndValue
+    {
         guard let schema else { return SchemaAndValue(nil, try schemalessValue(from: json)) }
         return SchemaAndValue(schema, try decodeValue(from: json, schema))
     }
@@ -70,7 +72,7 @@ final class JSONValueDecoder {
         case (.array(let elements), .array):
             return .array(
                 try elements.map { element throws(ConnectError) in
-                    try data(from: element, schema.valueSchema).value
+                    try decodeSchemaAndValue(from: element, schema.valueSchema).value
                 })
         case (_, .map): return .map(try decodeMapEntries(from: json, schema).mergingDuplicateKeys())
         case (.object(let members), .struct):
@@ -91,8 +93,8 @@ final class JSONValueDecoder {
         }
         return try pairs.map { pair throws(ConnectError) in
             MapEntry(
-                key: try data(from: pair[0], schema.keySchema).value,
-                value: try data(from: pair[1], schema.valueSchema).value)
+                key: try decodeSchemaAndValue(from: pair[0], schema.keySchema).value,
+                value: try decodeSchemaAndValue(from: pair[1], schema.valueSchema).value)
         }
     }
 

@@ -24,28 +24,28 @@ struct JSONValueEncoder {
             writer.utf8(flag ? "true" : "false")
         case .int8(let number):
             try requireSchemaKind(.int8)
-            writer.jsonInteger(Int64(number))
+            writer.writeJSONInteger(Int64(number))
         case .int16(let number):
             try requireSchemaKind(.int16)
-            writer.jsonInteger(Int64(number))
+            writer.writeJSONInteger(Int64(number))
         case .int32(let number):
             try requireSchemaKind(.int32)
-            writer.jsonInteger(Int64(number))
+            writer.writeJSONInteger(Int64(number))
         case .int64(let number):
             try requireSchemaKind(.int64)
-            writer.jsonInteger(number)
+            writer.writeJSONInteger(number)
         case .float32(let number):
             try requireSchemaKind(.float32)
-            writer.jsonFloat(number.javaText, isFinite: number.isFinite)
+            writer.writeJSONFloat(number.javaText, isFinite: number.isFinite)
         case .float64(let number):
             try requireSchemaKind(.float64)
-            writer.jsonFloat(number.javaText, isFinite: number.isFinite)
+            writer.writeJSONFloat(number.javaText, isFinite: number.isFinite)
         case .string(let text):
             try requireSchemaKind(.string)
-            writer.jsonString(text)
+            writer.writeJSONString(text)
         case .bytes(let bytes):
             try requireSchemaKind(.bytes)
-            writer.jsonBase64(bytes)
+            writer.writeJSONBase64(bytes)
         case .array(let elements):
             try requireSchemaKind(.array)
             try writeArray(elements, layout?.element, to: &writer)
@@ -78,8 +78,8 @@ struct JSONValueEncoder {
     {
         switch (value, schema?.logicalType) {
         case (.date(let number), .date), (.time(let number), .time):
-            writer.jsonInteger(Int64(number))
-        case (.timestamp(let number), .timestamp): writer.jsonInteger(number)
+            writer.writeJSONInteger(Int64(number))
+        case (.timestamp(let number), .timestamp): writer.writeJSONInteger(number)
         case (.decimal(let number), .decimal) where writesDecimalsAsNumbers:
             writer.utf8(number.description)
         case (.decimal(let number), .decimal(let scale)):
@@ -89,7 +89,7 @@ struct JSONValueEncoder {
                     "A decimal has the scale \(number.scale), but its schema requires the scale \(scale)."
                 )
             }
-            writer.jsonBase64(number.unscaledBytes)
+            writer.writeJSONBase64(number.unscaledBytes)
         default: throw Self.schemaMismatchError(value, schema)
         }
     }
@@ -97,12 +97,12 @@ struct JSONValueEncoder {
     private func writeArray(
         _ elements: [Value], _ layout: JSONLayout?, to writer: inout ByteWriter
     ) throws(ConnectError) {
-        writer.ascii("[")
+        writer.writeASCII("[")
         for index in elements.indices {
-            if index > 0 { writer.ascii(",") }
+            if index > 0 { writer.writeASCII(",") }
             try write(elements[index], layout, to: &writer)
         }
-        writer.ascii("]")
+        writer.writeASCII("]")
     }
 
     /// Writes a map with string keys as an object, and any other map as an array of pairs.
@@ -112,18 +112,18 @@ struct JSONValueEncoder {
         let isObject =
             layout.map { $0.key?.schema.kind == .string }
             ?? entries.allSatisfy { $0.key.kind == .string }
-        writer.ascii(isObject ? "{" : "[")
+        writer.writeASCII(isObject ? "{" : "[")
         for (index, entry) in entries.enumerated() {
-            if index > 0 { writer.ascii(",") }
-            if !isObject { writer.ascii("[") }
+            if index > 0 { writer.writeASCII(",") }
+            if !isObject { writer.writeASCII("[") }
             try write(
                 isObject && entry.key.isNull ? .string("null") : entry.key, layout?.key, to: &writer
             )
-            writer.ascii(isObject ? ":" : ",")
+            writer.writeASCII(isObject ? ":" : ",")
             try write(entry.value, layout?.element, to: &writer)
-            if !isObject { writer.ascii("]") }
+            if !isObject { writer.writeASCII("]") }
         }
-        writer.ascii(isObject ? "}" : "]")
+        writer.writeASCII(isObject ? "}" : "]")
     }
 
     private func writeStruct(_ contents: Struct, _ layout: JSONLayout?, to writer: inout ByteWriter)
@@ -134,7 +134,7 @@ struct JSONValueEncoder {
             contents.schema === layout.schema
                 || (layout.schema.kind == .struct && contents.schema.fields == layout.schema.fields)
         else { throw Self.schemaMismatchError(.struct(contents), layout?.schema) }
-        writer.ascii("{")
+        writer.writeASCII("{")
         for index in layout.fields.indices {
             writer.bytes(layout.fields[index].prefix)
             if replacesNull, contents.values[index].isNull {
@@ -146,7 +146,7 @@ struct JSONValueEncoder {
                 throw error.inField(layout.schema.fields[index].name)
             }
         }
-        writer.ascii("}")
+        writer.writeASCII("}")
     }
 
     private static func schemaMismatchError(_ value: Value, _ schema: Schema?) -> ConnectError {
@@ -179,7 +179,7 @@ extension JSONValueEncoder {
                 try write(
                     field.schema, after: field.index > 0 ? "," : "", field: field.name, to: &writer)
             }
-            writer.ascii("]")
+            writer.writeASCII("]")
         }
         let parameters = schema.parameters.map { MapEntry($0.name, .string($0.value)) }
         let members: KeyValuePairs<String, Value?> = [
@@ -193,7 +193,7 @@ extension JSONValueEncoder {
             writer.utf8(",\"\(name)\":")
             try write(value, name == "default" ? JSONLayout(schema) : nil, to: &writer)
         }
-        writer.ascii("}")
+        writer.writeASCII("}")
     }
 }
 

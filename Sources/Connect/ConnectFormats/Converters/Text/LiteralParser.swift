@@ -30,11 +30,11 @@ private struct LiteralParser {
     init(_ text: String) { rest = Array(text.utf8)[...] }
 
     mutating func parseWholeText() -> SchemaAndValue? {
-        guard !take("\""), let result = parseValue(depth: 1) else { return nil }
+        guard !consume("\""), let result = parseValue(depth: 1) else { return nil }
         return rest.allSatisfy { $0 <= 0x20 } ? result : nil
     }
 
-    private mutating func take(_ delimiter: Unicode.Scalar) -> Bool {
+    private mutating func consume(_ delimiter: Unicode.Scalar) -> Bool {
         rest = rest.drop { $0 <= 0x20 }
         guard rest.first == UInt8(ascii: delimiter) else { return false }
         rest.removeFirst()
@@ -43,9 +43,9 @@ private struct LiteralParser {
 
     private mutating func parseValue(depth: Int) -> SchemaAndValue? {
         guard depth <= Self.depthMax else { return nil }
-        if take("\"") { return parseQuotedString() }
-        if take("[") { return parseArray(depth: depth) }
-        if take("{") { return parseMap(depth: depth) }
+        if consume("\"") { return parseQuotedString() }
+        if consume("[") { return parseArray(depth: depth) }
+        if consume("{") { return parseMap(depth: depth) }
         if let temporal = Self.parseDateOrTime(startOf: &rest) { return temporal }
         let token = rest.prefix(Self.numberLengthMax).prefix {
             $0 > 0x20 && !",:]}".utf8.contains($0)
@@ -78,8 +78,9 @@ private struct LiteralParser {
 
     private mutating func parseArray(depth: Int) -> SchemaAndValue? {
         var elements: [SchemaAndValue] = []
-        while !take("]") {
-            guard elements.isEmpty || take(","), let element = parseValue(depth: depth + 1) else {
+        while !consume("]") {
+            guard elements.isEmpty || consume(","), let element = parseValue(depth: depth + 1)
+            else {
                 return nil
             }
             elements.append(element)
@@ -90,10 +91,10 @@ private struct LiteralParser {
 
     private mutating func parseMap(depth: Int) -> SchemaAndValue? {
         var (keys, values): ([SchemaAndValue], [SchemaAndValue]) = ([], [])
-        while !take("}") {
-            guard keys.isEmpty || take(","), let key = parseValue(depth: depth + 1),
+        while !consume("}") {
+            guard keys.isEmpty || consume(","), let key = parseValue(depth: depth + 1),
                 !key.value.isNull,
-                take(":"),
+                consume(":"),
                 let value = parseValue(depth: depth + 1)
             else { return nil }
             keys.append(key)
@@ -143,19 +144,21 @@ private struct LiteralParser {
 
     /// Consumes a timestamp, a date or a time.
     private static func parseDateOrTime(startOf text: inout ArraySlice<UInt8>) -> SchemaAndValue? {
-        func take(_ shape: String, _ format: DateFormat) -> Int64? {
+        func consumeDateTime(_ shape: String, _ format: DateFormat) -> Int64? {
             let zero = UInt8(ascii: "0")
             guard text.starts(with: shape.utf8, by: { $1 == zero ? $0 &- zero < 10 : $0 == $1 })
             else { return nil }
             defer { text.removeFirst(shape.utf8.count) }
             return format.parse(String(decoding: text.prefix(shape.utf8.count), as: UTF8.self))
         }
-        if let millis = take(timestampShape, LiteralFormat.timestamp) {
+        if let millis = consumeDateTime(timestampShape, LiteralFormat.timestamp) {
             return SchemaAndValue(.timestamp, .timestamp(millis))
         }
-        if let millis = take(dateShape, LiteralFormat.date) {
+        if let millis = consumeDateTime(dateShape, LiteralFormat.date) {
             return SchemaAndValue(.date, .date(Int32(millis / Int64.millisPerDay)))
         }
-        return take(timeShape, LiteralFormat.time).map { SchemaAndValue(.time, .time(Int32($0))) }
+        return consumeDateTime(timeShape, LiteralFormat.time).map {
+            SchemaAndValue(.time, .time(Int32($0)))
+        }
     }
 }

@@ -70,7 +70,7 @@ extension Value {
 
     /// Appends a byte string that identifies this value as a map key. A dictionary keyed by `Value` would take
     /// quadratic time for keys that are NaN, and for strings with many combining marks.
-    fileprivate func appendIdentity(to bytes: inout [UInt8]) {
+    fileprivate func appendMapKeyBytes(to bytes: inout [UInt8]) {
         var (text, children): (String, [Value]) = ("", [])
         switch self {
         case .array(let elements): children = elements
@@ -83,7 +83,7 @@ extension Value {
             text = javaText
         }
         bytes += "\(typeName) \(children.count) \(text.utf8.count) \(text)".utf8
-        for child in children { child.appendIdentity(to: &bytes) }
+        for child in children { child.appendMapKeyBytes(to: &bytes) }
     }
 
     private var nestedText: String {
@@ -107,7 +107,7 @@ extension [MapEntry] {
         for entry in self {
             let name = entry.key.string.map { Identifier($0) }
             var identity: [UInt8] = []
-            if name == nil { entry.key.appendIdentity(to: &identity) }
+            if name == nil { entry.key.appendMapKeyBytes(to: &identity) }
             if let index = name.map({ named[$0] }) ?? others[identity] {
                 merged[index].value = entry.value
                 continue

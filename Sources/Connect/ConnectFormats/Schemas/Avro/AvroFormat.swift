@@ -9,7 +9,7 @@ struct AvroFormat: RegistryFormat {
 
     static var type: SchemaType { .avro }
 
-    private static let isEnhanced = AvroOptions.enhancedSupport(default: false)
+    private static let isEnhanced = AvroOptions.enhancedSchemaSupportKey(default: false)
     private static let optionalMapKeys = ConfigKey.boolean(
         "allow.optional.map.keys", default: false,
         "Whether a map with optional string keys becomes an Avro map.")
@@ -18,9 +18,9 @@ struct AvroFormat: RegistryFormat {
         summary: "Converts values to and from Avro, with a schema registry.",
         config: RegistrySettings.definition + [
             AvroOptions.writesMetadata, isEnhanced, optionalMapKeys, RegistrySettings.scrubsNames,
-            RegistrySettings.only("generalized.sum.type.support", false),
-            RegistrySettings.only("discard.type.doc.default", false),
-            RegistrySettings.only("flatten.singleton.unions", false),
+            RegistrySettings.fixedBooleanKey("generalized.sum.type.support", false),
+            RegistrySettings.fixedBooleanKey("discard.type.doc.default", false),
+            RegistrySettings.fixedBooleanKey("flatten.singleton.unions", false),
         ], usage: RegistrySettings.usage)
 
     private var options: AvroOptions
@@ -67,7 +67,7 @@ struct AvroFormat: RegistryFormat {
         guard let values = reader.values else {
             return SchemaAndValue(nil, AvroReader.unwrapSchemaless(value))
         }
-        var expansion = ValueExpansion(payloadSize: payload.count)
+        var expansion = ValueExpansionLimit(payloadSize: payload.count)
         return SchemaAndValue(values.schema, try values.connectValue(value, &expansion))
     }
 }

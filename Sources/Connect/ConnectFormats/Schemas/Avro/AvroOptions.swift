@@ -28,7 +28,7 @@ package struct AvroOptions: Sendable {
         "connect.meta.data", default: true,
         "Whether Avro schemas contain the connect.* annotations.")
 
-    package static func enhancedSupport(default value: Bool) -> ConfigKey<Bool> {
+    package static func enhancedSchemaSupportKey(default value: Bool) -> ConfigKey<Bool> {
         ConfigKey.boolean(
             "enhanced.avro.schema.support", default: value,
             "Whether enums are written as enums, and the fields of a union struct have full names.")

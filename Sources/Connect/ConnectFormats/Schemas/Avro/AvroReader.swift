@@ -19,7 +19,8 @@ struct AvroReader {
     var schema: Schema
     let shape: Shape
 
-    func connectValue(_ value: AvroValue, _ expansion: inout ValueExpansion) throws(ConnectError)
+    func connectValue(_ value: AvroValue, _ expansion: inout ValueExpansionLimit)
+        throws(ConnectError)
         -> Value
     {
         switch (shape, value) {
@@ -108,8 +109,8 @@ struct AvroReader {
 struct AvroReaderBuilder {
     private let avro: AvroSchema
     private let options: AvroOptions
-    private(set) var expansion = SchemaExpansion()
-    private var defaultExpansion = ValueExpansion(payloadSize: 0)
+    private(set) var expansion = SchemaExpansionLimit()
+    private var defaultExpansion = ValueExpansionLimit(payloadSize: 0)
     private var defaultDecoder: AvroDefaultDecoder
     /// A cache of each type's decoded `connect.default`, because a type is converted again wherever it is used.
     private var connectDefaults: [AvroTypeID: AvroValue] = [:]
@@ -126,7 +127,7 @@ struct AvroReaderBuilder {
     ) throws(ConnectError) -> AvroReader {
         let type = avro[id]
         let annotations = JSONValue.object(type.properties)
-        try expansion.visit(depth: depth, cost: 1 + annotations.weight / 16)
+        try expansion.countNode(depth: depth, cost: 1 + annotations.weight / 16)
         if case .union(let branches) = type.kind, branches.count == 2,
             let null = type.position(of: "null")
         {
@@ -138,7 +139,7 @@ struct AvroReaderBuilder {
             builder.doc = annotations["connect.doc"]?.string
             builder.apply(annotations: annotations)
         }
-        builder.merge(
+        builder.mergeParameters(
             type.properties.filter { $0.name.hasPrefix("avro") }.map {
                 .init($0.name, $0.value.string ?? $0.value.text())
             })
@@ -155,7 +156,7 @@ struct AvroReaderBuilder {
         var reader = AvroReader(schema: builder.build(), shape: shape)
         // A struct value refers to its own schema, so a struct cannot be the default of that schema.
         if let defaultValue, builder.kind != .struct {
-            try expansion.visit(depth: depth, cost: defaultValue.weight / 16)
+            try expansion.countNode(depth: depth, cost: defaultValue.weight / 16)
             builder.defaultValue = try reader.connectValue(defaultValue, &defaultExpansion)
             reader.schema = builder.build()
         }
@@ -187,7 +188,7 @@ struct AvroReaderBuilder {
         case .int, .long: return (Self.integerSchema(type), .scalar)
         case .bytes, .fixed: return (Self.bytesSchema(type), .scalar)
         case .enumeration(let symbols):
-            try expansion.visit(
+            try expansion.countNode(
                 depth: depth, cost: symbols.reduce(0) { $0 + 1 + $1.utf8.count / 128 })
             return (enumSchema(type, symbols: symbols), .symbols(symbols))
         case .map(let values):

@@ -15,7 +15,7 @@ package struct AvroValueConverter {
 
     /// Converts a value, which must be valid for the converter's type.
     package func convert(_ value: AvroValue) throws(ConnectError) -> SchemaAndValue {
-        var expansion = ValueExpansion(payloadSize: 0)
+        var expansion = ValueExpansionLimit(payloadSize: 0)
         return SchemaAndValue(reader.schema, try reader.connectValue(value, &expansion))
     }
 }

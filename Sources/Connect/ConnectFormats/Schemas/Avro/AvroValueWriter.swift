@@ -74,7 +74,7 @@ struct AvroValueWriter {
                 position < own.count && own[position].name == field.name
                 ? own[position]
                 : contents.schema.field(field.name)
-                    ?? scrubbedField(field.name, of: own, hint: position)
+                    ?? fieldWithScrubbedName(field.name, of: own, hint: position)
             do throws(ConnectError) {
                 if let source {
                     let given = contents.value(of: source, keepsNull: options.keepsNull)
@@ -91,7 +91,7 @@ struct AvroValueWriter {
         return .record(values)
     }
 
-    private func scrubbedField(_ name: String, of fields: [Field], hint: Int) -> Field? {
+    private func fieldWithScrubbedName(_ name: String, of fields: [Field], hint: Int) -> Field? {
         guard options.scrubsNames else { return nil }
         if hint < fields.count, fields[hint].name.scrubbed == name { return fields[hint] }
         return fields.first { $0.name.scrubbed == name }

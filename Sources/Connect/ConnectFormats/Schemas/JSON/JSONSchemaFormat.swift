@@ -24,7 +24,7 @@ struct JSONSchemaFormat: RegistryFormat {
         summary: "Converts values to and from JSON, with a JSON Schema in a schema registry.",
         config: RegistrySettings.definition + [
             JSONConverter.decimalFormat, additionalProperties, optionalProperties, validates,
-            RegistrySettings.only("generalized.sum.type.support", false),
+            RegistrySettings.fixedBooleanKey("generalized.sum.type.support", false),
         ], usage: RegistrySettings.usage)
 
     /// The maximum nesting depth of a referenced schema.
@@ -96,7 +96,7 @@ struct JSONSchemaFormat: RegistryFormat {
         if case .text = reader.values.shape {
             return try schemaless.decode(Array(payload), topic: "")
         }
-        var expansion = ValueExpansion(payloadSize: payload.count)
+        var expansion = ValueExpansionLimit(payloadSize: payload.count)
         return SchemaAndValue(
             reader.values.schema, try reader.values.connectValue(json, &expansion))
     }

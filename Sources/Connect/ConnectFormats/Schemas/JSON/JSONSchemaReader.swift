@@ -19,7 +19,8 @@ struct JSONSchemaReader {
     var schema: Schema
     let shape: Shape
 
-    func connectValue(_ json: JSONValue, _ expansion: inout ValueExpansion) throws(ConnectError)
+    func connectValue(_ json: JSONValue, _ expansion: inout ValueExpansionLimit)
+        throws(ConnectError)
         -> Value
     {
         switch (shape, json) {
@@ -73,7 +74,7 @@ struct JSONSchemaReader {
 
     private func convertProperties(
         _ members: [JSONValue.Member], _ readers: [JSONSchemaReader],
-        _ expansion: inout ValueExpansion
+        _ expansion: inout ValueExpansionLimit
     ) throws(ConnectError) -> Value {
         try expansion.add(readers.count)
         var given = [JSONValue](repeating: .null, count: readers.count)

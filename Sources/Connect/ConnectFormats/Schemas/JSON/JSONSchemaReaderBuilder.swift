@@ -14,15 +14,15 @@ struct JSONSchemaReaderBuilder {
         func childNode(_ json: JSONValue) -> Node { Node(json: json, document: document) }
     }
 
-    private typealias Structure = (builder: SchemaBuilder, shape: JSONSchemaReader.Shape)
+    private typealias SchemaAndShape = (builder: SchemaBuilder, shape: JSONSchemaReader.Shape)
 
     /// The referenced documents, by the name of the reference.
     private let documents: [String: JSONValue]
     /// The referenced documents by file name, for a `$ref` whose URL differs from the name of its reference.
     private let documentsByFileName: [Substring: JSONValue]
     private let makesNonRequiredOptional: Bool
-    private(set) var expansion = SchemaExpansion()
-    private var defaultExpansion = ValueExpansion(payloadSize: 0)
+    private(set) var expansion = SchemaExpansionLimit()
+    private var defaultExpansion = ValueExpansionLimit(payloadSize: 0)
     private var normalization = UnicodeNormalizationBudget()
 
     init(documents: [String: JSONValue], makesNonRequiredOptional: Bool) {
@@ -41,7 +41,7 @@ struct JSONSchemaReaderBuilder {
         let weights = ["connect.parameters", "default", "enum", "const", "title"].map {
             node.json[$0]?.weight ?? 0
         }
-        try expansion.visit(depth: depth, cost: branches.count + weights.reduce(0, +) / 4)
+        try expansion.countNode(depth: depth, cost: branches.count + weights.reduce(0, +) / 4)
         if branches.contains(where: { $0["type"] == .string("null") }) {
             isOptional = true
             branches.removeAll { $0["type"] == .string("null") }
@@ -84,14 +84,14 @@ struct JSONSchemaReaderBuilder {
 
     /// Follows `$ref` within a document and into the referenced documents. This method never fetches a URL.
     private mutating func resolveReferences(_ node: Node, depth: Int) throws(ConnectError) -> Node {
-        try expansion.visit(depth: depth, cost: 1 + (node.json.members?.count ?? 0) / 16)
+        try expansion.countNode(depth: depth, cost: 1 + (node.json.members?.count ?? 0) / 16)
         if let parts = node.json["allOf"]?.array, parts.count == 1, node.json["type"] == nil,
             node.json["properties"] == nil
         {
             return try resolveReferences(node.childNode(parts[0]), depth: depth + 1)
         }
         guard let reference = node.json["$ref"]?.string else { return node }
-        try expansion.visit(depth: depth, cost: reference.utf8.count / 256)
+        try expansion.countNode(depth: depth, cost: reference.utf8.count / 256)
         let name = String(reference.prefix { $0 != "#" })
         let document =
             name.isEmpty ? node.document : documents[name] ?? documentsByFileName[name.fileName]
@@ -102,7 +102,7 @@ struct JSONSchemaReaderBuilder {
         }
         var target = document
         for token in pointer.split(separator: "/") {
-            try expansion.visit(depth: depth, cost: 1 + (target?.members?.count ?? 0) / 256)
+            try expansion.countNode(depth: depth, cost: 1 + (target?.members?.count ?? 0) / 256)
             let key = token.split(separator: "~", omittingEmptySubsequences: false).enumerated().map
             {
                 $0 == 0 ? String($1) : ($1.first == "1" ? "/" : "~") + $1.dropFirst()
@@ -122,7 +122,7 @@ struct JSONSchemaReaderBuilder {
     }
 
     private mutating func unionSchemaAndShape(_ branches: [Node], depth: Int) throws(ConnectError)
-        -> Structure
+        -> SchemaAndShape
     {
         var (builder, readers) = (
             SchemaBuilder(.struct, name: JSONSchemaWriter.union), [JSONSchemaReader]()
@@ -135,7 +135,7 @@ struct JSONSchemaReaderBuilder {
     }
 
     private mutating func schemaAndShape(of node: Node, depth: Int) throws(ConnectError)
-        -> Structure
+        -> SchemaAndShape
     {
         let json = node.json
         let declared = json["connect.type"]?.string.flatMap(Schema.Kind.init)
@@ -153,9 +153,9 @@ struct JSONSchemaReaderBuilder {
         case "string" where symbols.isEmpty:
             return (SchemaBuilder(declared == .bytes ? .bytes : .string), .scalar)
         case _ where !symbols.isEmpty && symbols.allSatisfy({ $0.string != nil || $0 == .null }):
-            try expansion.visit(depth: depth, cost: symbols.count)
+            try expansion.countNode(depth: depth, cost: symbols.count)
             var builder = SchemaBuilder(.string, isOptional: symbols.contains(.null))
-            builder.merge(
+            builder.mergeParameters(
                 [.init(JSONSchemaWriter.enumeration, "")]
                     + symbols.compactMap(\.string).map {
                         .init("\(JSONSchemaWriter.enumeration).\($0)", $0)
@@ -180,7 +180,7 @@ struct JSONSchemaReaderBuilder {
     }
 
     private mutating func objectSchemaAndShape(_ node: Node, depth: Int) throws(ConnectError)
-        -> Structure
+        -> SchemaAndShape
     {
         var (properties, required): ([(name: String, node: Node)], Set<String>) = ([], [])
         try collectProperties(node, properties: &properties, required: &required, depth: depth)
@@ -220,7 +220,7 @@ struct JSONSchemaReaderBuilder {
         let propertyCost = own.reduce(0) {
             $0 + 1 + $1.name.utf8.count / 64 + ($1.value.members?.count ?? 0) / 16
         }
-        try expansion.visit(
+        try expansion.countNode(
             depth: depth, cost: (propertyCost + names.reduce(0) { $0 + $1.weight }) / 4)
         properties += own.map { ($0.name, node.childNode($0.value)) }
         required.formUnion(names.compactMap(\.string))

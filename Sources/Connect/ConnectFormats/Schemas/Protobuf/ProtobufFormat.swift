@@ -78,7 +78,7 @@ struct ProtobufFormat: RegistryFormat {
             ?? Result { () throws(ConnectError) in try reader.builder.reader(for: message) }
         reader.messages[message.fullName] = result
         let values = try result.get()
-        var expansion = ValueExpansion(payloadSize: payload.count)
+        var expansion = ValueExpansionLimit(payloadSize: payload.count)
         return SchemaAndValue(values.schema, try values.connectValue(.message(fields), &expansion))
     }
 }

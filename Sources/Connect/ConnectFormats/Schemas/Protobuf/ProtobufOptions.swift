@@ -53,10 +53,10 @@ struct ProtobufOptions {
 
     static let definition: ConfigDefinition = [
         wrappers, optionalLabel, enhanced, integerEnums, unionIndexes, RegistrySettings.scrubsNames,
-        RegistrySettings.only("wrapper.for.raw.primitives", true),
-        RegistrySettings.only("generate.struct.for.nulls", false),
-        RegistrySettings.only("generalized.sum.type.support", false),
-        RegistrySettings.only("flatten.unions", false),
+        RegistrySettings.fixedBooleanKey("wrapper.for.raw.primitives", true),
+        RegistrySettings.fixedBooleanKey("generate.struct.for.nulls", false),
+        RegistrySettings.fixedBooleanKey("generalized.sum.type.support", false),
+        RegistrySettings.fixedBooleanKey("flatten.unions", false),
     ]
 
     let usesWrappers: Bool
@@ -77,7 +77,7 @@ struct ProtobufOptions {
         keepsNull = config[RegistrySettings.keepsNull]
     }
 
-    func name(_ name: String) -> String { scrubsNames ? name.scrubbed : name }
+    func protobufIdentifier(_ name: String) -> String { scrubsNames ? name.scrubbed : name }
 }
 
 extension Schema {

@@ -27,7 +27,7 @@ struct ProtobufReader {
     let schema: Schema
     let shape: Shape
 
-    func connectValue(_ value: ProtobufValue, _ expansion: inout ValueExpansion)
+    func connectValue(_ value: ProtobufValue, _ expansion: inout ValueExpansionLimit)
         throws(ConnectError)
         -> Value
     {
@@ -66,7 +66,7 @@ struct ProtobufReader {
     }
 
     private static func connectValue(
-        of member: Member, in fields: ProtobufValue.Fields, _ expansion: inout ValueExpansion
+        of member: Member, in fields: ProtobufValue.Fields, _ expansion: inout ValueExpansionLimit
     ) throws(ConnectError) -> Value {
         switch member {
         case .oneof(let reader):
@@ -102,7 +102,7 @@ struct ProtobufReader {
     }
 
     private func convertLogicalType(
-        _ fields: ProtobufValue.Fields, _ expansion: inout ValueExpansion
+        _ fields: ProtobufValue.Fields, _ expansion: inout ValueExpansionLimit
     )
         throws(ConnectError) -> Value?
     {
@@ -136,11 +136,11 @@ struct ProtobufReader {
 
 /// The derivation of a Connect schema from a Protobuf message. The derivation is the inverse of `ProtobufSchemaWriter`.
 struct ProtobufReaderBuilder {
-    private typealias Structure = (builder: SchemaBuilder, shape: ProtobufReader.Shape)
+    private typealias SchemaAndShape = (builder: SchemaBuilder, shape: ProtobufReader.Shape)
 
     private let types: ProtobufTypes
     private let options: ProtobufOptions
-    private(set) var expansion = SchemaExpansion()
+    private(set) var expansion = SchemaExpansionLimit()
 
     init(types: ProtobufTypes, options: ProtobufOptions) {
         self.types = types
@@ -157,7 +157,7 @@ struct ProtobufReaderBuilder {
 
     private mutating func schemaAndShape(of message: ProtobufMessage, depth: Int)
         throws(ConnectError)
-        -> Structure
+        -> SchemaAndShape
     {
         var builder = SchemaBuilder(
             .struct, name: options.isEnhanced ? message.fullName : message.name)
@@ -198,7 +198,7 @@ struct ProtobufReaderBuilder {
     private mutating func reader(for field: ProtobufField, depth: Int) throws(ConnectError)
         -> ProtobufReader
     {
-        try expansion.visit(
+        try expansion.countNode(
             depth: depth, cost: 1 + field.options.reduce(0) { $0 + $1.value.weight } / 16)
         var (builder, shape) = try schemaAndShape(of: field, depth: depth)
         let marksNullables = options.usesOptionalLabel || options.usesWrappers
@@ -226,11 +226,11 @@ struct ProtobufReaderBuilder {
 
     /// Returns the Connect schema and the shape of a field's type, ignoring whether the field is repeated.
     private mutating func schemaAndShape(of field: ProtobufField, depth: Int) throws(ConnectError)
-        -> Structure
+        -> SchemaAndShape
     {
         let parameters = Self.fieldMetaParameters(of: field)
         if let type = types.enumeration(of: field) {
-            try expansion.visit(depth: depth, cost: type.constants.count)
+            try expansion.countNode(depth: depth, cost: type.constants.count)
             let name = options.isEnhanced ? type.fullName : type.name
             var builder = SchemaBuilder(options.readsEnumsAsIntegers ? .int32 : .string, name: name)
             builder.parameters =
@@ -267,7 +267,7 @@ struct ProtobufReaderBuilder {
     private static func wrapperSchemaAndShape(
         _ message: ProtobufMessage, parameters: [String: String]
     )
-        -> Structure?
+        -> SchemaAndShape?
     {
         guard ProtobufOptions.isWrapper(message.fullName), let kind = message.field(number: 1)?.kind
         else { return nil }

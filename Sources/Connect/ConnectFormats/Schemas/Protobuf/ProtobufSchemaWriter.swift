@@ -4,7 +4,7 @@ internal import ConnectAPI
 /// which uses it, and fields are numbered in order unless they have a tag parameter.
 struct ProtobufSchemaWriter {
     /// The contents of the message that is being written.
-    private struct Scope {
+    private struct MessageContents {
         var fields: [String] = []
         var declarations: [String] = []
         /// The names of the fields and of the nested types, which share one namespace.
@@ -38,7 +38,7 @@ struct ProtobufSchemaWriter {
         let message = try writer.messageDeclaration(
             writer.protobufTypeName(of: schema), fields: schema.fields.map { ($0.name, $0.schema) })
         let package = (schema.name ?? "").split(separator: ".").dropLast().map {
-            options.name(String($0))
+            options.protobufIdentifier(String($0))
         }
         let lines =
             ["syntax = \"proto3\";"]
@@ -48,7 +48,7 @@ struct ProtobufSchemaWriter {
     }
 
     private mutating func protobufTypeName(of schema: Schema) -> String {
-        if let name = schema.name { return options.name(name.unqualified) }
+        if let name = schema.name { return options.protobufIdentifier(name.unqualified) }
         unnamedCount += 1
         return ProtobufOptions.unnamedMessage + String(unnamedCount)
     }
@@ -61,8 +61,8 @@ struct ProtobufSchemaWriter {
         let all = fields.flatMap {
             $0.schema.isOneof ? $0.schema.fields.map { ($0.name, $0.schema) } : [$0]
         }
-        var scope = Scope(
-            names: Set(all.map { options.name($0.0) }),
+        var scope = MessageContents(
+            names: Set(all.map { options.protobufIdentifier($0.0) }),
             taggedNumbers: Set(all.compactMap { Self.fieldNumber(of: $0.1) }))
         for (name, schema) in fields {
             guard schema.isOneof else {
@@ -75,7 +75,8 @@ struct ProtobufSchemaWriter {
                 members.append(
                     try fieldDeclaration(member.name, member.schema, isInOneof: true, in: &scope))
             }
-            scope.fields.append("oneof \(options.name(name)) { \(members.joined(separator: " ")) }")
+            scope.fields.append(
+                "oneof \(options.protobufIdentifier(name)) { \(members.joined(separator: " ")) }")
         }
         return (["message \(name) {"] + scope.fields + scope.declarations + ["}"]).joined(
             separator: "\n")
@@ -86,7 +87,7 @@ struct ProtobufSchemaWriter {
     }
 
     private mutating func fieldDeclaration(
-        _ name: String, _ schema: Schema, isInOneof: Bool, in scope: inout Scope
+        _ name: String, _ schema: Schema, isInOneof: Bool, in scope: inout MessageContents
     ) throws(ConnectError) -> String {
         let element = schema.kind == .array ? schema.valueSchema ?? schema : schema
         guard schema.kind != .array || (element.kind != .array && element.kind != .map) else {
@@ -105,10 +106,13 @@ struct ProtobufSchemaWriter {
         } while Self.fieldNumber(of: schema) == nil
             && scope.taggedNumbers.contains(scope.lastNumber)
         let number = Self.fieldNumber(of: schema) ?? scope.lastNumber
-        return "\(label)\(type) \(options.name(name)) = \(number)\(fieldMetaOption(of: element));"
+        return
+            "\(label)\(type) \(options.protobufIdentifier(name)) = \(number)\(fieldMetaOption(of: element));"
     }
 
-    private mutating func protobufType(of schema: Schema, isWrapped: Bool, in scope: inout Scope)
+    private mutating func protobufType(
+        of schema: Schema, isWrapped: Bool, in scope: inout MessageContents
+    )
         throws(ConnectError) -> String
     {
         if let logicalType = schema.logicalType {

@@ -61,7 +61,7 @@ struct ProtobufValueWriter {
             }
             guard !value.isNull else { continue }
             do throws(ConnectError) {
-                guard let field = message.field(named: options.name(name)) else {
+                guard let field = message.field(named: options.protobufIdentifier(name)) else {
                     throw ConnectError(
                         .data,
                         "The Protobuf message \(message.fullName) has no field with that name.")

@@ -43,14 +43,14 @@ extension SchemaBuilder {
     /// Applies the annotations `connect.version` and `connect.parameters` of a registered schema.
     mutating func apply(annotations: JSONValue) {
         version = annotations["connect.version"]?.number.flatMap { Int32($0.text) } ?? version
-        merge(
+        mergeParameters(
             (annotations["connect.parameters"]?.members ?? []).compactMap { member in
                 member.value.string.map { Schema.Parameter(member.name, $0) }
             })
     }
 
     /// Adds or replaces several schema parameters, in time that is linear in their number.
-    mutating func merge(_ added: [Schema.Parameter]) {
+    mutating func mergeParameters(_ added: [Schema.Parameter]) {
         var positions = Dictionary(zip(parameters.map(\.name), 0...)) { first, _ in first }
         for parameter in added {
             if let position = positions[parameter.name] {

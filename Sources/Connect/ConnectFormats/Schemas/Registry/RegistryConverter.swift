@@ -17,7 +17,8 @@ protocol RegistryFormat: SendableMetatype {
     /// Returns the payload for a value that is not null.
     func payload(for data: SchemaAndValue, writer: WriterSchema) throws(ConnectError) -> [UInt8]
     func makeReader(for record: FramedPayload) throws(ConnectError) -> Reader
-    /// Returns the size of a reader's Connect schemas, as `SchemaExpansion` counts it. `read` may increase the size.
+    /// Returns the size of a reader's Connect schemas, as `SchemaExpansionLimit` counts it.
+    /// `read` may increase the size.
     func nodeCount(of reader: Reader) -> Int
     func read(_ payload: ArraySlice<UInt8>, with reader: Reader) throws(ConnectError)
         -> SchemaAndValue

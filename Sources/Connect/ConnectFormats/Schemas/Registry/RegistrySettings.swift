@@ -77,7 +77,7 @@ enum RegistrySettings {
     }
 
     /// Returns a Boolean setting of Confluent's converter for which only the default `value` is implemented.
-    static func only(_ name: String, _ value: Bool) -> ConfigKey<Bool> {
+    static func fixedBooleanKey(_ name: String, _ value: Bool) -> ConfigKey<Bool> {
         let reason = "Only the value \(value) is supported."
         return ConfigKey.boolean(name, default: value, reason).require(reason) { $0 == value }
     }

@@ -28,7 +28,8 @@ struct SetSchemaMetadata: KeyOrValueTransformation {
     {
         guard let original = data.value.struct?.schema ?? data.schema else {
             if data.value.isNull { return data }
-            throw data.value.unsupported(by: "SetSchemaMetadata", expected: "a value with a schema")
+            throw data.value.unsupportedTypeError(
+                by: "SetSchemaMetadata", expected: "a value with a schema")
         }
         let schema = try schemas.entry(for: original) { [name, version] original in
             original.modified {

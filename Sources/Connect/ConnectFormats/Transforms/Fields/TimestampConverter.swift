@@ -142,7 +142,7 @@ struct TimestampConverter: KeyOrValueTransformation {
         if let millis = value.epochMillis { return millis }
         if case .int64(let time) = value { return precision.convert(time, to: .milliseconds) }
         guard let text = value.string else {
-            throw value.unsupported(
+            throw value.unsupportedTypeError(
                 by: "TimestampConverter", expected: "an int64, a string, a date or a time")
         }
         guard let millis = format?.parse(text) else {

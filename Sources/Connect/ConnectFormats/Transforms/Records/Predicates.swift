@@ -37,7 +37,7 @@ final class RecordIsTombstone: RecordPredicate {
 
 /// The predicate that selects records whose topic matches a regular expression.
 final class TopicNameMatches: RecordPredicate {
-    private static let pattern = TopicMatcher.key(
+    private static let pattern = TopicMatcher.regexConfigKey(
         "pattern", "The regular expression, which must match the whole topic.")
     static let plugin = Plugin(
         PluginDescriptor(

@@ -10,7 +10,9 @@ struct TopicMatcher {
     private let replacement: Replacement
     private var results: [String: String?] = [:]
 
-    static func key(_ name: String, _ documentation: String) -> ConfigKey<CapturingPattern> {
+    static func regexConfigKey(_ name: String, _ documentation: String) -> ConfigKey<
+        CapturingPattern
+    > {
         ConfigKey.string(name, documentation).importance(.high).map { text throws(InvalidValue) in
             do throws(PatternError) { return try CapturingPattern(text) } catch {
                 throw InvalidValue("The regular expression is invalid: \(error)")
@@ -50,7 +52,7 @@ extension ConfigKey<String> {
 
 /// The transform that renames the topics that match a regular expression.
 final class RegexRouter: Transformation {
-    private static let regex = TopicMatcher.key(
+    private static let regex = TopicMatcher.regexConfigKey(
         "regex", "The regular expression, which must match the whole topic.")
     private static let replacement = ConfigKey.string(
         "replacement", "The new topic name, in which $1 refers to the first group of regex."

@@ -62,7 +62,7 @@ extension Value {
     /// Returns the contents of a struct. `transform` names the caller in the error for any other value.
     func requireStruct(for transform: String) throws(ConnectError) -> Struct {
         guard case .struct(let contents) = self else {
-            throw unsupported(by: transform, expected: "a struct")
+            throw unsupportedTypeError(by: transform, expected: "a struct")
         }
         return contents
     }
@@ -70,12 +70,12 @@ extension Value {
     /// Returns the entries of a map. `transform` names the caller in the error for any other value.
     func requireMap(for transform: String) throws(ConnectError) -> [MapEntry] {
         guard case .map(let entries) = self else {
-            throw unsupported(by: transform, expected: "a map")
+            throw unsupportedTypeError(by: transform, expected: "a map")
         }
         return entries
     }
 
-    func unsupported(by transform: String, expected: String) -> ConnectError {
+    func unsupportedTypeError(by transform: String, expected: String) -> ConnectError {
         ConnectError(
             .data, "\(transform) needs \(expected), but the value has the type \(typeName).",
             remedy: isNull

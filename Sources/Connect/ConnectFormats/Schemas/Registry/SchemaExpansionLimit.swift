@@ -2,14 +2,14 @@ internal import ConnectAPI
 
 /// The limits on the Connect schema of a registered schema. A Connect schema is a finite tree, whereas the named types
 /// of a registered schema may be recursive, or may expand exponentially.
-struct SchemaExpansion {
+struct SchemaExpansionLimit {
     private static let depthMax = 64
     private static let nodesMax = 100_000
 
     /// The number of schema nodes visited so far, which also estimates the memory that the schema occupies.
     private(set) var nodes = 0
 
-    mutating func visit(depth: Int, cost: Int = 1) throws(ConnectError) {
+    mutating func countNode(depth: Int, cost: Int = 1) throws(ConnectError) {
         nodes += cost
         guard depth <= Self.depthMax, nodes <= Self.nodesMax else {
             throw ConnectError(
@@ -21,7 +21,7 @@ struct SchemaExpansion {
 }
 
 /// A limit on the size of the values decoded from one payload. A small payload can expand to many large structs.
-struct ValueExpansion {
+struct ValueExpansionLimit {
     private var remaining: Int
 
     init(payloadSize: Int) { remaining = 250_000 + 8 * payloadSize }
