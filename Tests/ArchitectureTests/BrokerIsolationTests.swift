@@ -40,7 +40,7 @@ struct BrokerIsolationTests {
     }
 
     @Test func `only the entry point of the child process creates a console or a registry`() {
-        let initializers = ["ConsoleServer(", "BrokerRegistry(", "RegistryInstance("]
+        let initializers = ["ConsoleServer(", "BrokerHostedRegistry(", "RegistryInstance("]
         let creators = sources.filter { file in
             file.module == "martlet" && initializers.contains { !file.lines(with: $0).isEmpty }
         }

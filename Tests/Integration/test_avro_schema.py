@@ -98,7 +98,7 @@ class Text(AvroCase):
             '{"type":"int","a":1,"b":{"x":2,"y":1}}',
         )
 
-    def test_the_canonical_text_names_referenced_types_instead_of_inlining_them(self):
+    def test_the_canonical_avro_text_names_referenced_types_instead_of_inlining_them(self):
         references = {
             "a.E": json.dumps(enum("A", namespace="a")),
             "b.R": json.dumps(record(("e", "a.E"), namespace="b")),

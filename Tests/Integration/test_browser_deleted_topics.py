@@ -61,7 +61,7 @@ class DeletedTopics(BrowserTestCase):
         browser.submit("Purge topic", {"Type bob-restored to confirm": "bob-restored"})
         browser.shows("No deleted topics")
 
-    def test_a_topic_cannot_be_deleted_while_it_is_protected_through_the_topic_page(self):
+    def test_a_topic_cannot_be_deleted_after_a_user_enables_deletion_protection_on_its_page(self):
         browser = self.browser
         self.admin.create_topic("ledger")
         self.open_as("ann", "topics", "ledger")

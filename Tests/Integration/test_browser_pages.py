@@ -153,7 +153,7 @@ class Records(SingleNodeCase):
         self.browser.fill({"Value": "absent\n"})
         self.browser.shows("No record matches")
 
-    def test_a_cancelled_search_sends_no_more_requests_until_it_is_continued(self):
+    def test_a_cancelled_record_search_sends_no_more_requests_until_the_user_continues_it(self):
         browser = self.browser
         self.open(self.cluster, "topics", "numbers", tab="records", **{"from": "earliest"})
         self.shows_offsets(range(50))
@@ -209,7 +209,7 @@ class Records(SingleNodeCase):
         browser.click("Follow")
         browser.shows_column("records", "Value", ["two", "one"])
 
-    def test_an_export_downloads_the_matching_records(self):
+    def test_a_record_export_downloads_the_records_that_match_the_search(self):
         browser = self.browser
         self.open(self.cluster, "topics", "numbers", tab="records", header="mod=17", **{"from": "earliest"})
         for label, extension, parse in (
@@ -230,7 +230,7 @@ class HostileContent(SingleNodeCase):
         self.browser.until("the markup", lambda: self.browser.text().count(self.MARKUP) >= occurrences)
         self.assertEqual(self.browser.count("main :is(img, script, [onerror], a:not([href^='#/']))"), 0)
 
-    def test_markup_in_records_is_shown_as_text(self):
+    def test_html_markup_in_records_is_shown_as_plain_text(self):
         self.cluster.create_topic("markup", message_timestamp_after_max_ms=2**63 - 1)
         produce(
             self.cluster,

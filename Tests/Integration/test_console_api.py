@@ -151,12 +151,12 @@ class Records(SingleNodeCase):
         producer.flush(90)
         self.assertEqual(self.console.get("records", topic="future")["records"][0]["timestamp"], str(2**53 + 1))
 
-    def test_deeply_nested_json_is_not_indented(self):
+    def test_the_console_returns_a_deeply_nested_json_record_without_indentation(self):
         nested = "[" * 23 + "0," * 1000 + "0" + "]" * 23
         self.fill("nested", 1, value=lambda _: nested)
         self.assertTrue(self.console.get("records", topic="nested")["records"][0]["value"]["json"] == nested)
 
-    def test_a_record_with_too_many_headers_is_skipped(self):
+    def test_the_record_browser_skips_a_record_with_too_many_headers_and_warns(self):
         self.fill("headers", 1)
         producer = self.producer()
         producer.produce("headers", "many", headers=[("h", None)] * 10_001)
@@ -314,7 +314,7 @@ class Resources(SingleNodeCase):
         self.assertIn("node.id", [config["name"] for config in console.get("broker", id=1)["configs"]])
         self.assertEqual(code(console.try_get("connectors")), "not_configured")
 
-    def test_the_cluster_route_omits_the_topics_if_the_client_has_their_current_version(self):
+    def test_the_cluster_endpoint_omits_the_topic_list_if_the_clients_copy_is_up_to_date(self):
         self.console.create_topic("mapped")
         full = self.console.get("cluster")
         self.assertIn({"name": "mapped", "internal": False, "partitions": [[1, 0, [1], [1]]]}, full["topics"])
@@ -447,7 +447,7 @@ class Services(SingleNodeCase):
         self.console.post("connectors/action", **selected, action="delete", confirm="sink")
         self.assertEqual(worker.request("GET", "/connectors")[1], [])
 
-    def test_the_secrets_that_a_connector_quotes_in_its_status_are_masked(self):
+    def test_secrets_that_appear_in_a_connectors_status_message_are_masked(self):
         config = {"connector.class": "Jdbc", "url": "jdbc:db://host/shop?password=hunter2", "pin": "hunter3"}
         message = f"No driver for {config['url']} and hunter3"
         task = {"id": 0, "state": "FAILED", "trace": message, "retrying": message, "warnings": [message]}

@@ -141,13 +141,13 @@ class Limits(unittest.TestCase):
             with self.subTest(kind), self.bounded_memory():
                 self.assertTrue(self.console.get("records", topic=topic)["records"][0]["value"]["schemaError"])
 
-    def test_an_export_stays_bounded_when_escaping_expands_compressed_records(self):
+    def test_a_record_export_uses_bounded_memory_when_escaping_expands_compressed_records(self):
         self.fill("escaped", [b"\1" * 30 * MIB, b'"' * 7 * MIB] * 4)
         for query in {"format": "csv"}, {"from": "newest"}:
             with self.subTest(query), self.bounded_memory():
                 self.assertFalse(self.export("escaped", **query)[1])
 
-    def test_an_export_stays_bounded_with_many_empty_records_in_many_partitions(self):
+    def test_a_record_export_uses_bounded_memory_for_many_empty_records_in_many_partitions(self):
         self.fill("empty", [None] * 800_000, partitions=10)
         with self.bounded_memory(200):
             self.assertEqual(self.export("empty")[0].count(b"\n"), 100_000)
@@ -162,7 +162,7 @@ class Limits(unittest.TestCase):
                 self.connect(b"GET /api/cluster HTTP/1.1\r\nHo")
                 self.console.get("session")
 
-    def test_text_that_takes_quadratic_time_to_compare_is_rejected(self):
+    def test_a_request_with_a_long_run_of_unicode_combining_marks_is_rejected(self):
         for line, header in [
             ("/", f"Host: {MARKS}"),
             ("/", f"Host: localhost\r\n{MARKS}: 1"),

@@ -31,7 +31,7 @@ class Pages(BrowserTestCase):
         cls.console = ConsoleClient(cls.cluster.http_port(1))
         cls.console.wait("schemas", lambda _: True)
 
-    def test_decimals_are_shown_as_numbers_and_can_be_filtered(self):
+    def test_the_record_browser_shows_and_filters_decimal_fields_as_numbers(self):
         self.console.create_topic("orders")
         prefix = struct.pack(">bi", 0, register_schema(REGISTRY, "orders-value", order_schema()))
         produce(
@@ -183,11 +183,11 @@ class Permissions(unittest.TestCase):
             ConsoleClient(cls.cluster.http_port(1)).log_in(user, PASSWORDS[user]) for user in ("ann", "bob")
         )
 
-    def test_sending_a_record_again_needs_read_on_the_source_and_write_on_the_target(self):
+    def test_resending_a_record_needs_the_read_acl_on_the_source_topic_and_write_on_the_target(self):
         for user in self.writer, self.reader:
             self.assertEqual(code(user.try_post("records/resend", topic="shared", partition=0, offset=0)), "forbidden")
 
-    def test_registering_a_schema_needs_write_on_its_topic(self):
+    def test_registering_a_schema_needs_the_write_permission_on_the_subjects_topic(self):
         for user, subject, expected in [
             (self.writer, "shared-key", "ok"),
             (self.reader, "shared-key", "forbidden"),

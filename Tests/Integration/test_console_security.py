@@ -116,7 +116,7 @@ class WithoutAuthentication(unittest.TestCase):
                 status, answer = self.console.try_post(route, **body, **confirmation)
                 self.assertEqual((status, answer["error"]["expected"]), (428, expected), route)
 
-    def test_a_console_that_others_can_reach_is_read_only_unless_writes_are_enabled(self):
+    def test_a_console_that_other_machines_can_reach_is_read_only_unless_writes_are_enabled(self):
         def console(host, *flags):
             return ConsoleClient(start_console(self, "--bootstrap-server", self.cluster.bootstrap, *flags, host=host))
 
@@ -127,7 +127,7 @@ class WithoutAuthentication(unittest.TestCase):
                 self.assertEqual(code(client.try_post(route, **body, confirm=expected)), "read_only", route)
         console("0.0.0.0", "--allow-writes").post("records/produce", topic="t")
 
-    def test_a_health_probe_is_answered_on_a_connection_that_was_handed_to_the_console(self):
+    def test_a_health_probe_is_answered_on_a_connection_that_first_served_a_console_request(self):
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=90)
         self.addCleanup(connection.close)
         for target, text in ("/api/session", b"csrfToken"), ("/ready", b"ready"), ("/metrics", b"kafka_server"):
@@ -329,7 +329,7 @@ class WithAuthentication(unittest.TestCase):
     def log(self):
         return self.cluster.nodes[1].tail(10_000)
 
-    def test_nothing_is_shown_or_changed_without_a_session(self):
+    def test_the_console_api_rejects_reads_and_writes_without_a_login_session(self):
         visitor = ConsoleClient(self.port)
         self.assertEqual((visitor.session()["loginRequired"], visitor.session()["user"]), (True, None))
         ann = self.user("ann")
@@ -351,7 +351,7 @@ class WithAuthentication(unittest.TestCase):
             for route, body, expected in CHANGES:
                 self.assertEqual(code(visitor.try_post(route, **body, confirm=expected)), "login_required", route)
 
-    def test_a_user_sees_no_name_that_the_acls_hide_even_if_another_user_has_loaded_it(self):
+    def test_a_user_sees_no_resource_name_that_the_acls_hide_even_if_another_user_has_loaded_it(self):
         routes = "cluster", "timeline", "topics", "groups"
         for route in routes:
             self.admin.wait(route, lambda found: "secret" in json.dumps(found))

@@ -73,14 +73,14 @@ class CrossSite(unittest.TestCase):
         cls.loopback = [(registry_port(1), "/subjects"), (cls.ports[0], "/connectors")]
         cls.public = [(registry_port(2), "/subjects"), (cls.ports[1], "/connectors")]
 
-    def test_a_page_of_another_site_cannot_send_a_change(self):
+    def test_a_cross_site_request_that_would_change_data_is_rejected(self):
         changes = [(registry_port(number), "/subjects/forged/versions", {"schema": '"int"'}) for number in (1, 2)]
         for port, path, body in changes + [(port, "/connectors/a/restart", None) for port in self.ports]:
             for headers in {"Origin": "http://evil.example"}, {"Origin": "null"}, {"Sec-Fetch-Site": "same-site"}:
                 self.assertEqual(send(port, "POST", path, body, **headers)[0], 403, (port, headers))
         self.assertNotIn("forged", send(registry_port(1), "GET", "/subjects")[2])
 
-    def test_a_page_cannot_read_or_delete_after_dns_rebinding(self):
+    def test_a_web_page_cannot_read_or_delete_through_the_rest_apis_after_dns_rebinding(self):
         for port, path in self.loopback + self.public:
             host = f"evil.example:{port}"
             for method, headers in [
@@ -93,24 +93,24 @@ class CrossSite(unittest.TestCase):
                 self.assertEqual(status, 403, (port, headers))
                 self.assertIn("allowed.hosts", json.loads(text)["message"])
 
-    def test_service_names_and_configured_names_are_accepted(self):
+    def test_the_host_header_may_be_a_service_host_name_or_a_configured_host_name(self):
         for port, path in self.loopback + self.public:
             for host in "schema-registry", "connect.kafka.svc", "connect.kafka.svc.cluster.local", "own.example":
                 self.assertEqual(send(port, "GET", path, Host=f"{host}:{port}", **BROWSER)[0], 200, (port, host))
 
-    def test_an_http_library_may_use_any_name_unless_the_listener_is_on_loopback(self):
+    def test_a_non_browser_client_may_use_any_host_name_unless_the_listener_is_on_loopback(self):
         for targets, expected in (self.public, 200), (self.loopback, 403):
             for port, path in targets:
                 for host in "registry.kafka", "registry.example.com":
                     self.assertEqual(send(port, "GET", path, Host=host, **{"User-Agent": "Java/21"})[0], expected)
 
-    def test_an_allowed_origin_may_use_the_registry(self):
+    def test_the_registry_accepts_cross_origin_reads_from_an_allowed_origin(self):
         for method, expected in ("OPTIONS", 204), ("GET", 200):
             status, headers, _ = send(registry_port(2), method, "/subjects", Origin="https://ui", **BROWSER)
             self.assertEqual((status, headers["Access-Control-Allow-Origin"]), (expected, "https://ui"))
         self.assertEqual(send(registry_port(2), "DELETE", "/subjects/a", Origin="https://ui")[0], 403)
 
-    def test_a_page_cannot_read_topic_names_from_the_metrics_after_dns_rebinding(self):
+    def test_a_web_page_cannot_read_topic_names_from_the_metrics_after_dns_rebinding(self):
         self.cluster.create_topic("payroll")
         wait_until(lambda: "payroll" in self.cluster.nodes[1].metrics(), "the series of the topic")
         # After a request for the console, the console's server handles the connection.
@@ -169,7 +169,7 @@ class WithAuthentication(unittest.TestCase):
             "references": [{"name": type_name, "subject": subject, "version": 1}],
         }
 
-    def test_the_registry_stops_guessing_at_one_address_and_keeps_serving_other_addresses(self):
+    def test_the_registry_blocks_password_guessing_from_one_address_and_serves_other_addresses(self):
         def status(password, source):
             return send(self.admin.port, "GET", "/subjects", user=f"bob:{password}", source=source)[0]
 
@@ -195,7 +195,7 @@ class WithAuthentication(unittest.TestCase):
             ],
         )
 
-    def test_only_the_metrics_listener_serves_names(self):
+    def test_only_the_metrics_listener_serves_metrics_with_topic_group_and_user_names(self):
         self.cluster.tool(
             "configs",
             "--alter",
@@ -273,7 +273,7 @@ class WithAuthentication(unittest.TestCase):
         ]
         self.assertEqual([secret for secret in secrets for text in [*texts, read_log(self.node)] if secret in text], [])
 
-    def test_a_context_is_hidden_unless_the_user_may_describe_one_of_its_subjects(self):
+    def test_a_schema_context_is_hidden_unless_the_user_may_describe_one_of_its_subjects(self):
         self.admin.register(":.merger:s", '"int"')
         self.ann.register(":.ann:s", '"int"')
         self.assertEqual(
@@ -391,7 +391,7 @@ class ConnectWithSecrets(unittest.TestCase):
         plugin = config["connector.class"]
         return self.request("PUT", f"/connector-plugins/{plugin}/config/validate", {"name": "x", **config})[1]
 
-    def test_no_response_log_line_or_metric_contains_a_provided_value(self):
+    def test_a_secret_from_a_config_provider_appears_in_no_response_log_line_or_metric(self):
         self.request("PUT", "/admin/loggers/root", {"level": "DEBUG"})
         variables = [f"${{env:{name}}}" for name in self.SECRETS]
         plugins = json.loads(self.request("GET", "/connector-plugins?connectorsOnly=false")[1])
@@ -451,14 +451,14 @@ class ConnectWithSecrets(unittest.TestCase):
             self.request("DELETE", f"/connectors/{name}")
         self.assertEqual(re.findall(r"(?i).*plant3d.*", self.worker.log()), [])
 
-    def test_the_allowlist_must_match_the_whole_name_of_a_variable(self):
+    def test_an_environment_variable_is_resolved_only_if_the_allowlist_matches_its_whole_name(self):
         counts = [
             json.loads(self.validate({**self.sink, "consumer.override.client.id": f"${{env:{name}}}"}))["error_count"]
             for name in ("APP_PLAIN", "ADMIN_APP_KEY")
         ]
         self.assertEqual(counts, [0, 1])
 
-    def test_guessing_stops_after_ten_passwords_and_the_metrics_need_credentials(self):
+    def test_the_connect_metrics_endpoint_blocks_a_client_after_ten_wrong_passwords(self):
         responses = [
             send(self.worker.port, "GET", "/metrics", user=f"bob:{password}", source="127.0.0.2")
             for password in [*range(11), "plant3dother"]
@@ -467,7 +467,7 @@ class ConnectWithSecrets(unittest.TestCase):
         self.assertIn(int(responses[-1][1]["Retry-After"]), range(1, 61))
         self.assertEqual(send(self.worker.port, "GET", "/metrics")[0], 401)
 
-    def test_the_audit_log_has_the_user_and_the_connector_of_a_change(self):
+    def test_the_audit_log_records_which_user_changed_which_connector(self):
         self.request("POST", "/connectors", {"name": "audited", "config": self.sink})
         self.request("DELETE", "/connectors/audited")
         wait_until(lambda: "action=DELETE target=/connectors/audited" in self.worker.log(), "the log line")

@@ -267,7 +267,7 @@ class Converters(RegistryCase):
                 self.swift.call("convert", topic="t", payload=None, to=converter(kind), **{"from": converter(kind)})
             )
 
-    def test_a_null_field_takes_its_default_unless_a_setting_for_nullable_fields_is_enabled(self):
+    def test_a_converter_replaces_a_null_field_with_its_default_unless_configured_to_keep_nulls(self):
         schema = struct("N", a={"type": "int32", "optional": True, "default": 5}, b={"type": "int32", "optional": True})
         for kind, settings, expected in [
             ("avro", {}, {"a": 5, "b": None}),

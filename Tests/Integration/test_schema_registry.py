@@ -152,7 +152,7 @@ class BadInput(RegistryInBroker):
             with self.subTest(target=target, body=str(body)[:60]):
                 self.assertEqual(self.rest.error(method, target, body), code)
 
-    def test_a_registration_is_rejected_if_an_import_left_a_reference_cycle_or_no_version_number(self):
+    def test_a_schema_is_rejected_if_imported_schemas_form_a_reference_cycle_or_exhaust_the_versions(self):
         def schema(number, target=None):
             references = [{"name": target, "subject": target, "version": 1}] if target else []
             return {"schema": '{"title":"%d"}' % number, "schemaType": "JSON", "references": references, "id": number}
@@ -293,7 +293,7 @@ class SchemasTool(RegistryInBroker):
             variables={"SCHEMA_REGISTRY_URL": "http://["},
         )
 
-    def test_martlet_schemas_reports_a_changed_decimal_scale(self):
+    def test_the_schemas_command_reports_a_change_of_a_decimal_fields_scale(self):
         def price(scale):
             decimal = {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": scale}
             return record_schema("Price", {"name": "amount", "type": decimal})

@@ -103,7 +103,7 @@ class Failover(unittest.TestCase):
             cluster.nodes[1].start()
             self.assertEqual(registry.register("s", '"long"'), known + 1)
 
-    def test_the_registry_writes_nothing_while_another_implementation_is_in_its_election_group(self):
+    def test_the_registry_writes_nothing_while_a_non_martlet_registry_is_in_its_election_group(self):
         with Cluster(1, **FAST_GROUPS) as cluster, concurrent.futures.ThreadPoolExecutor(1) as pool:
             cluster.start().create_topic("t")
             foreign = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "schema-registry"})

@@ -23,7 +23,7 @@ final class ConsoleAPI: Sendable {
     private let auditLog: AuditLog
     private let thread: ClientThread
     private let sessions: SessionStore
-    private let access: Cached<ClusterAccess>
+    private let access: CachedValue<ClusterAccess>
     /// The HTTP client for Connect workers. The client can use one thread per request, so a slow connector validation
     /// does not delay other users.
     private let http = CurlHTTPClient(
@@ -44,7 +44,7 @@ final class ConsoleAPI: Sendable {
                 base.transport, localAddresses: settings.node?.localAddresses ?? [:]),
             entropy: base.entropy, identityProvider: base.identityProvider)
         sessions = SessionStore(settings, runtime: runtime, log: log)
-        access = Cached(maxAge: .seconds(1)) { await settings.cluster() }
+        access = CachedValue(maxAge: .seconds(1)) { await settings.cluster() }
     }
 
     func response(to request: HTTPRequest) async throws -> HTTPResponse {

@@ -73,7 +73,7 @@ enum ChildProcessMain {
 private final class ConsoleAndRegistry: HostedServices {
     private let console: ConsoleServer?
     private let consoleLog: Log
-    private let registry: BrokerRegistry
+    private let registry: BrokerHostedRegistry
 
     init(
         _ configuration: ChildConfiguration, parent: LoopBound<ParentConnection>, logging: Logging,
@@ -83,7 +83,7 @@ private final class ConsoleAndRegistry: HostedServices {
             configuration.properties, hostName: configuration.hostName ?? "localhost")
         let log = logging.log("console")
         consoleLog = log
-        registry = BrokerRegistry(
+        registry = BrokerHostedRegistry(
             node, ports: configuration.registryPorts, memoryBytesMax: configuration.memoryBytesMax,
             log: logging.log("schemaRegistry"), metrics: metrics)
         var settings = try ConsoleSettings(
@@ -138,7 +138,7 @@ private final class ConsoleAndRegistry: HostedServices {
 
     /// The console handles its requests in tasks, and the registry handles its requests on an event loop.
     func checkProgress(completion: @escaping @Sendable () -> Void) {
-        registry.whenResponsive { Task { completion() } }
+        registry.pingEventLoop { Task { completion() } }
     }
 }
 

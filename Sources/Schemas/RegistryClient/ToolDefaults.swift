@@ -6,7 +6,9 @@ package enum ToolDefaults {
     package static let url = "http://localhost:8081"
 
     /// Returns the serializer properties, completed from the environment. An empty variable counts as unset.
-    package static func completing(_ given: [String: String], from environment: [String: String])
+    package static func addingEnvironmentDefaults(
+        _ given: [String: String], from environment: [String: String]
+    )
         -> [String: String]
     {
         let environment = environment.filter { !$0.value.isEmpty }

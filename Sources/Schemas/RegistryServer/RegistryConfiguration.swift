@@ -24,7 +24,7 @@ public struct RegistryConfiguration: Sendable {
     }
 
     /// The service's settings. The instance fills in its URL when it has bound its ports.
-    var service: ServiceConfiguration
+    var service: RegistryServiceConfiguration
     private(set) var listeners: [Listener]
     /// The memory limit of a node's child process, or nil for an instance that binds its own listeners.
     private(set) var childMemoryBytesMax: Int?
@@ -84,7 +84,7 @@ public struct RegistryConfiguration: Sendable {
         crossOrigin = OriginPolicy.CrossOriginRules(
             origins: properties.commaSeparatedValues("access.control.allow.origin"),
             methods: properties["access.control.allow.methods"] ?? "")
-        service = ServiceConfiguration(
+        service = RegistryServiceConfiguration(
             client: client, election: try Self.parseElectionSettings(properties))
         try properties.update(&service.settings, by: RegistrySettings.table)
         service.forwardingTLS = tls ?? TLSSettings()
@@ -156,7 +156,7 @@ public struct RegistryConfiguration: Sendable {
 
     private static func parseLoginSettings(
         _ properties: SettingsReader, client: ClientConfiguration, defaults: BrokerDefaults?
-    ) throws(ConfigError) -> [ServiceConfiguration.Login] {
+    ) throws(ConfigError) -> [RegistryServiceConfiguration.Login] {
         let method = ConfigKey.choice(
             "authentication.method", of: [("none", false), ("basic", true)])
         guard try properties.read(method) ?? (defaults?.isProtected == true) else { return [] }
@@ -174,7 +174,7 @@ public struct RegistryConfiguration: Sendable {
         if listener == nil, defaults == nil, client.credentials != nil { listener = client }
         let logins =
             listener.map { client in
-                mechanisms.map { ServiceConfiguration.Login(client: client, mechanism: $0) }
+                mechanisms.map { RegistryServiceConfiguration.Login(client: client, mechanism: $0) }
             }
             ?? defaults?.logins.filter { mechanisms.contains($0.mechanism) } ?? []
         guard logins.isEmpty else { return logins }

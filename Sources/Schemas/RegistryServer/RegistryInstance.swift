@@ -30,12 +30,13 @@ public final class RegistryInstance: Sendable {
         _ configuration: RegistryConfiguration, log: Log, metrics: Metrics, servesMetrics: Bool
     ) throws(ClientSetupError) {
         try self.init(
-            configuration, store: SharedStore(), log: log, metrics: metrics,
+            configuration, store: SharedSchemaStore(), log: log, metrics: metrics,
             servesMetrics: servesMetrics)
     }
 
     init(
-        _ configuration: RegistryConfiguration, store: SharedStore, log: Log, metrics: Metrics,
+        _ configuration: RegistryConfiguration, store: SharedSchemaStore, log: Log,
+        metrics: Metrics,
         servesMetrics: Bool
     ) throws(ClientSetupError) {
         thread = try ClientThread(name: "schema-registry") {
@@ -50,7 +51,7 @@ public final class RegistryInstance: Sendable {
                 let type = HTTPHeaderField("Content-Type", PrometheusEncoder.contentType)
                 return respond(HTTPResponse(status: 200, headers: [type], body: .bytes(page)))
             }
-            service.post { $0.whenReady { $0.handle(request, respond: respond) } }
+            service.post { $0.callWhenServiceIsReady { $0.handle(request, respond: respond) } }
         }
         let hostName = configuration.hostName ?? LocalHost.canonicalName
         urls = zip(configuration.listeners, servers).map {
@@ -78,7 +79,9 @@ public final class RegistryInstance: Sendable {
     /// Creates the schemas topic if it is missing, reads it and joins the group. `then` receives any failure.
     public func connect(then: @escaping @Sendable (_ failure: String?) -> Void) {
         service.post {
-            $0.whenReady { $0.start(within: Self.connectTimeout) { then($0?.description) } }
+            $0.callWhenServiceIsReady {
+                $0.start(within: Self.connectTimeout) { then($0?.description) }
+            }
         }
     }
 
@@ -90,7 +93,7 @@ public final class RegistryInstance: Sendable {
     /// Closes the listeners and leaves the group. `then` runs within about a second, on the instance's thread.
     public func stop(then: @escaping @Sendable () -> Void) {
         for server in servers { server.stop() }
-        service.post { $0.whenReady { $0.stop(then: then) } }
+        service.post { $0.callWhenServiceIsReady { $0.stop(then: then) } }
     }
 
     private static func bindListeners(
@@ -136,7 +139,7 @@ final class DeferredRegistryService {
         for call in exchange(&earlyCalls, with: []) { call(service) }
     }
 
-    func whenReady(_ call: @escaping (RegistryService) -> Void) {
+    func callWhenServiceIsReady(_ call: @escaping (RegistryService) -> Void) {
         if let service { call(service) } else { earlyCalls.append(call) }
     }
 }

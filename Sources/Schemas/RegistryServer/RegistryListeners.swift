@@ -5,7 +5,7 @@ internal import Networking
 internal import RegistryCore
 
 /// The listeners of a node's schema registry. The broker process binds them, and passes their connections to the
-/// `BrokerRegistry` in its child process.
+/// `BrokerHostedRegistry` in its child process.
 public struct RegistryListeners: Sendable {
     private let configuration: RegistryConfiguration
 

@@ -37,7 +37,7 @@ struct ConsoleDecisionTests {
     ]
 
     @Test(arguments: transitions)
-    func `the timeline classifies a partition change only if the user may see the topic`(
+    func `the console timeline shows a partition change only if the user may see the topic`(
         leader: BrokerID, isr: [BrokerID], isFenced: Bool, expected: String?
     ) {
         var (change, log) = (ClusterChange(time: 0), ClusterChangeLog())

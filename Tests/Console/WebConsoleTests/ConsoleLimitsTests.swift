@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Web console: limits and algorithms")
 struct ConsoleLimitsTests {
-    @Test func `one user may use at most half of the limit on concurrent requests`() {
+    @Test func `one user may use at most half of the console's limit on concurrent requests`() {
         var limiter = RequestLimiter()
         let users: [Identifier?] = ["ann", "bob", nil]
         let admitted = users.map { user in (0..<9).count { _ in limiter.begin(.scan, by: user) } }
@@ -15,7 +15,7 @@ struct ConsoleLimitsTests {
         #expect(admitted == [4, 4, 0] && afterEnd == [false, true])
     }
 
-    @Test func `the usage history covers one hour with a bounded number of data points`() {
+    @Test func `the throughput and lag history covers one hour with a bounded number of points`() {
         var history = UsageHistory()
         for second in stride(from: Int64(0), through: 7_200, by: 4) {
             history.append(
@@ -52,7 +52,7 @@ struct ConsoleLimitsTests {
         #expect(failures.isEmpty)
     }
 
-    @Test func `a line diff reproduces the old and the new text, whatever their size`() {
+    @Test func `both the old and the new text can be rebuilt from a line diff of any size`() {
         var random = PRNG(seed: 37)
         func text(_ count: Int) -> String {
             (0..<count).map { _ in "\(random.next() % 3)" }.joined(separator: "\n")

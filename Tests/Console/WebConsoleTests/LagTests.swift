@@ -16,7 +16,7 @@ private let topicID = TopicID(UUID(high: 0, low: 1))
 private func evidence(
     committed: ClosedRange<Int64>, end: ClosedRange<Int64>, stable: Int64? = nil,
     state: String = "Stable"
-) -> Evidence {
+) -> ExplanationEvidence {
     let node = NodeDescription(
         id: 1, address: ServerAddress(host: "h", port: 1), rack: nil, isFenced: false)
     let member = GroupDescription.Member(
@@ -34,7 +34,7 @@ private func evidence(
         return sample
     }
     let cluster = ClusterDescription(clusterID: "c", controllerID: 1, nodes: [node])
-    return Evidence(
+    return ExplanationEvidence(
         snapshot: ClusterSnapshot(cluster: cluster, now: 0), logStartOffsets: [partition: 10],
         first: sample(at: 0, committed: committed.lowerBound, end: end.lowerBound),
         last: sample(at: 7_000, committed: committed.upperBound, end: end.upperBound))
@@ -43,7 +43,7 @@ private func evidence(
 @Suite("Consumer lag in the console and in martlet explain")
 struct LagTests {
     /// Each row has the evidence, the expected state of the group, and a part of the expected summary.
-    private static let groups: [(Evidence, Explanation.State, String)] = [
+    private static let groups: [(ExplanationEvidence, Explanation.State, String)] = [
         (evidence(committed: 50...50, end: 50...50), .healthy, "is healthy"),
         (evidence(committed: 20...50, end: 50...90), .healthy, "is healthy"),
         (evidence(committed: 49...49, end: 50...50), .healthy, "is healthy"),
@@ -66,7 +66,8 @@ struct LagTests {
     ]
 
     @Test(arguments: groups.indices)
-    func `explain derives the state of a group from its observed progress`(row: Int) {
+    func `the explain command derives a consumer group's state from its observed progress`(row: Int)
+    {
         let (evidence, state, summary) = Self.groups[row]
         let findings =
             ExplanationChecks.partitionFindings(evidence)
@@ -77,7 +78,7 @@ struct LagTests {
         #expect(explanation.summary.contains(summary))
     }
 
-    @Test func `an explanation with missing evidence does not call the group healthy`() {
+    @Test func `the explain command does not report a group as healthy if some data is missing`() {
         let explanation = Explanation(
             .group("g"), findings: [], observations: [], unavailableEvidence: ["offsets"])
         #expect(explanation.summary == "Group g shows no problem, but some evidence is missing.")
@@ -96,7 +97,7 @@ struct LagTests {
         let topic = Topology.Topic(
             name: "t", id: topicID, isInternal: false,
             partitions: [.init(leader: 1, leaderEpoch: 0, replicas: [1], isr: [1])])
-        var (starts, ends) = (PartitionValues(of: [topic]), PartitionValues(of: [topic]))
+        var (starts, ends) = (PerPartitionNumbers(of: [topic]), PerPartitionNumbers(of: [topic]))
         (starts["t", 0], ends["t", 0]) = (10, end)
         let measured = GroupLag([(partition, committed)], starts: starts, ends: ends)
         #expect(measured.total == lag)

@@ -74,24 +74,24 @@ struct FieldFilterTests {
         #expect(try FieldFilter(parsing: "value.city.name = Oslo").matches(found) == true)
     }
 
-    @Test func `a filter gives no result for a record value above the size limit`() throws {
+    @Test func `a record filter is not evaluated for a value above the size limit`() throws {
         let large = record(value: String(repeating: "x", count: (1 << 20) + 1))
         #expect(try FieldFilter(parsing: "value exists").matches(large) == nil)
     }
 }
 
-struct DataDecoderTests {
+struct RecordDataDecoderTests {
     @Test(
         arguments: [
-            (DataDecoder.integer, [0, 0, 0, 42], "42"), (.integer, [0xFF, 0xFE], "-2"),
+            (RecordDataDecoder.integer, [0, 0, 0, 42], "42"), (.integer, [0xFF, 0xFE], "-2"),
             (.integer, [0x80, 0, 0, 0, 0, 0, 0, 0], "-9223372036854775808"),
             (.integer, [1, 2, 3], nil),
             (.integer, [], nil), (.float, [0x3F, 0xC0, 0, 0], "1.5"),
             (.float, [0x7F, 0xF8, 0, 0, 0, 0, 0, 0], #""NaN""#),
             (.uuid, Array(0..<16), #""00010203-0405-0607-0809-0a0b0c0d0e0f""#),
-        ] as [(DataDecoder, [UInt8], String?)])
+        ] as [(RecordDataDecoder, [UInt8], String?)])
     func `a fixed-size decoder decodes data of the right size and rejects other sizes`(
-        decoder: DataDecoder, bytes: [UInt8], shown: String?
+        decoder: RecordDataDecoder, bytes: [UInt8], shown: String?
     ) throws {
         #expect(try #require(decoder.decodeFixedSize(SharedBytes(bytes))).json == shown)
     }
@@ -140,7 +140,7 @@ struct DataDecoderTests {
 }
 
 struct LagHistoryTests {
-    @Test func `the lag of a group that a sample did not measure is unknown rather than zero`() {
+    @Test func `a consumer group's lag is unknown rather than zero if it was not measured`() {
         let point = UsageHistory.Point(
             time: Timestamp(0), cluster: Throughput(), topics: [:],
             groups: ["behind": (5, nil), "partly measured": (2, nil)],

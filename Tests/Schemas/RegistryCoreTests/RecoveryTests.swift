@@ -64,7 +64,7 @@ struct RecoveryTests {
         (ErrorCode.rebalanceInProgress, true), (.notCoordinator, true), (.illegalGeneration, false),
         (.unknownMemberId, false), (.fencedInstanceId, false), (.inconsistentGroupProtocol, false),
     ])
-    func `the writer resigns only after an error that ends its group membership`(
+    func `the registry writer resigns only after an error that ends its group membership`(
         code: ErrorCode, staysWriter: Bool
     ) {
         var election = WriterElection(WriterElection.Configuration(url: "a"))

@@ -95,7 +95,7 @@ struct ConverterLimitTests {
         #expect(error?.message.contains(record.schema.cause) == true, "\(error?.message ?? "")")
     }
 
-    @Test func `the keys of an Avro map are compared as bytes`() throws {
+    @Test func `Avro map keys are compared as bytes rather than as Unicode strings`() throws {
         let keys = ["\u{E9}", "e\u{301}", "\u{301}\u{316}" * 50_000].map { Array($0.utf8) }
         let entries: [UInt8] = keys.flatMap { varint(2 * $0.count) + $0 + [1] }
         let data = try read(

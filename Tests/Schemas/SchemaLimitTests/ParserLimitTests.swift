@@ -111,7 +111,7 @@ private let jsonSchemas = [
 @Suite("Limits of the schema parsers")
 struct ParserLimitTests {
     @Test(arguments: protobufDescriptors + protobufTexts + avroSchemas + jsonSchemas)
-    func `a schema that would cause unbounded work is rejected with its cause`(
+    func `a schema that would cause unbounded work is rejected with an error that names the cause`(
         schema: HostileSchema
     ) {
         let error = #expect(throws: SchemaError.self) { _ = try parse(schema.type, schema.text()) }
@@ -140,7 +140,7 @@ struct ParserLimitTests {
         (SchemaType.avro, #"{"type":"array","items":"null"}"#, [0x80, 0x20, 0] as [UInt8]),
         (.protobuf, "message M { repeated int32 a = 1; }", [0] + Array(repeating: 8, count: 2_000)),
     ])
-    func `a decoder of records stops when its operation is cancelled`(
+    func `a schema-based record decoder stops when its operation is cancelled`(
         type: SchemaType, text: String, payload: [UInt8]
     ) throws {
         let schema = try parse(type, text)
@@ -159,7 +159,7 @@ struct ComparisonLimitTests {
         (SchemaType.avro, #""int""#), (.json, #"{"enum":[\#(repeated(300, ",") { "\($0)" })]}"#),
         (.protobuf, "message M {}"),
     ])
-    func `a cancelled comparison stops and does not report compatibility`(
+    func `a cancelled schema comparison stops and does not report compatibility`(
         type: SchemaType, text: String
     ) throws {
         let schema = try parse(type, text)
@@ -170,7 +170,8 @@ struct ComparisonLimitTests {
         #expect(schema.incompatibilities(reading: schema).isEmpty)
     }
 
-    @Test func `the path to a difference between two cycles of Avro records is abbreviated`() throws
+    @Test func `an incompatibility between recursive Avro schemas abbreviates a long field path`()
+        throws
     {
         // The comparison reaches the last records of both cycles together after 40 × 41 steps.
         func cycle(length: Int, lastType: String) throws -> AnySchema {

@@ -19,7 +19,7 @@ final class EvidenceCollector: Sendable {
     /// The descriptions of the missing evidence, with one sentence for each kind of evidence.
     var gaps: [String] { notes.withLock { $0.map(\.sentence) } }
 
-    func recordGap(_ sentence: String, about topic: String? = nil) {
+    func recordMissingEvidence(_ sentence: String, about topic: String? = nil) {
         let topic = topic ?? sentence
         notes.withLock { notes in
             if !notes.contains(where: { $0.topic == topic }) { notes.append((topic, sentence)) }
@@ -27,7 +27,7 @@ final class EvidenceCollector: Sendable {
     }
 
     /// Returns the result of `body`. If `body` fails, this method records `what` as missing evidence and returns nil.
-    func fetchOrRecordGap<Output>(_ what: String, _ body: () async throws -> Output) async
+    func fetchOrRecordMissing<Output>(_ what: String, _ body: () async throws -> Output) async
         -> Output?
     {
         do { return try await body() } catch {
@@ -39,7 +39,7 @@ final class EvidenceCollector: Sendable {
             if case ClientError.rejected(let code, _) = error, denials.contains(code) {
                 reason = "this user lacks an ACL (\(code.name))"
             }
-            recordGap(
+            recordMissingEvidence(
                 "\(what) could not be read: \(reason)\(reason.hasSuffix(".") ? "" : ".")",
                 about: what)
             return nil
@@ -47,7 +47,7 @@ final class EvidenceCollector: Sendable {
     }
 
     /// Runs `body` concurrently for each key, and returns the successful results.
-    func fetchEachOrRecordGap<Key: Hashable & Sendable, Output: Sendable>(
+    func fetchEachOrRecordMissing<Key: Hashable & Sendable, Output: Sendable>(
         _ what: String, _ keys: [Key], _ body: @escaping @Sendable (Key) async throws -> Output
     ) async -> [Key: Output] {
         await withTaskGroup(of: (Key, Output?).self) { group in
@@ -56,7 +56,9 @@ final class EvidenceCollector: Sendable {
                 if index >= Self.concurrencyMax, let (key, output) = await group.next() {
                     found[key] = output
                 }
-                group.addTask { (key, await self.fetchOrRecordGap(what) { try await body(key) }) }
+                group.addTask {
+                    (key, await self.fetchOrRecordMissing(what) { try await body(key) })
+                }
             }
             for await (key, output) in group { found[key] = output }
             return found
@@ -67,11 +69,11 @@ final class EvidenceCollector: Sendable {
     func collectEvidence(
         _ topics: [TopicDescription], group: (id: Identifier, sample: GroupSample)?,
         for observation: Duration
-    ) async throws(ClientError) -> Evidence {
+    ) async throws(ClientError) -> ExplanationEvidence {
         let (snapshot, throttled) = try await snapshot(of: topics)
-        var first = await sampleProgress(snapshot)
+        var first = await sampleOffsetProgress(snapshot)
         first.group = group?.sample
-        var evidence = Evidence(
+        var evidence = ExplanationEvidence(
             snapshot: snapshot, throttledTopics: throttled, first: first, last: first)
         evidence.logStartOffsets = await listOffsets(.earliest, Array(first.highWatermarks.keys))
         // The number of iterations is fixed, so that the loop ends even if the wall clock is set back.
@@ -79,10 +81,10 @@ final class EvidenceCollector: Sendable {
             guard !evidence.isSettled, evidence.elapsed < observation else { break }
             await admin.sleep(for: Self.samplingInterval)
             guard !Task.isCancelled else { throw .cancelled }
-            var next = await sampleProgress(snapshot)
+            var next = await sampleOffsetProgress(snapshot)
             if let (id, initial) = group {
                 next.group =
-                    await fetchOrRecordGap("The group's latest state") {
+                    await fetchOrRecordMissing("The group's latest state") {
                         try await sampleGroup(id, kind: initial.kind)
                     } ?? evidence.last.group
             }
@@ -106,7 +108,7 @@ final class EvidenceCollector: Sendable {
         var snapshot = ClusterSnapshot(cluster: cluster, now: await admin.wallTime())
         let partitions = topics.flatMap(\.partitions)
         let hosts = Set(partitions.flatMap(\.replicas))
-        snapshot.reachability = await fetchEachOrRecordGap(
+        snapshot.reachability = await fetchEachOrRecordMissing(
             "A broker's state", snapshot.unfencedBrokers.map(\.id).filter(hosts.contains)
         ) {
             [admin] broker in
@@ -116,7 +118,7 @@ final class EvidenceCollector: Sendable {
             }
             return .reachable
         }
-        let configs = await fetchEachOrRecordGap("The topic's settings", topics.map(\.name)) {
+        let configs = await fetchEachOrRecordMissing("The topic's settings", topics.map(\.name)) {
             [admin] name in
             let entries = try await admin.describeConfigs([ConfigResource(.topic, name)]).flatMap(
                 \.entries)
@@ -149,13 +151,13 @@ final class EvidenceCollector: Sendable {
             snapshot.quorum = .failure(error)
         }
         if !snapshot.isQuorumLost {
-            let moves = await fetchOrRecordGap("Reassignments") {
+            let moves = await fetchOrRecordMissing("Reassignments") {
                 try await admin.listReassignments(within: Self.controllerTimeout)
             }
             for move in moves ?? [] { snapshot.addingReplicas[move.partition] = Set(move.adding) }
         }
         let reachable = snapshot.reachability.filter { $1 == .reachable }.keys
-        snapshot.directories = await fetchEachOrRecordGap("Log directories", Array(reachable)) {
+        snapshot.directories = await fetchEachOrRecordMissing("Log directories", Array(reachable)) {
             [admin] in
             try await admin.describeLogDirectories(of: $0, topics: [])
         }.sorted { $0.key < $1.key }.map { .init(broker: $0.key, result: .success($0.value)) }
@@ -163,8 +165,8 @@ final class EvidenceCollector: Sendable {
 
     // MARK: Offsets
 
-    private func sampleProgress(_ snapshot: ClusterSnapshot) async -> ProgressSample {
-        var (led, lagging): ([TopicPartition], [ReplicaID]) = ([], [])
+    private func sampleOffsetProgress(_ snapshot: ClusterSnapshot) async -> ProgressSample {
+        var (led, lagging): ([TopicPartition], [PartitionReplicaID]) = ([], [])
         for (topic, state) in snapshot.partitions
         where snapshot.reachability[state.leader] == .reachable {
             let partition = TopicPartition(topic.description.name, state.partition)
@@ -172,10 +174,10 @@ final class EvidenceCollector: Sendable {
             lagging += state.replicas.filter {
                 snapshot.reachability[$0] == .reachable && !state.inSyncReplicas.contains($0)
                     && !state.offlineReplicas.contains($0)
-            }.map { ReplicaID(partition: partition, broker: $0) }
+            }.map { PartitionReplicaID(partition: partition, broker: $0) }
         }
         var sample = ProgressSample(time: await admin.wallTime())
-        sample.followers = await fetchEachOrRecordGap(
+        sample.followers = await fetchEachOrRecordMissing(
             "The offsets of some followers", Array(lagging.prefix(Self.detailsMax))
         ) {
             [admin] in
@@ -195,19 +197,19 @@ final class EvidenceCollector: Sendable {
         isolation: IsolationLevel = .readUncommitted
     ) async -> [TopicPartition: Int64] {
         let what = "The offsets of some partitions"
-        let results = await fetchOrRecordGap(what) {
+        let results = await fetchOrRecordMissing(what) {
             try await admin.listOffsets(partitions.map { ($0, spec) }, isolation: isolation)
         }
         var found: [TopicPartition: Int64] = [:]
         for (partition, result) in results ?? [] {
-            found[partition] = await fetchOrRecordGap(what) { try result.get().offset.rawValue }
+            found[partition] = await fetchOrRecordMissing(what) { try result.get().offset.rawValue }
         }
         return found.filter { $1 >= 0 }
     }
 
     private func transactions(blocking partitions: [TopicPartition]) async -> [BlockingTransaction]
     {
-        let producers = await fetchEachOrRecordGap(
+        let producers = await fetchEachOrRecordMissing(
             "The producers with open transactions", Array(partitions.prefix(Self.detailsMax))
         ) {
             [admin] in
@@ -220,10 +222,10 @@ final class EvidenceCollector: Sendable {
             .map { BlockingTransaction(partition: partition, producer: $0) }
         }
         guard !found.isEmpty else { return [] }
-        let listed = await fetchOrRecordGap("Transactional IDs") {
+        let listed = await fetchOrRecordMissing("Transactional IDs") {
             try await admin.listTransactions(producers: found.map(\.producer.id))
         }
-        let described = await fetchEachOrRecordGap("Transactions", (listed ?? []).map(\.id)) {
+        let described = await fetchEachOrRecordMissing("Transactions", (listed ?? []).map(\.id)) {
             [admin] in
             try await admin.describeTransaction($0)
         }

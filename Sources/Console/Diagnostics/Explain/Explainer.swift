@@ -90,19 +90,21 @@ public struct Explainer: Sendable {
     }
 
     /// Returns a note about the groups that have not consumed all records that were readable in the first sample.
-    private func laggingGroupFindings(of evidence: Evidence, _ collector: EvidenceCollector) async
+    private func laggingGroupFindings(
+        of evidence: ExplanationEvidence, _ collector: EvidenceCollector
+    ) async
         -> [HealthFinding]
     {
         let ends = evidence.first.stableOffsets
         guard !ends.isEmpty,
-            let groups = await collector.fetchOrRecordGap(
+            let groups = await collector.fetchOrRecordMissing(
                 "The topic's consumer groups", { try await admin.listGroups() })
         else { return [] }
         if groups.count > Self.groupsMax {
-            collector.recordGap(
+            collector.recordMissingEvidence(
                 "Only \(Self.groupsMax) of the cluster's \(groups.count) groups were examined.")
         }
-        let lags = await collector.fetchEachOrRecordGap(
+        let lags = await collector.fetchEachOrRecordMissing(
             "The offsets of some groups", groups.prefix(Self.groupsMax).map(\.id)
         ) {
             [admin] group in
@@ -130,7 +132,9 @@ public struct Explainer: Sendable {
             switch error {
             case .rejected(.groupIdNotFound, _):
                 let known =
-                    await collector.fetchOrRecordGap("The groups") { try await admin.listGroups() }
+                    await collector.fetchOrRecordMissing("The groups") {
+                        try await admin.listGroups()
+                    }
                     ?? []
                 throw .rejected(
                     .groupIdNotFound,
@@ -152,7 +156,7 @@ public struct Explainer: Sendable {
         for (name, result) in try await admin.describeTopics(Set(partitions.map(\.topic)).sorted())
         {
             guard
-                var topic = await collector.fetchOrRecordGap(
+                var topic = await collector.fetchOrRecordMissing(
                     "The partitions of \(name)", { try result.get() })
             else { continue }
             topic.partitions.removeAll { !partitions.contains(TopicPartition(name, $0.partition)) }
@@ -161,7 +165,7 @@ public struct Explainer: Sendable {
         let evidence = try await collector.collectEvidence(
             topics, group: (id, group), for: observation)
         if let last = evidence.last.group, last.isRebalancing, last.currentRebalance == nil {
-            collector.recordGap(
+            collector.recordMissingEvidence(
                 "The coordinator did not report the cause of the rebalance. See the coordinator's log."
             )
         }
@@ -181,7 +185,7 @@ public struct Explainer: Sendable {
         let collector = EvidenceCollector(admin: admin)
         var (findings, observations): ([HealthFinding], [String]) = ([], [])
         var remedy = "run martlet doctor; the topic __consumer_offsets must exist and have leaders"
-        let offsets = await collector.fetchOrRecordGap("The partition that stores the group") {
+        let offsets = await collector.fetchOrRecordMissing("The partition that stores the group") {
             try await describeTopic("__consumer_offsets")
         }
         if var topic = offsets, !topic.partitions.isEmpty {

@@ -118,7 +118,7 @@ extension Identifier {
     }
 
     /// The name as the value of an option. A separate word that starts with a dash would be parsed as another option.
-    func shellOption(_ option: String) -> String {
+    func formattedAsShellOption(_ option: String) -> String {
         "--\(option)\(text.hasPrefix("-") ? "=" : " ")\(shellWord)"
     }
 

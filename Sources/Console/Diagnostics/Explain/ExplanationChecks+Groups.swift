@@ -5,7 +5,9 @@ extension ExplanationChecks {
     /// The age up to which a rebalance counts as recent, and the number of recent rebalances that causes a warning.
     private static let recentRebalances = (age: Duration.minutes(10), limit: 5)
 
-    static func groupFindings(_ evidence: Evidence, group id: Identifier) -> [HealthFinding] {
+    static func groupFindings(_ evidence: ExplanationEvidence, group id: Identifier)
+        -> [HealthFinding]
+    {
         guard let group = evidence.last.group else { return [] }
         let history = recentRebalanceFindings(group, now: evidence.last.time, id: id)
         // The assignment is incomplete during a rebalance, so lag cannot be attributed to members.
@@ -58,7 +60,7 @@ extension ExplanationChecks {
         let recent = group.history.filter { now - $0.startTime < recentRebalances.age }
         guard let last = recent.last else { return [] }
         let command =
-            "martlet consumer-groups --describe \(id.shellOption("group")) --history lists the rebalances"
+            "martlet consumer-groups --describe \(id.formattedAsShellOption("group")) --history lists the rebalances"
         var details =
             "the last rebalance began \((now - last.startTime).rounded) ago because "
             + "\(rebalanceCauseText(last.cause, last.member, in: group)), and took \(last.duration.rounded)"
@@ -89,7 +91,7 @@ extension ExplanationChecks {
     // MARK: Lag
 
     private static func offsetOutOfRangeFindings(
-        _ evidence: Evidence, _ group: GroupSample, id: Identifier
+        _ evidence: ExplanationEvidence, _ group: GroupSample, id: Identifier
     )
         -> [HealthFinding]
     {
@@ -113,7 +115,8 @@ extension ExplanationChecks {
 
     /// Reports committed offsets that the log has not reached, for example after a truncation. The lag of such a group
     /// would otherwise appear as zero.
-    private static func offsetBeyondEndFindings(_ evidence: Evidence) -> [HealthFinding] {
+    private static func offsetBeyondEndFindings(_ evidence: ExplanationEvidence) -> [HealthFinding]
+    {
         // The committed offsets of the first sample were read before the high watermarks, so a valid offset cannot
         // exceed its high watermark.
         let offsets = evidence.first.group?.offsets ?? [:]
@@ -139,13 +142,14 @@ extension ExplanationChecks {
         var (lag, consumed, produced): (Int64, Int64, Int64) = (0, 0, 0)
         let text: String
 
-        init(_ partitions: [TopicPartition], _ evidence: Evidence) {
+        init(_ partitions: [TopicPartition], _ evidence: ExplanationEvidence) {
             for partition in partitions {
                 let now = evidence.last.group?.offsets[partition] ?? 0
-                let end = evidence.readableEnd(of: partition, in: evidence.last) ?? now
+                let end = evidence.readableEndOffset(of: partition, in: evidence.last) ?? now
                 lag &+= max(end - now, 0)
                 consumed &+= now - (evidence.first.group?.offsets[partition] ?? now)
-                produced &+= end - (evidence.readableEnd(of: partition, in: evidence.first) ?? end)
+                produced &+=
+                    end - (evidence.readableEndOffset(of: partition, in: evidence.first) ?? end)
             }
             let oldest = partitions.compactMap { evidence.oldestUnread[$0] }.filter { $0 != .none }
                 .min()
@@ -163,7 +167,7 @@ extension ExplanationChecks {
         }
     }
 
-    private static func groupLagFindings(_ evidence: Evidence, _ group: GroupSample)
+    private static func groupLagFindings(_ evidence: ExplanationEvidence, _ group: GroupSample)
         -> [HealthFinding]
     {
         // A lag of one offset may be only a final transaction marker, which some clients never commit past.
@@ -204,7 +208,7 @@ extension ExplanationChecks {
     }
 
     private static func slowMemberFindings(
-        _ evidence: Evidence, _ group: GroupSample, lagging: Set<TopicPartition>
+        _ evidence: ExplanationEvidence, _ group: GroupSample, lagging: Set<TopicPartition>
     )
         -> [HealthFinding]
     {

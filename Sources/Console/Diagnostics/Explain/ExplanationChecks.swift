@@ -1,7 +1,7 @@
 internal import ClientRuntime
 internal import Model
 
-/// The pure functions from `Evidence` to findings. These functions extend the checks of `martlet doctor` with measured
+/// The pure functions from evidence to findings. These functions extend the checks of `martlet doctor` with measured
 /// progress.
 enum ExplanationChecks {
     /// The maximum number of members, replicas or transactions that are reported individually.
@@ -9,13 +9,13 @@ enum ExplanationChecks {
     private static let observedPartitionsMax = 10
 
     /// Returns the findings about the examined partitions, with causes before their consequences.
-    static func partitionFindings(_ evidence: Evidence) -> [HealthFinding] {
+    static func partitionFindings(_ evidence: ExplanationEvidence) -> [HealthFinding] {
         let snapshot = evidence.snapshot
         let hosts = Set(evidence.partitions.flatMap(\.state.replicas))
         let brokers = ClusterChecks.checkBrokers(
             snapshot.cluster.nodes.filter { hosts.contains($0.id) }, snapshot)
         let checks: [[HealthFinding]] = [
-            ClusterChecks.quorumLoss(snapshot), brokers,
+            ClusterChecks.checkQuorumLoss(snapshot), brokers,
             ClusterChecks.checkLogDirectories(snapshot),
             ClusterChecks.checkOfflinePartitions(snapshot), unreachableReplicaFindings(evidence),
             laggingFollowerFindings(evidence),
@@ -26,7 +26,9 @@ enum ExplanationChecks {
     }
 
     /// Reports leaders and in-sync followers that do not respond, but that the controller has not replaced yet.
-    private static func unreachableReplicaFindings(_ evidence: Evidence) -> [HealthFinding] {
+    private static func unreachableReplicaFindings(_ evidence: ExplanationEvidence)
+        -> [HealthFinding]
+    {
         let silent = evidence.snapshot.reachability.filter { $1 != .reachable }.keys.sorted()
         return silent.flatMap { broker in
             let id = broker.rawValue
@@ -61,15 +63,16 @@ enum ExplanationChecks {
 
     /// Reports the progress of running replicas that are not in the ISR, including the replicas that a reassignment
     /// adds.
-    private static func laggingFollowerFindings(_ evidence: Evidence) -> [HealthFinding] {
+    private static func laggingFollowerFindings(_ evidence: ExplanationEvidence) -> [HealthFinding]
+    {
         let replicas = evidence.partitions.flatMap { partition in
             partition.state.replicas.filter {
                 evidence.snapshot.reachability[$0] == .reachable && partition.state.leader != .none
                     && !partition.state.inSyncReplicas.contains($0)
                     && !partition.state.offlineReplicas.contains($0)
-            }.map { ReplicaID(partition: partition.id, broker: $0) }
+            }.map { PartitionReplicaID(partition: partition.id, broker: $0) }
         }
-        func isAddedByReassignment(_ replica: ReplicaID) -> Bool {
+        func isAddedByReassignment(_ replica: PartitionReplicaID) -> Bool {
             evidence.snapshot.addingReplicas[replica.partition]?.contains(replica.broker) == true
         }
         return Set(replicas.map(\.broker)).sorted().flatMap { broker in
@@ -84,7 +87,8 @@ enum ExplanationChecks {
     }
 
     private static func laggingFollowerFinding(
-        about replicas: [ReplicaID], on broker: BrokerID, isMove: Bool, _ evidence: Evidence
+        about replicas: [PartitionReplicaID], on broker: BrokerID, isMove: Bool,
+        _ evidence: ExplanationEvidence
     ) -> HealthFinding {
         let details = replicas.prefix(mentionsMax).map { replica in
             guard let now = evidence.last.followers[replica],
@@ -118,7 +122,8 @@ enum ExplanationChecks {
 
     // MARK: Transactions
 
-    private static func openTransactionFindings(_ evidence: Evidence) -> [HealthFinding] {
+    private static func openTransactionFindings(_ evidence: ExplanationEvidence) -> [HealthFinding]
+    {
         let blocked = evidence.blockedPartitions
         var findings: [HealthFinding] = []
         let byProducer = Dictionary(grouping: evidence.transactions, by: \.producer.id.rawValue)
@@ -137,7 +142,9 @@ enum ExplanationChecks {
         ]
     }
 
-    private static func blockedOffsetsText(of partitions: [TopicPartition], _ evidence: Evidence)
+    private static func blockedOffsetsText(
+        of partitions: [TopicPartition], _ evidence: ExplanationEvidence
+    )
         -> String
     {
         let details = partitions.prefix(mentionsMax).map { partition in
@@ -152,7 +159,7 @@ enum ExplanationChecks {
     /// Returns the finding for one producer's open transaction. `entries` has one element for each partition that the
     /// transaction blocks, and must not be empty.
     private static func openTransactionFinding(
-        about entries: [BlockingTransaction], _ evidence: Evidence
+        about entries: [BlockingTransaction], _ evidence: ExplanationEvidence
     )
         -> HealthFinding
     {
@@ -163,7 +170,7 @@ enum ExplanationChecks {
         guard let transaction = entry.transaction, transaction.partitions.contains(entry.partition)
         else {
             let start = entry.producer.transactionStart?.rawValue ?? 0
-            let topic = entry.partition.topic.shellOption("topic")
+            let topic = entry.partition.topic.formattedAsShellOption("topic")
             return HealthFinding(
                 .warning, "open-transaction",
                 "An open transaction of \(producer) blocks read_committed consumers. It may be hanging.",
@@ -184,14 +191,15 @@ enum ExplanationChecks {
                 + transaction.timeout.rounded,
             remedy:
                 "make the application commit or abort, wait for the timeout, or run martlet transactions "
-                + "forceTerminateTransaction \(transaction.id.shellOption("transactionalId"))")
+                + "forceTerminateTransaction \(transaction.id.formattedAsShellOption("transactionalId"))"
+        )
     }
 
     // MARK: Observations
 
     /// Returns one line for the group and one line for each of up to ten partitions. Partitions with a problem come
     /// first.
-    static func observations(_ evidence: Evidence) -> [String] {
+    static func observations(_ evidence: ExplanationEvidence) -> [String] {
         let (last, waiting) = (
             evidence.last, Set(evidence.blockedPartitions + evidence.laggingPartitions)
         )

@@ -4,7 +4,7 @@ package import Model
 /// The health checks for outages that block clients. Every tool reports these outages through the `HealthMonitor`.
 extension ClusterChecks {
     /// Reports a metadata quorum that has no leader, and lists the nodes that are unavailable.
-    static func quorumLoss(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
+    static func checkQuorumLoss(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         guard snapshot.isQuorumLost else { return [] }
         var evidence: [String] = []
         var absent: Set<BrokerID> = []
@@ -81,11 +81,11 @@ extension ClusterChecks {
                 : "No broker is reachable.",
             evidence: failures.map { "\($0.address): \($0.error.probeReason)" }
                 .joined(separator: "; "),
-            remedy: noServerRemedy(after: failures.map(\.error)))
+            remedy: remedyForUnreachableServers(after: failures.map(\.error)))
     }
 
     /// The remedy for a tool that cannot connect to any bootstrap server.
-    package static func noServerRemedy(after errors: [ClientError]) -> String {
+    package static func remedyForUnreachableServers(after errors: [ClientError]) -> String {
         let quorumHint =
             "a broker serves only after it has registered with a controller, so if its process is running, read "
             + "the quorumUnavailable events in its log"

@@ -241,12 +241,13 @@ extension ClusterChecks {
     static func checkReplicationSettings(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         // Count fenced brokers too, because a temporary outage does not justify a lower replication factor.
         let count = snapshot.cluster.nodes.count
-        return excessiveReplicationConfigs(snapshot, count) + topicReplicationFindings(snapshot)
+        return checkExcessiveReplicationConfigs(snapshot, count)
+            + topicReplicationFindings(snapshot)
             + uncleanElectionFindings(snapshot)
     }
 
     /// Reports configs that require more replicas than there are brokers.
-    static func excessiveReplicationConfigs(_ snapshot: ClusterSnapshot, _ count: Int)
+    static func checkExcessiveReplicationConfigs(_ snapshot: ClusterSnapshot, _ count: Int)
         -> [HealthFinding]
     {
         var found: [String: [(broker: BrokerID, value: Int)]] = [:]

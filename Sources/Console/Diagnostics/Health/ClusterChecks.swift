@@ -6,8 +6,9 @@ package enum ClusterChecks {
     /// Runs all checks and returns their findings, with causes before their consequences.
     package static func findings(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         let checks = [
-            quorumLoss, checkListeners, checkIsolatedBrokers, checkAgreement, checkLogDirectories,
-            checkQuorum, checkLaggingVoters, checkDuplicateIDs, unknownTopics,
+            checkQuorumLoss, checkListeners, checkIsolatedBrokers, checkAgreement,
+            checkLogDirectories,
+            checkQuorum, checkLaggingVoters, checkDuplicateIDs, checkTopicListingFailure,
             checkOfflinePartitions,
             checkUnderReplicatedPartitions, checkReplicationSettings, checkClockSkew,
             checkSetAsideRecords,
@@ -16,7 +17,7 @@ package enum ClusterChecks {
     }
 
     /// Reports that the topics could not be examined, so that missing data is not mistaken for a healthy cluster.
-    package static func unknownTopics(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
+    package static func checkTopicListingFailure(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         guard let failure = snapshot.topicsFailure else { return [] }
         return [
             HealthFinding(
@@ -101,7 +102,7 @@ package enum ClusterChecks {
     /// The time without a fetch, in milliseconds, after which a voter is considered unavailable.
     private static let voterFetchTimeoutMs: Int64 = 10_000
 
-    /// Checks the voters of a quorum that has a leader. `quorumLoss` reports a quorum without a leader.
+    /// Checks the voters of a quorum that has a leader. `checkQuorumLoss` reports a quorum without a leader.
     static func checkQuorum(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         guard !snapshot.isQuorumLost else { return [] }
         let quorum: QuorumDescription

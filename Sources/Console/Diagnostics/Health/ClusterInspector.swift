@@ -42,7 +42,7 @@ package struct ClusterInspector: Sendable {
             from: snapshot.reachableBrokers.map(\.id), using: admin)
         do {
             snapshot.topics = try await describeAllTopics()
-            snapshot.maxTimestamps = await maxTimestamps(snapshot)
+            snapshot.maxTimestamps = await fetchMaxRecordTimestamps(snapshot)
         } catch {
             snapshot.topicsFailure = error
         }
@@ -122,7 +122,7 @@ package struct ClusterInspector: Sendable {
         }
     }
 
-    private func maxTimestamps(
+    private func fetchMaxRecordTimestamps(
         _ snapshot: ClusterSnapshot
     ) async -> [(partition: TopicPartition, time: Timestamp)] {
         let reachable = snapshot.partitions.filter {

@@ -64,7 +64,7 @@ package actor ClusterProbe {
     }
 
     /// Probes repeatedly until the cluster is healthy or a failure has lasted for `confirmationTime`.
-    package func confirmedResult() async -> Outcome {
+    package func probeUntilConfirmed() async -> Outcome {
         let start = SystemClock.monotonic()
         while true {
             let outcome = await run(awaitsAllServers: true)

@@ -25,7 +25,7 @@ extension HealthAssessment {
         case .snapshot(let snapshot) where snapshot.isQuorumLost:
             // The quorum finding already names the unavailable nodes, and the partition metadata is stale, so no other
             // check runs.
-            suspected = ClusterChecks.quorumLoss(snapshot)
+            suspected = ClusterChecks.checkQuorumLoss(snapshot)
             isQuorumLost = true
         case .snapshot(let snapshot):
             let brokers = ClusterChecks.checkListeners(snapshot)
@@ -33,7 +33,8 @@ extension HealthAssessment {
                 brokers.filter { $0.check != "fenced-broker" }
                 + ClusterChecks.checkIsolatedBrokers(snapshot)
                 + ClusterChecks.checkAgreement(snapshot)
-                + ClusterChecks.excessiveReplicationConfigs(snapshot, snapshot.cluster.nodes.count)
+                + ClusterChecks.checkExcessiveReplicationConfigs(
+                    snapshot, snapshot.cluster.nodes.count)
             fenced = brokers.filter { $0.check == "fenced-broker" }
             unavailable =
                 ClusterChecks.checkOfflinePartitions(snapshot)

@@ -87,7 +87,7 @@ package struct ProbeRound: Sendable {
     var hasFailures: Bool {
         let requiredAddresses = requiredAddresses
         return failures.contains { requiredAddresses.contains($0.address) }
-            || quorums.keys.contains(where: foundNoController)
+            || quorums.keys.contains(where: serverFoundNoController)
     }
 
     /// Builds a cluster snapshot from the probe's responses. Returns nil if no server responded.
@@ -104,8 +104,10 @@ package struct ProbeRound: Sendable {
             snapshot.reachability[node.id] = reachability
         }
         if !isControllers, quorumLeader(through: source.address) != nil, !snapshot.isQuorumLost {
-            snapshot.isolatedBrokers = source.cluster.nodes.filter { foundNoController($0.address) }
-                .map(\.id)
+            snapshot.isolatedBrokers = source.cluster.nodes.filter {
+                serverFoundNoController($0.address)
+            }
+            .map(\.id)
         }
         return snapshot
     }
@@ -115,7 +117,7 @@ package struct ProbeRound: Sendable {
         return quorum.leaderID
     }
 
-    private func foundNoController(_ address: ServerAddress) -> Bool {
+    private func serverFoundNoController(_ address: ServerAddress) -> Bool {
         guard case .failure(let error)? = quorums[address] else { return false }
         return error.indicatesNoController
     }

@@ -12,8 +12,8 @@ final class ClientIdentity: Sendable {
     let authorization: String?
     let registry: RegistryConnection?
     /// The cached cluster snapshot for the checks of `martlet doctor`.
-    let doctor: Cached<ClusterProbe.Outcome>
-    let setAsideFindings: Cached<[HealthFinding]>
+    let doctor: CachedValue<ClusterProbe.Outcome>
+    let setAsideFindings: CachedValue<[HealthFinding]>
 
     init(_ configuration: ClientConfiguration, runtime: ClientRuntime, _ settings: ConsoleSettings)
     {
@@ -37,10 +37,10 @@ final class ClientIdentity: Sendable {
         registry = settings.schemaRegistryURL.map {
             RegistryConnection(url: $0, authorization: authorization, tls: settings.serviceTLS)
         }
-        doctor = Cached(maxAge: .seconds(10)) { () throws(ClientError) in
+        doctor = CachedValue(maxAge: .seconds(10)) { () throws(ClientError) in
             await Self.inspectCluster(view)
         }
-        setAsideFindings = Cached(maxAge: .seconds(5)) { () throws(ClientError) in
+        setAsideFindings = CachedValue(maxAge: .seconds(5)) { () throws(ClientError) in
             try await Self.findSetAsideRecords(view)
         }
     }
@@ -61,7 +61,7 @@ final class ClientIdentity: Sendable {
         var client = view.configuration
         client.operationTimeout = ClusterInspector.operationTimeout
         let probe = ClusterProbe(client, runtime: view.runtime, topics: .none)
-        let outcome = await probe.confirmedResult()
+        let outcome = await probe.probeUntilConfirmed()
         await probe.close()
         guard case .snapshot(let probed) = outcome else { return outcome }
         let admin = Admin(client, runtime: view.runtime)

@@ -12,11 +12,11 @@ final class ClusterView: Sendable {
     let admin: Admin
     /// The admin client that reads offsets and records. These requests succeed even without an active controller.
     let reader: Admin
-    let topology: Cached<Topology>
-    let quorum: Cached<QuorumDescription>
-    let groups: Cached<[ListedGroup]>
+    let topology: CachedValue<Topology>
+    let quorum: CachedValue<QuorumDescription>
+    let groups: CachedValue<[ListedGroup]>
     /// The `min.insync.replicas` of each under-replicated topic whose configuration the user may describe.
-    let minInSync: Cached<[Identifier: Int]>
+    let minInSync: CachedValue<[Identifier: Int]>
     let sampler: UsageSampler
     /// The cluster changes that this view has detected by polling. A console that runs in a node reads the metadata log
     /// instead.
@@ -52,22 +52,22 @@ final class ClusterView: Sendable {
         let isCurrent: @Sendable (Topology, Instant) async -> Bool = {
             await watcher?.isCurrent($0, loaded: $1) == true
         }
-        let topology = Cached(maxAge: .milliseconds(500), isCurrent: isCurrent) {
+        let topology = CachedValue(maxAge: .milliseconds(500), isCurrent: isCurrent) {
             () throws(ClientError) in
             let topology = try await Topology.load(metadata)
             await changes?.observe(topology)
             return topology
         }
         self.topology = topology
-        quorum = Cached(maxAge: .milliseconds(500)) { () throws(ClientError) in
+        quorum = CachedValue(maxAge: .milliseconds(500)) { () throws(ClientError) in
             let quorum = try await forwarded.describeQuorum()
             await changes?.observe(quorum)
             return quorum
         }
-        groups = Cached(maxAge: .seconds(1)) { () throws(ClientError) in
+        groups = CachedValue(maxAge: .seconds(1)) { () throws(ClientError) in
             try await ListedGroup.load(try await topology.value(), using: reader)
         }
-        minInSync = Cached(maxAge: .seconds(2)) { () throws(ClientError) in
+        minInSync = CachedValue(maxAge: .seconds(2)) { () throws(ClientError) in
             let topics = try await topology.value().topics.filter {
                 $0.problemCounts.underReplicated > 0
             }
@@ -90,7 +90,8 @@ final class ClusterView: Sendable {
         let topology = try await topology.value()
         let brokers = await monitor.observe(topology)
         return (
-            brokers.isMetadataStale ? topology.removingFromService(brokers.unreachable) : topology,
+            brokers.isMetadataStale
+                ? topology.excludingFailedBrokers(brokers.unreachable) : topology,
             brokers
         )
     }

@@ -19,7 +19,7 @@ extension APICall {
             topology.allowsOnCluster(.describe)
             ? await view.quorum.value(waitingAtMost: .milliseconds(300), staleMax: .seconds(2))
             : nil
-        let (sample, history) = await view.sampler.latestUsage(waits: false)
+        let (sample, history) = await view.sampler.latestUsageSample(waits: false)
         let (version, problems) = (topology.version, topology.problemCounts)
         let brokers = topology.brokers.map { broker in
             object([
@@ -135,7 +135,7 @@ extension APICall {
                 log, showsBrokers: topic == nil,
                 showsController: topic == nil && topology.allowsOnCluster(.describe))
         }
-        if let sample = await view.sampler.latestUsage().sample {
+        if let sample = await view.sampler.latestUsageSample().sample {
             timeline.addRebalances(
                 of: sample,
                 groups: group.map { [$0] } ?? topic.map { Set(sample.readers[$0] ?? []) })

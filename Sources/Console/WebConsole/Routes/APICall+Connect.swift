@@ -33,7 +33,7 @@ extension APICall {
     }
 
     func describeConnector() async throws -> JSONValue {
-        let worker = try await selectedWorker(for: .describeConfigs)
+        let worker = try await selectedConnectWorker(for: .describeConfigs)
         let name = try parameters.text("name")
         let status = try await worker.request("GET", ["connectors", name, "status"])
         let config = try await worker.connectorConfig(of: name)
@@ -52,7 +52,7 @@ extension APICall {
     }
 
     func listConnectorPlugins() async throws -> JSONValue {
-        let listed = try await selectedWorker(for: .describeConfigs)
+        let listed = try await selectedConnectWorker(for: .describeConfigs)
             .request("GET", ["connector-plugins"])
         let plugins = (listed.array ?? []).map {
             object(["class": $0["class"]?.string, "type": $0["type"]?.string])
@@ -61,7 +61,7 @@ extension APICall {
     }
 
     func describeConnectorPlugin() async throws -> JSONValue {
-        let definitions = try await selectedWorker(for: .describeConfigs)
+        let definitions = try await selectedConnectWorker(for: .describeConfigs)
             .settingDefinitions(of: try parameters.text("class"))
         let settings = definitions.map {
             object([
@@ -74,7 +74,8 @@ extension APICall {
         return object(["settings": settings])
     }
 
-    @Sendable static func connectorConfirmation(_ parameters: Parameters) throws(APIError)
+    @Sendable static func confirmationTextForConnectorAction(_ parameters: Parameters)
+        throws(APIError)
         -> String?
     {
         ["stop", "delete"].contains(try parameters.text("action"))
@@ -82,7 +83,7 @@ extension APICall {
     }
 
     func performConnectorAction() async throws {
-        let worker = try await selectedWorker(for: .alter)
+        let worker = try await selectedConnectWorker(for: .alter)
         let (method, suffix): (String, [String]) = try parameters.choice(
             "action",
             [
@@ -96,7 +97,7 @@ extension APICall {
     }
 
     /// Returns the worker that the parameter `cluster` names, or the first worker if the parameter is absent.
-    func selectedWorker(for operation: AclOperation) async throws -> ConnectWorker {
+    func selectedConnectWorker(for operation: AclOperation) async throws -> ConnectWorker {
         let (workers, name) = (
             try await authorizedWorkers(for: operation), try parameters.optionalText("cluster")
         )

@@ -52,9 +52,9 @@ extension APICall {
     }
 
     func validateConnector() async throws -> JSONValue {
-        let worker = try await selectedWorker(for: .alter)
+        let worker = try await selectedConnectWorker(for: .alter)
         let isNew = try parameters.choice("action", ["create": true, "configure": false])
-        var change = try await connectorChange(at: worker, isNew: isNew)
+        var change = try await requestedConnectorChange(at: worker, isNew: isNew)
         if isNew,
             try await worker.request("GET", ["connectors"]).array?.contains(.string(change.name))
                 == true
@@ -78,8 +78,8 @@ extension APICall {
     }
 
     func saveConnector(isNew: Bool) async throws {
-        let worker = try await selectedWorker(for: .alter)
-        let change = try await connectorChange(at: worker, isNew: isNew)
+        let worker = try await selectedConnectWorker(for: .alter)
+        let change = try await requestedConnectorChange(at: worker, isNew: isNew)
         if let error = change.errors.first { throw APIError(.invalidRequest, error.message) }
         if isNew {
             let body = object(["name": change.name, "config": change.body])
@@ -90,7 +90,7 @@ extension APICall {
         }
     }
 
-    private func connectorChange(at worker: ConnectWorker, isNew: Bool) async throws
+    private func requestedConnectorChange(at worker: ConnectWorker, isNew: Bool) async throws
         -> ConnectorChange
     {
         let (name, entries) = (try parameters.text("name"), try parameters.objectMembers("config"))

@@ -21,7 +21,7 @@ extension APICall {
     func listGroups() async throws -> JSONValue {
         let listed = try await view.groups.value()
         let topology = try await view.topology.value()
-        let sample = await view.sampler.latestUsage().sample
+        let sample = await view.sampler.latestUsageSample().sample
         let groups = listed.map(\.listing).map { listing in
             let state = sample?.groups[listing.id]
             return object([
@@ -77,10 +77,10 @@ extension APICall {
         let positions = Dictionary(committed.map { ($0.partition, $0.offset) }) { $1 }
         let partitions = Set(owners.keys).union(positions.keys).sorted()
         let topics = Set(partitions.map(\.topic)).compactMap { topology[$0] }
-        let starts = await PartitionValues.offsets(.earliest, of: topics, using: view.reader)
-        let ends = await PartitionValues.offsets(.latest, of: topics, using: view.reader)
+        let starts = await PerPartitionNumbers.offsets(.earliest, of: topics, using: view.reader)
+        let ends = await PerPartitionNumbers.offsets(.latest, of: topics, using: view.reader)
         let lag = GroupLag(committed, starts: starts, ends: ends)
-        let ages = await view.sampler.ages.recordAges(
+        let ages = await view.sampler.ages.lookUpRecordAges(
             at: lag.behind, in: topology, fetchesMax: 100,
             until: SystemClock.monotonic() + .milliseconds(400))
         // A share group may have acknowledged records after its start offset, so only the broker knows its lag.
@@ -109,7 +109,7 @@ extension APICall {
     }
 
     private func lagHistory(of id: Identifier) async -> JSONValue {
-        let points = await view.sampler.latestUsage().history.points
+        let points = await view.sampler.latestUsageSample().history.points
         return object([
             "times": points.map(\.time), "lag": points.map { $0.lag(of: id)?.lag },
             "lagSeconds": points.map { $0.lag(of: id)?.seconds },

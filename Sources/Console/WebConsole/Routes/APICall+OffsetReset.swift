@@ -27,8 +27,8 @@ extension APICall {
         let partitions =
             try await selectedPartitions() ?? current.keys.filter { topology[$0] != nil }.sorted()
         let topics = Set(partitions.map(\.topic)).compactMap { topology[$0] }
-        let starts = await PartitionValues.offsets(.earliest, of: topics, using: view.reader)
-        let ends = await PartitionValues.offsets(.latest, of: topics, using: view.reader)
+        let starts = await PerPartitionNumbers.offsets(.earliest, of: topics, using: view.reader)
+        let ends = await PerPartitionNumbers.offsets(.latest, of: topics, using: view.reader)
         // Use `Admin.listOffsets`, because it distinguishes a failed look-up from a timestamp after the last record.
         let byTime = try await admin.listOffsets(
             target == .time ? partitions.map { ($0, .timestamp(Timestamp(value))) } : [])

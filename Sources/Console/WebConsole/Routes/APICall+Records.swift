@@ -16,7 +16,7 @@ extension APICall {
     private static let followRounds = 4
 
     func readRecords() async throws -> HTTPResponse {
-        var (query, topic) = try await requestedQuery(limit: 50, atMost: 500)
+        var (query, topic) = try await requestedRecordQuery(limit: 50, atMost: 500)
         let follows = try parameters.choice(
             "follow", ["true": true, "false": false], default: false)
         let decode = identity.registry?.schemaDecoder(topic: topic.name, for: query)
@@ -32,7 +32,7 @@ extension APICall {
         }
         let cursor = page.cursor.map { $0.map { String($0, radix: 36) } ?? "_" }
         return HTTPResponse(json: [
-            "records": await RecordFormat.summaries(of: page.records),
+            "records": await RecordFormat.recordSummariesJSON(of: page.records),
             "cursor": cursor.joined(separator: "."), "done": page.remaining == 0,
             "scanned": page.scannedCount, "scannedBytes": page.scannedBytes,
             "remaining": page.remaining, "warnings": page.warnings,
@@ -40,7 +40,7 @@ extension APICall {
     }
 
     func exportRecords() async throws -> HTTPResponse {
-        var (query, topic) = try await requestedQuery(limit: 10_000, atMost: 100_000)
+        var (query, topic) = try await requestedRecordQuery(limit: 10_000, atMost: 100_000)
         let format = try parameters.choice(
             "format", ["jsonl": RecordFormat.jsonl, "csv": .csv], default: .jsonl)
         query.limit = min(query.limit, query.limits.exportRecords)
@@ -67,20 +67,21 @@ extension APICall {
             isCancelled: { [cancellation] in cancellation.isCancelled })
     }
 
-    private func requestedQuery(limit: Int64, atMost: Int64) async throws -> (
+    private func requestedRecordQuery(limit: Int64, atMost: Int64) async throws -> (
         RecordQuery, Topology.Topic
     ) {
         var query = emptyQuery
         query.limit = Int(try parameters.optionalInteger("limit", in: 1...atMost) ?? limit)
-        query.start = try requestedStart()
+        query.start = try requestedStartPosition()
         query.isolation = try parameters.choice(
             "isolation", ["read_uncommitted": .readUncommitted, "read_committed": .readCommitted],
             default: IsolationLevel.readUncommitted)
-        func requestedPattern(_ name: String) throws -> BytePattern? {
+        func requestedSearchPattern(_ name: String) throws -> BytePattern? {
             try parameters.optionalText(name, bytesMax: Self.patternBytesMax).map(BytePattern.init)
         }
         (query.key, query.header, query.value) = try (
-            requestedPattern("key"), requestedPattern("header"), requestedPattern("value")
+            requestedSearchPattern("key"), requestedSearchPattern("header"),
+            requestedSearchPattern("value")
         )
         query.filter = try requestedFieldFilter()
         (query.keyDecoder, query.valueDecoder) = try (
@@ -104,14 +105,14 @@ extension APICall {
         }
     }
 
-    private func requestedDecoder(_ name: String) throws -> DataDecoder {
+    private func requestedDecoder(_ name: String) throws -> RecordDataDecoder {
         try parameters.choice(
             name,
             ["auto": .automatic, "raw": .raw, "integer": .integer, "float": .float, "uuid": .uuid],
-            default: DataDecoder.automatic)
+            default: RecordDataDecoder.automatic)
     }
 
-    private func requestedStart() throws -> RecordQuery.Start {
+    private func requestedStartPosition() throws -> RecordQuery.Start {
         if let cursor = try parameters.optionalText("cursor") {
             return .cursor(
                 try cursor.split(separator: ".").map { part in

@@ -5,7 +5,7 @@ internal import TextFormats
 extension APICall {
     func listTopics() async throws -> JSONValue {
         let topology = try await view.observedTopology().topology
-        let sample = await view.sampler.latestUsage().sample
+        let sample = await view.sampler.latestUsageSample().sample
         let visible = await visibleGroups()
         let topics = topology.topics.map { topic in
             let (problems, rate) = (topic.problemCounts, sample?.throughput[topic.name])
@@ -27,9 +27,9 @@ extension APICall {
         let listed = try await self.topic(named: try parameters.name("name"))
         let topic = try await view.observedTopology().topology[listed.name] ?? listed
         let name = topic.name
-        let starts = await PartitionValues.offsets(.earliest, of: [topic], using: view.reader)
-        let ends = await PartitionValues.offsets(.latest, of: [topic], using: view.reader)
-        let (sample, history) = await view.sampler.latestUsage()
+        let starts = await PerPartitionNumbers.offsets(.earliest, of: [topic], using: view.reader)
+        let ends = await PerPartitionNumbers.offsets(.latest, of: [topic], using: view.reader)
+        let (sample, history) = await view.sampler.latestUsageSample()
         var configs: [JSONValue]?
         do {
             configs = try await self.describeConfigs(of: ConfigResource(.topic, name))

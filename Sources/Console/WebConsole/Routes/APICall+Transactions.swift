@@ -8,13 +8,13 @@ extension APICall {
     private static let describedTransactionsMax = 200
 
     func listTransactions() async throws -> JSONValue {
-        func openFirstSortKey(_ listing: TransactionListing) -> (Int, Identifier) {
+        func sortKeyWithOpenTransactionsFirst(_ listing: TransactionListing) -> (Int, Identifier) {
             (listing.state == "Ongoing" || listing.state.hasPrefix("Prepare") ? 0 : 1, listing.id)
         }
         let (admin, listed) = (
             admin,
             try await admin.listTransactions().sorted {
-                openFirstSortKey($0) < openFirstSortKey($1)
+                sortKeyWithOpenTransactionsFirst($0) < sortKeyWithOpenTransactionsFirst($1)
             }
         )
         let details = await concurrently(Array(listed.prefix(Self.describedTransactionsMax))) {
@@ -54,8 +54,8 @@ extension APICall {
             lags[replica.partition] = max(lag ?? 0, lags[replica.partition] ?? 0)
         }
         let topics = Set(ongoing.map(\.partition.topic)).compactMap { topology[$0] }
-        let starts = await PartitionValues.offsets(.earliest, of: topics, using: view.reader)
-        let ends = await PartitionValues.offsets(.latest, of: topics, using: view.reader)
+        let starts = await PerPartitionNumbers.offsets(.earliest, of: topics, using: view.reader)
+        let ends = await PerPartitionNumbers.offsets(.latest, of: topics, using: view.reader)
         let reassignments = ongoing.map { move in
             var progress: Double?
             if !unknown.contains(move.partition), let start = starts[move.partition],

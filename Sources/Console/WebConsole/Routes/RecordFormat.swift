@@ -15,7 +15,7 @@ enum RecordFormat {
     /// The maximum total size in bytes of the header names and values that the console shows for one record.
     private static let shownHeaderBytesMax = 1 << 20
 
-    @RecordScanActor static func summaries(of records: [FoundRecord]) -> [JSONValue] {
+    @RecordScanActor static func recordSummariesJSON(of records: [FoundRecord]) -> [JSONValue] {
         records.map { found in
             let shown = found.record.headers.prefix(shownHeadersMax)
             let limit = min(shownBytesMax, shownHeaderBytesMax / max(1, 2 * shown.count))

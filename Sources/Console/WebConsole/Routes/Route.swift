@@ -150,7 +150,8 @@ struct Route: Sendable {
         addPostRoute("connectors/configure", .confirming("name")) {
             try await $0.saveConnector(isNew: false)
         }
-        addPostRoute("connectors/action", .destructive(APICall.connectorConfirmation)) {
+        addPostRoute("connectors/action", .destructive(APICall.confirmationTextForConnectorAction))
+        {
             try await $0.performConnectorAction()
         }
     }

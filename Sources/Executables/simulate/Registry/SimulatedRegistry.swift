@@ -40,7 +40,7 @@ final class SimulatedRegistry: @unchecked Sendable {
         (election.sessionTimeout, election.heartbeatInterval) = (
             Self.sessionTimeout, Self.sessionTimeout / 4
         )
-        var configuration = ServiceConfiguration(client: client, election: election)
+        var configuration = RegistryServiceConfiguration(client: client, election: election)
         configuration.requiresReplicationFactor = true
         configuration.topicSettings = [
             "segment.ms": "200", "min.cleanable.dirty.ratio": "0.01", "min.insync.replicas": "2",
@@ -52,7 +52,7 @@ final class SimulatedRegistry: @unchecked Sendable {
         }
         runtime.loop.post { [self, configuration] in
             service = RegistryService(
-                configuration, store: SharedStore(), runtime: runtime, http: http,
+                configuration, store: SharedSchemaStore(), runtime: runtime, http: http,
                 telemetry: (logging.log(host), Metrics())
             ) { [cluster] work in
                 // The store can change while another thread decides a request.

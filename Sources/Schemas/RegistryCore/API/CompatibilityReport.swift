@@ -75,15 +75,17 @@ struct CompatibilityReport {
                         + "compatibility level to NONE. \(error)")
             }
             if level.checksBackward {
-                collectFindings(reader: candidate.parsed, writer: old, version, isBackward: true)
+                collectIncompatibilities(
+                    reader: candidate.parsed, writer: old, version, isBackward: true)
             }
             if level.checksForward {
-                collectFindings(reader: old, writer: candidate.parsed, version, isBackward: false)
+                collectIncompatibilities(
+                    reader: old, writer: candidate.parsed, version, isBackward: false)
             }
         }
     }
 
-    private mutating func collectFindings(
+    private mutating func collectIncompatibilities(
         reader: AnySchema, writer: AnySchema, _ version: StoredVersion, isBackward: Bool
     ) {
         for var difference in reader.incompatibilities(
@@ -201,7 +203,8 @@ extension RequestHandler {
         let (body, isVerbose) = (try parseSchemaBody(), request.isParameterTrue("verbose"))
         var candidate: CandidateSchema
         do {
-            candidate = try self.parseCandidate(SchemaContent(body), for: subject, isNew: true)
+            candidate = try self.parseCandidateSchema(
+                SchemaContent(body), for: subject, isNew: true)
         } catch {
             guard isVerbose, error.code == .invalidSchema else { throw error }
             return EndpointReply(

@@ -8,14 +8,14 @@ extension RequestHandler {
             throw .subjectNotFound(subject)
         }
         let live = store.liveVersions(of: subject)
-        try checkWritable(subject)
+        try checkScopeIsWritable(subject)
         guard !request.isParameterTrue("permanent") else {
             guard live.isEmpty else {
                 throw RegistryError(
                     .subjectNotSoftDeleted,
                     "Subject '\(subject)' was not deleted first before being permanently deleted")
             }
-            for version in all { try checkUnreferenced(version.place) }
+            for version in all { try checkVersionIsUnreferenced(version.place) }
             return EndpointReply(
                 .array(all.map { .integer($0.version) }),
                 writing: all.map { .schema($0.place, nil) } + settingTombstones(of: subject))
@@ -25,7 +25,7 @@ extension RequestHandler {
                 .subjectSoftDeleted,
                 "Subject '\(subject)' was soft deleted.Set permanent=true to delete permanently")
         }
-        for version in live { try checkUnreferenced(version.place) }
+        for version in live { try checkVersionIsUnreferenced(version.place) }
         return EndpointReply(
             .array(live.map { .integer($0.version) }),
             writing: [.deleteSubject(subject, through: last.version)])
@@ -47,8 +47,8 @@ extension RequestHandler {
                 .versionSoftDeleted,
                 "\(name) was soft deleted. Set permanent=true to delete permanently")
         }
-        try checkWritable(subject)
-        try checkUnreferenced(found.place)
+        try checkScopeIsWritable(subject)
+        try checkVersionIsUnreferenced(found.place)
         guard !isPermanent else {
             guard found.isDeleted else {
                 throw RegistryError(
@@ -77,7 +77,7 @@ extension RequestHandler {
             text: "", writing: exists ? [.context(scope.context, exists: false)] : [])
     }
 
-    func checkUnreferenced(_ place: SubjectVersion) throws(RegistryError) {
+    func checkVersionIsUnreferenced(_ place: SubjectVersion) throws(RegistryError) {
         guard !store.liveReferrers(of: place).isEmpty else { return }
         throw RegistryError(
             .referenceExists,

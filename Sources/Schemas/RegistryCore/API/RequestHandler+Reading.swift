@@ -22,12 +22,12 @@ extension RequestHandler {
     }
 
     func getSubjectsByID() throws(RegistryError) -> EndpointReply {
-        let subjects = Set(try visibleVersionsByID().map(\.place.subject))
+        let subjects = Set(try visibleVersionsWithRequestedID().map(\.place.subject))
         return try pagedReply(subjects.sorted()) { .string($0.description) }
     }
 
     func getVersionsByID() throws(RegistryError) -> EndpointReply {
-        try pagedReply(visibleVersionsByID()) {
+        try pagedReply(visibleVersionsWithRequestedID()) {
             JSONValue(fields: [
                 "subject": .string($0.place.subject.description), "version": .integer($0.version),
             ])
@@ -35,12 +35,12 @@ extension RequestHandler {
     }
 
     func getSchemaByGUID() throws(RegistryError) -> EndpointReply {
-        let found = try registrationsByGUID()[0]
+        let found = try registrationsWithRequestedGUID()[0]
         return EndpointReply(try responseJSON(of: found.schema, in: found.context))
     }
 
     func getIDsByGUID() throws(RegistryError) -> EndpointReply {
-        try pagedReply(registrationsByGUID()) {
+        try pagedReply(registrationsWithRequestedGUID()) {
             JSONValue(fields: ["context": .string($0.context.text), "id": .integer($0.schema.id)])
         }
     }
@@ -68,7 +68,9 @@ extension RequestHandler {
     }
 
     /// Returns the schemas with the GUID in the path, ordered by context. Throws if the client can see no such schema.
-    private func registrationsByGUID() throws(RegistryError) -> [SchemaStore.Registration] {
+    private func registrationsWithRequestedGUID() throws(RegistryError) -> [SchemaStore
+        .Registration]
+    {
         let guid = UUID(guidText: request.parameters[0])
         let ids = Set(guid.flatMap { store.idsByGUID[$0] } ?? [])
         let found = ids.flatMap { store.registrations[$0] ?? [] }.filter { $0.schema.guid == guid }
@@ -92,7 +94,7 @@ extension RequestHandler {
                 + "topic of a subject that has the schema.")
     }
 
-    private func visibleVersionsByID() throws(RegistryError) -> [StoredVersion] {
+    private func visibleVersionsWithRequestedID() throws(RegistryError) -> [StoredVersion] {
         store.versions(of: try requestedRegistration()).filter {
             matchesDeletedFilter(isDeleted: $0.isDeleted)
                 && isAllowed(.describe, on: $0.place.subject)

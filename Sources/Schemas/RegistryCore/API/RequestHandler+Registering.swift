@@ -21,7 +21,7 @@ extension RequestHandler {
         guard !versions.isEmpty else { throw .subjectNotFound(subject) }
         let notFound = RegistryError(.schemaNotFound, "Schema not found")
         guard !content.text.isEmpty else { throw notFound }
-        var candidate = try parseCandidate(content, for: subject, isNew: false)
+        var candidate = try parseCandidateSchema(content, for: subject, isNew: false)
         var found = try findMatchingVersion(candidate, in: versions)
         if found == nil {
             candidate.content = applyingMetadataAndRules(to: candidate.content, of: subject)
@@ -60,7 +60,7 @@ extension RequestHandler {
     private func registerInReadWriteMode(
         _ content: SchemaContent, under subject: Subject, id: Int32?, version: Int32
     ) throws(RegistryError) -> EndpointReply {
-        var candidate = try parseCandidate(content, for: subject, isNew: false)
+        var candidate = try parseCandidateSchema(content, for: subject, isNew: false)
         let live = store.liveVersions(of: subject)
         let eligible =
             version == SchemaStore.latest
@@ -74,12 +74,12 @@ extension RequestHandler {
         if let found = existing, id == nil || id == found.schema.id {
             return EndpointReply(try responseJSON(registered: found))
         }
-        try checkWritable(subject)
+        try checkScopeIsWritable(subject)
         guard id == nil else {
             throw RegistryError(.operationNotPermitted, "Subject \(subject) is not in import mode")
         }
         _ = try store.parse(candidate.content, in: subject.context, isNew: true)
-        let next = try nextVersion(of: subject)
+        let next = try nextVersionNumber(of: subject)
         guard version <= 0 || version == next else {
             throw .invalidSchema(
                 "Version is not one more than previous version. The next version is \(next).")
@@ -95,7 +95,7 @@ extension RequestHandler {
             of: candidate, against: live, config: config, handler: self)
         guard report.isCompatible else { throw report.rejectionError(subject: subject) }
         let newID = try self.existingOrNextID(for: candidate.content, in: subject.context)
-        return try replyAddingVersion(
+        return try makeNewVersionReply(
             candidate.content, id: newID, at: SubjectVersion(subject: subject, version: next),
             warnings: report.warnings)
     }
@@ -103,7 +103,7 @@ extension RequestHandler {
     private func importSchema(
         _ content: SchemaContent, into subject: Subject, id: Int32, version: Int32
     ) throws(RegistryError) -> EndpointReply {
-        let candidate = try parseCandidate(content, for: subject, isNew: false)
+        let candidate = try parseCandidateSchema(content, for: subject, isNew: false)
         var content = candidate.content
         if let known = store.registration(of: id, in: subject.context) {
             let uses = store.versions(of: known)
@@ -119,12 +119,12 @@ extension RequestHandler {
             content = known.schema.content
         }
         let place = SubjectVersion(
-            subject: subject, version: version > 0 ? version : try nextVersion(of: subject))
-        if store.version(at: place)?.schema.id != id { try checkUnreferenced(place) }
-        return try replyAddingVersion(content, id: id, at: place, warnings: [])
+            subject: subject, version: version > 0 ? version : try nextVersionNumber(of: subject))
+        if store.version(at: place)?.schema.id != id { try checkVersionIsUnreferenced(place) }
+        return try makeNewVersionReply(content, id: id, at: place, warnings: [])
     }
 
-    private func replyAddingVersion(
+    private func makeNewVersionReply(
         _ content: SchemaContent, id: Int32, at place: SubjectVersion, warnings: [String]
     ) throws(RegistryError) -> EndpointReply {
         let context = place.subject.context
@@ -153,7 +153,7 @@ extension RequestHandler {
             .merging(try responseJSON(of: version.schema, in: version.place.subject.context))
     }
 
-    private func nextVersion(of subject: Subject) throws(RegistryError) -> Int32 {
+    private func nextVersionNumber(of subject: Subject) throws(RegistryError) -> Int32 {
         let highest = store.subjects[subject]?.last?.version ?? 0
         guard highest < .max else {
             throw RegistryError(
@@ -211,7 +211,7 @@ extension RequestHandler {
 
     /// Parses the schema of a request. If the request has only metadata or rules, they apply to the subject's latest
     /// schema.
-    func parseCandidate(_ sent: SchemaContent, for subject: Subject, isNew: Bool)
+    func parseCandidateSchema(_ sent: SchemaContent, for subject: Subject, isNew: Bool)
         throws(RegistryError)
         -> CandidateSchema
     {

@@ -5,7 +5,7 @@ internal import TextFormats
 
 extension RequestHandler {
     func getConfig() throws(RegistryError) -> EndpointReply {
-        let scope = try readableScope()
+        let scope = try authorizedScopeForReading()
         if request.isParameterTrue("defaultToGlobal") {
             return EndpointReply(effectiveConfig(of: scope).json())
         }
@@ -20,7 +20,7 @@ extension RequestHandler {
     }
 
     func putConfig() throws(RegistryError) -> EndpointReply {
-        let (scope, body) = (try alterableScope(), try parseSchemaBody())
+        let (scope, body) = (try authorizedScopeForAltering(), try parseSchemaBody())
         var (sent, config) = (SubjectConfig(), store.configs[scope] ?? SubjectConfig())
         try sent.update(from: body, levelName: "compatibility")
         try config.update(from: body, levelName: "compatibility")
@@ -33,18 +33,18 @@ extension RequestHandler {
                 try authorize(.alterConfigs, on: target)
             }
         }
-        try checkWritable(scope)
+        try checkScopeIsWritable(scope)
         if body.members?.isEmpty == true { sent.level = self.effectiveConfig(of: scope).level }
         return EndpointReply(
             sent.json(levelName: "compatibility"), writing: [.config(scope, config)])
     }
 
     func deleteConfig() throws(RegistryError) -> EndpointReply {
-        let scope = try alterableScope()
+        let scope = try authorizedScopeForAltering()
         guard store.configs[scope] != nil || request.parameters.isEmpty else {
             throw .subjectNotFound(scope)
         }
-        try checkWritable(scope)
+        try checkScopeIsWritable(scope)
         var deleted = store.configs[scope] ?? defaultConfig
         deleted.level = effectiveConfig(of: scope).level
         return EndpointReply(
@@ -53,14 +53,14 @@ extension RequestHandler {
 
     /// Returns the subject or context in the request path, if the client may read its settings. A client may read the
     /// settings of every context that it can list.
-    private func readableScope() throws(RegistryError) -> Subject {
+    private func authorizedScopeForReading() throws(RegistryError) -> Subject {
         if !scope.name.isEmpty || visibleContexts(among: [scope.context]).isEmpty {
             try authorize(.describe, on: scope)
         }
         return scope
     }
 
-    private func alterableScope() throws(RegistryError) -> Subject {
+    private func authorizedScopeForAltering() throws(RegistryError) -> Subject {
         try authorize(.alterConfigs, on: scope)
         try scope.validateAsScope()
         return scope
@@ -71,7 +71,7 @@ extension RequestHandler {
 
 extension RequestHandler {
     func getMode() throws(RegistryError) -> EndpointReply {
-        let scope = try readableScope()
+        let scope = try authorizedScopeForReading()
         let mode = store.effectiveMode(of: scope)
         guard
             store.modes[scope] != nil || request.parameters.isEmpty
@@ -84,7 +84,7 @@ extension RequestHandler {
     }
 
     func putMode() throws(RegistryError) -> EndpointReply {
-        let scope = try alterableScope()
+        let scope = try authorizedScopeForAltering()
         guard
             let mode = SubjectMode(
                 rawValue: try parseSchemaBody()["mode"]?.string?.uppercased() ?? "")
@@ -113,7 +113,7 @@ extension RequestHandler {
     }
 
     func deleteMode() throws(RegistryError) -> EndpointReply {
-        let scope = try alterableScope()
+        let scope = try authorizedScopeForAltering()
         try checkModeIsMutable()
         guard let mode = store.modes[scope] else {
             guard request.parameters.isEmpty else { throw .subjectNotFound(scope) }

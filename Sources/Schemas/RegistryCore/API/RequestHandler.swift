@@ -253,7 +253,7 @@ final class RequestHandler {
             validateFields: settings.validatesFields ? true : nil, level: settings.defaultLevel)
     }
 
-    func checkWritable(_ scope: Subject) throws(RegistryError) {
+    func checkScopeIsWritable(_ scope: Subject) throws(RegistryError) {
         guard store.effectiveMode(of: scope).isReadOnly else { return }
         throw RegistryError(
             .operationNotPermitted,

@@ -59,7 +59,7 @@ struct SubjectConfig: Hashable, Sendable {
     ///
     /// - Parameter levelName: `compatibility` in a request, and `compatibilityLevel` in the log.
     mutating func update(from json: JSONValue, levelName: String) throws(RegistryError) {
-        func updateMember<Value>(
+        func readJSONMember<Value>(
             _ name: String, into value: inout Value?,
             _ parse: (JSONValue) throws(RegistryError) -> Value?
         ) throws(RegistryError) {
@@ -71,19 +71,19 @@ struct SubjectConfig: Hashable, Sendable {
             }
         }
         func parseBoolean(_ value: JSONValue) -> Bool? { value.scalarText.flatMap { Bool($0) } }
-        try updateMember("alias", into: &alias) { $0.string }
-        try updateMember("normalize", into: &normalize, parseBoolean)
-        try updateMember("validateFields", into: &validateFields, parseBoolean)
-        try updateMember("validateRules", into: &validateRules, parseBoolean)
-        try updateMember(levelName, into: &level, Self.parseLevel)
-        try updateMember("compatibilityPolicy", into: &policy) {
+        try readJSONMember("alias", into: &alias) { $0.string }
+        try readJSONMember("normalize", into: &normalize, parseBoolean)
+        try readJSONMember("validateFields", into: &validateFields, parseBoolean)
+        try readJSONMember("validateRules", into: &validateRules, parseBoolean)
+        try readJSONMember(levelName, into: &level, Self.parseLevel)
+        try readJSONMember("compatibilityPolicy", into: &policy) {
             CompatibilityPolicy(rawValue: $0.string?.uppercased() ?? "")
         }
-        try updateMember("compatibilityGroup", into: &group) { $0.string }
-        try updateMember("defaultMetadata", into: &defaultMetadata, SchemaMetadata.init)
-        try updateMember("overrideMetadata", into: &overrideMetadata, SchemaMetadata.init)
-        try updateMember("defaultRuleSet", into: &defaultRuleSet, RuleSet.init)
-        try updateMember("overrideRuleSet", into: &overrideRuleSet, RuleSet.init)
+        try readJSONMember("compatibilityGroup", into: &group) { $0.string }
+        try readJSONMember("defaultMetadata", into: &defaultMetadata, SchemaMetadata.init)
+        try readJSONMember("overrideMetadata", into: &overrideMetadata, SchemaMetadata.init)
+        try readJSONMember("defaultRuleSet", into: &defaultRuleSet, RuleSet.init)
+        try readJSONMember("overrideRuleSet", into: &overrideRuleSet, RuleSet.init)
     }
 
     private static func parseLevel(_ json: JSONValue) throws(RegistryError) -> CompatibilityLevel {
@@ -110,7 +110,7 @@ struct SubjectConfig: Hashable, Sendable {
     }
 
     /// Returns this configuration with its unset members taken from `outer`.
-    func inheriting(_ outer: SubjectConfig) -> SubjectConfig {
+    func inheritingUnsetValues(_ outer: SubjectConfig) -> SubjectConfig {
         SubjectConfig(
             alias: alias, normalize: normalize ?? outer.normalize,
             validateFields: validateFields ?? outer.validateFields,

@@ -20,12 +20,12 @@ final class ClusterUserAuthenticator {
     private static let sessionsMax = 256
     private static let pendingLoginsMax = 64
 
-    private let logins: [ServiceConfiguration.Login]
+    private let logins: [RegistryServiceConfiguration.Login]
     private let runtime: ClientRuntime
     private var sessions: [Credentials: UserSession] = [:]
     private var pending: [Credentials: [Completion]] = [:]
 
-    init(logins: [ServiceConfiguration.Login], runtime: ClientRuntime) {
+    init(logins: [RegistryServiceConfiguration.Login], runtime: ClientRuntime) {
         (self.logins, self.runtime) = (logins, runtime)
     }
 

@@ -16,8 +16,10 @@ final class ElectionDriver {
     private var isClosed = false
 
     /// Creates the driver, which immediately starts to join the group.
-    init(_ configuration: ServiceConfiguration, runtime: ClientRuntime, log: Log, metrics: Metrics)
-    {
+    init(
+        _ configuration: RegistryServiceConfiguration, runtime: ClientRuntime, log: Log,
+        metrics: Metrics
+    ) {
         election = WriterElection(configuration.election)
         (groupID, loop, self.log) = (configuration.settings.groupID, runtime.loop, log)
         isWriterGauge = metrics.gauge(MetricCatalog.registryIsWriter)

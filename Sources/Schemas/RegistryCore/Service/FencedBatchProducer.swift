@@ -16,7 +16,7 @@ final class FencedBatchProducer {
     private let partition: TopicPartition
     private let client: LoopAdmin
 
-    init(_ configuration: ServiceConfiguration, runtime: ClientRuntime) {
+    init(_ configuration: RegistryServiceConfiguration, runtime: ClientRuntime) {
         partition = TopicPartition(configuration.settings.topic, 0)
         client = LoopAdmin(configuration.client, runtime: runtime)
     }

@@ -116,18 +116,18 @@ extension RegistryService {
                     "decide(_:then:) must load missing permissions instead of returning needsPermissions"
                 )
             }
-            continueWriting()
+            scheduleNextWrite()
         }
     }
 
     /// Continues in a later step of the event loop, so that a long queue does not grow the stack.
-    private func continueWriting(after delay: Duration = .zero) {
+    private func scheduleNextWrite(after delay: Duration = .zero) {
         loop.scheduleTimer(at: loop.now + delay) { self.processNextWrite() }
     }
 
     private func finishCurrentWrite(_ completion: () -> Void) {
         writeQueue.removeFirst()
-        if !writeQueue.isEmpty { continueWriting() }
+        if !writeQueue.isEmpty { scheduleNextWrite() }
         completion()
     }
 
@@ -136,15 +136,15 @@ extension RegistryService {
         topicReader.createsTopic = true
         topicReader.catchUp(until: pending.deadline) { [self] error in
             if let error { pending.fail(error) }
-            guard error == nil, topicReader.isOpen, isWriter else { return continueWriting() }
+            guard error == nil, topicReader.isOpen, isWriter else { return scheduleNextWrite() }
             let batch = fence.makeClaim(after: store.snapshot, nonce: runtime.entropy.next())
-            appendAndRead(batch, for: pending) { [self] error in
+            appendAndReadBack(batch, for: pending) { [self] error in
                 switch error {
                 case nil: fence.claimAcknowledged()
                 case let error? where error.isFencing: fence.claimRejected()
-                case let error?: pending.fail(writeFailure(error))
+                case let error?: pending.fail(registryErrorForFailedWrite(error))
                 }
-                continueWriting(after: error == nil ? .zero : .milliseconds(1))
+                scheduleNextWrite(after: error == nil ? .zero : .milliseconds(1))
             }
         }
     }
@@ -164,19 +164,19 @@ extension RegistryService {
         guard let batch = fence.makeBatch(Array(next)) else {
             preconditionFailure("the registry must hold the writer fence before it appends records")
         }
-        appendAndRead(batch, for: pending) { [self] error in
+        appendAndReadBack(batch, for: pending) { [self] error in
             guard let error else {
                 return appendInBatches(records.dropFirst(next.count), of: change, for: pending)
             }
             // Retry an idempotent request after a fencing error. The next claim reveals whether the batch was written.
             guard error.isFencing, pending.request.isIdempotent else {
-                return finishCurrentWrite { pending.fail(writeFailure(error)) }
+                return finishCurrentWrite { pending.fail(registryErrorForFailedWrite(error)) }
             }
-            continueWriting(after: Self.retryBackoff)
+            scheduleNextWrite(after: Self.retryBackoff)
         }
     }
 
-    private func appendAndRead(
+    private func appendAndReadBack(
         _ batch: FencedBatch, for pending: PendingRequest, then: @escaping (ClientError?) -> Void
     ) {
         let finish = { [self] (error: ClientError?) in
@@ -191,7 +191,7 @@ extension RegistryService {
         }
     }
 
-    private func writeFailure(_ error: ClientError) -> RegistryError {
+    private func registryErrorForFailedWrite(_ error: ClientError) -> RegistryError {
         let topic = configuration.settings.topic
         switch error {
         case .rejected(.messageTooLarge, _), .rejected(.recordListTooLarge, _):

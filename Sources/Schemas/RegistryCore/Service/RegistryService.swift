@@ -17,8 +17,8 @@ public final class RegistryService {
     /// The time for which a read waits for the cluster before it is served from a store that may be outdated.
     private static let staleReadDelay = Duration.seconds(2)
 
-    let configuration: ServiceConfiguration
-    let store: SharedStore
+    let configuration: RegistryServiceConfiguration
+    let store: SharedSchemaStore
     let runtime: ClientRuntime
     let http: any HTTPTransport
     let log: Log
@@ -41,7 +41,8 @@ public final class RegistryService {
     var writeQueue: [(request: PendingRequest, change: PendingWrite)] = []
 
     public init(
-        _ configuration: ServiceConfiguration, store: SharedStore, runtime: ClientRuntime,
+        _ configuration: RegistryServiceConfiguration, store: SharedSchemaStore,
+        runtime: ClientRuntime,
         http: any HTTPTransport, telemetry: (log: Log, metrics: Metrics), offload: @escaping Offload
     ) {
         (self.configuration, self.store, self.runtime, self.http) = (
@@ -164,7 +165,7 @@ public final class RegistryService {
     /// Evaluates a request after a short wait for the latest records. A look-up by ID waits only if the ID is unknown.
     private func evaluateAfterCatchUp(_ pending: PendingRequest) {
         guard !pending.request.isProbe else { return evaluateAndRespond(pending, isCurrent: true) }
-        guard topicReader.hasLoaded else { return evaluateWhenCurrent(pending) }
+        guard topicReader.hasLoaded else { return evaluateWhenStoreIsCurrent(pending) }
         let deadline = (topicReader.behindSince ?? loop.now) + Self.staleReadDelay
         guard !pending.request.isImmutable, loop.now < deadline else {
             return evaluateAndRespond(pending, isCurrent: false)
@@ -174,7 +175,7 @@ public final class RegistryService {
         }
     }
 
-    private func evaluateWhenCurrent(_ pending: PendingRequest) {
+    private func evaluateWhenStoreIsCurrent(_ pending: PendingRequest) {
         topicReader.catchUp(until: pending.deadline) { [self] error in
             if let error {
                 pending.fail(error)
@@ -195,7 +196,7 @@ public final class RegistryService {
             case .write(let records, let success):
                 routeWrite(
                     pending, PendingWrite(records: records, success: success, revision: revision))
-            case .success, .failure, .needsPermissions: evaluateWhenCurrent(pending)
+            case .success, .failure, .needsPermissions: evaluateWhenStoreIsCurrent(pending)
             }
         }
     }

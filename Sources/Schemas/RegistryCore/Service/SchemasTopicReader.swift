@@ -29,8 +29,8 @@ final class SchemasTopicReader {
     /// Whether the next attempt to catch up creates the topic if it is missing.
     var createsTopic = false
 
-    private let configuration: ServiceConfiguration
-    private let store: SharedStore
+    private let configuration: RegistryServiceConfiguration
+    private let store: SharedSchemaStore
     private let log: Log
     private let skippedRecords: Counter
     private let admin: LoopAdmin
@@ -42,7 +42,8 @@ final class SchemasTopicReader {
     private var lastFailure: ClientError?
 
     init(
-        _ configuration: ServiceConfiguration, store: SharedStore, runtime: ClientRuntime, log: Log,
+        _ configuration: RegistryServiceConfiguration, store: SharedSchemaStore,
+        runtime: ClientRuntime, log: Log,
         metrics: Metrics
     ) {
         (self.configuration, self.store, self.log) = (configuration, store, log)

@@ -78,7 +78,7 @@ extension SchemaStore {
     /// Returns the configuration that applies to a subject or a context.
     func effectiveConfig(of scope: Subject, defaults: SubjectConfig) -> SubjectConfig {
         Self.enclosingScopes(around: scope).reversed().reduce(defaults) {
-            (configs[$1] ?? SubjectConfig()).inheriting($0)
+            (configs[$1] ?? SubjectConfig()).inheritingUnsetValues($0)
         }
     }
 

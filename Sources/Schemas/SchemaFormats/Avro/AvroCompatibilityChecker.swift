@@ -58,8 +58,9 @@ struct AvroCompatibilityChecker {
         return errors + warnings
     }
 
-    private mutating func enqueuePair(_ reader: AvroTypeID, _ writer: AvroTypeID, _ step: PathStep)
-    {
+    private mutating func enqueueTypeComparison(
+        _ reader: AvroTypeID, _ writer: AvroTypeID, _ step: PathStep
+    ) {
         let pair = AvroTypePair(reader: reader, writer: writer)
         comparisons += 1 + rules.reader[reader.index].aliases.count
         if seen.insert(pair).inserted {
@@ -71,7 +72,7 @@ struct AvroCompatibilityChecker {
         let (reader, writer) = (rules.reader[pair.reader.index], rules.writer[pair.writer.index])
         if case .union(let branches) = writer.kind {
             for (position, branch) in branches.enumerated() {
-                enqueuePair(pair.reader, branch, .writerBranch(position))
+                enqueueTypeComparison(pair.reader, branch, .writerBranch(position))
             }
             return
         }
@@ -79,15 +80,15 @@ struct AvroCompatibilityChecker {
             guard let branch = rules.readerBranchIndex(of: pair, among: branches) else {
                 return reportDifference(.missingBranch(writer: writer))
             }
-            return enqueuePair(branches[branch], pair.writer, .readerBranch)
+            return enqueueTypeComparison(branches[branch], pair.writer, .readerBranch)
         }
-        guard rules.kindsMatch(pair) else {
+        guard rules.typeKindsMatch(pair) else {
             return reportDifference(.type(reader: reader, writer: writer))
         }
-        if !rules.namesMatch(pair) { reportDifference(.name(reader: reader, writer: writer)) }
+        if !rules.typeNamesMatch(pair) { reportDifference(.name(reader: reader, writer: writer)) }
         switch (reader.kind, writer.kind) {
-        case (.array(let to), .array(let from)): enqueuePair(to, from, .items)
-        case (.map(let to), .map(let from)): enqueuePair(to, from, .values)
+        case (.array(let to), .array(let from)): enqueueTypeComparison(to, from, .items)
+        case (.map(let to), .map(let from)): enqueueTypeComparison(to, from, .values)
         case (.record(let fields), .record(let written)): compareFields(fields, written, of: pair)
         case (.fixed(let size), .fixed(let writerSize)) where size != writerSize:
             reportDifference(.fixedSize(reader: size, writer: writerSize))
@@ -112,7 +113,7 @@ struct AvroCompatibilityChecker {
         for (position, field) in fields.enumerated() {
             comparisons += 1 + field.aliases.count
             if let source = rules.writerFieldIndex(of: field, in: pair.writer) {
-                enqueuePair(
+                enqueueTypeComparison(
                     field.type, written[source].type,
                     .field(name: field.name, reader: position, writer: source))
             } else if field.defaultJSON == nil, errors.count < Self.findingsMax {

@@ -132,7 +132,7 @@ struct AvroJSONDecoder {
                 if let json = given[position] ?? (readsDefaults ? field.defaultJSON : nil) {
                     values.append(try decodeValue(json, as: field.type, depth: depth))
                 } else {
-                    values.append(try field.takeDefault(from: &budget))
+                    values.append(try field.defaultValueWithinBudget(from: &budget))
                 }
             } catch {
                 throw error.inside(field.name)
@@ -144,7 +144,9 @@ struct AvroJSONDecoder {
 
 extension AvroField {
     /// Returns this field's default value, for a record that lacks the field, and charges its cost to `budget`.
-    func takeDefault(from budget: inout AvroValueBudget) throws(PayloadError) -> AvroValue {
+    func defaultValueWithinBudget(from budget: inout AvroValueBudget) throws(PayloadError)
+        -> AvroValue
+    {
         guard let defaultValue else {
             throw PayloadError("The field is missing and has no default.")
         }

@@ -28,7 +28,9 @@ struct AvroJSONEncoder {
             let contents = try encodeValue(inner, as: branches[branch], depth: depth + 1)
             guard labelsBranches, contents != .null else { return contents }
             return .object([
-                .init(name: try chargeName(types[branches[branch].index].label), value: contents)
+                .init(
+                    name: try countingNameTowardsSizeLimit(types[branches[branch].index].label),
+                    value: contents)
             ])
         case (.array(let items), .array(let elements)):
             var converted: [JSONValue] = []
@@ -51,7 +53,10 @@ struct AvroJSONEncoder {
             for index in fields.indices {
                 let contents = try encodeValue(
                     values[index], as: fields[index].type, depth: depth + 1)
-                members.append(.init(name: try chargeName(fields[index].name), value: contents))
+                members.append(
+                    .init(
+                        name: try countingNameTowardsSizeLimit(fields[index].name), value: contents)
+                )
             }
             return .object(members)
         default: return try encodeScalar(value, as: id)
@@ -80,12 +85,14 @@ struct AvroJSONEncoder {
             return .string(String(String.UnicodeScalarView(bytes.lazy.map { Unicode.Scalar($0) })))
         case (.enumeration(let symbols), .enumeration(let symbol))
         where symbols.indices.contains(symbol):
-            return .string(try chargeName(symbols[symbol]))
+            return .string(try countingNameTowardsSizeLimit(symbols[symbol]))
         default: throw PayloadError(expected: types[id.index])
         }
     }
 
-    private mutating func chargeName(_ name: String) throws(PayloadError) -> String {
+    private mutating func countingNameTowardsSizeLimit(_ name: String) throws(PayloadError)
+        -> String
+    {
         nameBytes += name.utf8.count
         guard nameBytes <= Self.nameBytesMax else {
             throw PayloadError(

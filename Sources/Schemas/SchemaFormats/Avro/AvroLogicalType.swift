@@ -70,7 +70,7 @@ public enum AvroLogicalType: Hashable, Sendable {
     }
 
     /// Returns true if a number that was written as `writer` has another meaning when it is read as this type.
-    func misreads(_ writer: Self) -> Bool {
+    func changesMeaningOfValues(_ writer: Self) -> Bool {
         if case .decimal(_, let scale) = self, case .decimal(_, let writerScale) = writer {
             return scale != writerScale
         }

@@ -18,7 +18,7 @@ struct AvroResolutionRules {
     let writer: [AvroType]
 
     /// Returns true if the types are of the same kind, or if the writer's type can be promoted.
-    func kindsMatch(_ pair: AvroTypePair) -> Bool {
+    func typeKindsMatch(_ pair: AvroTypePair) -> Bool {
         let (to, from) = (
             reader[pair.reader.index].kind.keyword, writer[pair.writer.index].kind.keyword
         )
@@ -26,7 +26,7 @@ struct AvroResolutionRules {
     }
 
     /// Returns true if the types have the same unqualified name or none, or if the reader has a matching alias.
-    func namesMatch(_ pair: AvroTypePair) -> Bool {
+    func typeNamesMatch(_ pair: AvroTypePair) -> Bool {
         let name = writer[pair.writer.index].name
         return reader[pair.reader.index].name?.name == name?.name
             || reader[pair.reader.index].aliases.contains { $0 == name }
@@ -66,7 +66,7 @@ struct AvroResolutionRules {
     )? {
         guard let to = reader[pair.reader.index].logicalType,
             let from = writer[pair.writer.index].logicalType,
-            to.misreads(from)
+            to.changesMeaningOfValues(from)
         else { return nil }
         return (to, from)
     }

@@ -39,7 +39,9 @@ struct AvroValueResolver {
         throws(PayloadError) -> AvroValue
     {
         try budget.charge(depth: depth)
-        guard rules.kindsMatch(pair), rules.namesMatch(pair) else { throw typeMismatchError(pair) }
+        guard rules.typeKindsMatch(pair), rules.typeNamesMatch(pair) else {
+            throw typeMismatchError(pair)
+        }
         switch (rules.reader[pair.reader.index].kind, rules.writer[pair.writer.index].kind, value) {
         case (.array(let to), .array(let from), .array(var elements)):
             for index in elements.indices {
@@ -85,7 +87,7 @@ struct AvroValueResolver {
                         reader: fields[index].type, writer: written[source].type)
                     resolved.append(try resolve(values[source], types, depth: depth))
                 } else {
-                    resolved.append(try fields[index].takeDefault(from: &budget))
+                    resolved.append(try fields[index].defaultValueWithinBudget(from: &budget))
                 }
             } catch {
                 throw error.inside(fields[index].name)

@@ -5,7 +5,7 @@ extension JSONValue {
     init(schemaText text: String) throws(SchemaError) {
         let options = ParseOptions(depthMax: AvroLimits.schemaDepthMax)
         do {
-            try self.init(parsing: Self.blankingComments(text), options: options)
+            try self.init(parsing: Self.replacingCommentsWithSpaces(text), options: options)
         } catch {
             throw SchemaError(
                 "The schema is not valid JSON: \(error.reason) at line \(error.line), column \(error.column)."
@@ -14,7 +14,7 @@ extension JSONValue {
     }
 
     /// Replaces `//` and `/* */` comments with spaces, so that the positions in error messages stay correct.
-    private static func blankingComments(_ text: String) -> String {
+    private static func replacingCommentsWithSpaces(_ text: String) -> String {
         let (slash, star, newline) = (UInt8(ascii: "/"), UInt8(ascii: "*"), UInt8(ascii: "\n"))
         guard text.utf8.contains(slash) else { return text }
         var bytes = Array(text.utf8)

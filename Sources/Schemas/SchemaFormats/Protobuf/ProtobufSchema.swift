@@ -120,7 +120,7 @@ public struct ProtobufSchema: ParsedSchema {
                 "The record is a \(written.fullName), which the reader's schema does not declare.")
         }
         var codec = ProtobufCodec(types: types, payloadSize: bytes.count)
-        try ProtobufReadCheck(writerTypes: writer.types, readerTypes: types)
+        try ProtobufValuePreservationCheck(writerTypes: writer.types, readerTypes: types)
             .checkValuesArePreserved(
                 try writer.decodeMessage(payload: payload).fields, as: written,
                 with: try codec.decode(bytes, as: message), as: message)

@@ -137,7 +137,8 @@ struct SchemaFieldSerializer: Sendable {
 extension SchemaRegistryClient {
     /// Creates a client from the properties of a line reader or a formatter.
     convenience init(toolProperties: [String: String]) throws(ToolFailure) {
-        let properties = ToolDefaults.completing(toolProperties, from: HostProcess.environment)
+        let properties = ToolDefaults.addingEnvironmentDefaults(
+            toolProperties, from: HostProcess.environment)
         let configuration: RegistryClientConfiguration
         do { configuration = try RegistryClientConfiguration(properties: properties) } catch {
             throw .usage("\(error)")

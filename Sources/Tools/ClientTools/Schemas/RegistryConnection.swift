@@ -22,7 +22,8 @@ struct RegistryConnection {
         properties["max.retries"] = file["max.retries"] ?? "0"
         do {
             var configuration = try RegistryClientConfiguration(
-                properties: ToolDefaults.completing(properties, from: HostProcess.environment))
+                properties: ToolDefaults.addingEnvironmentDefaults(
+                    properties, from: HostProcess.environment))
             // The registry itself waits for up to 30 seconds while it elects a writer.
             configuration.timeout = max(configuration.timeout, .seconds(40))
             client = SchemaRegistryClient(configuration)

@@ -33,7 +33,7 @@ package enum DoctorCommand: Tool {
             client.operationTimeout = min(
                 ClusterInspector.operationTimeout, client.operationTimeout)
             let probe = ClusterProbe(client, runtime: try host.runtime(), topics: .none)
-            async let outcome = probe.confirmedResult()
+            async let outcome = probe.probeUntilConfirmed()
             let admin = try await host.diagnosticAdmin(client, arguments)
             let probed = try await outcome.get()
             await probe.close()

@@ -34,7 +34,7 @@ package enum StatusCommand: Tool {
         let probe = ClusterProbe(client, runtime: try host.runtime(), topics: .all)
         let isJSON = arguments.has("json")
         guard arguments.has("watch") else {
-            async let outcome = probe.confirmedResult()
+            async let outcome = probe.probeUntilConfirmed()
             try await host.diagnosticAdmin(client, arguments).close()
             let report = await report(on: try await outcome.get(), probe)
             for line in isJSON ? [report.json.rendered] : report.lines { host.output.line(line) }
@@ -59,7 +59,7 @@ package enum StatusCommand: Tool {
     private static func refresh(
         _ probe: ClusterProbe, isJSON: Bool
     ) async throws(ToolFailure) -> [String] {
-        let outcome = await probe.confirmedResult()
+        let outcome = await probe.probeUntilConfirmed()
         if case .unreachable(let failures) = outcome {
             let finding = ClusterChecks.noResponseFinding(failures)
             let json: JSONValue = ["health": "unreachable", "problems": [finding.json]]

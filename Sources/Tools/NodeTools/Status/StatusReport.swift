@@ -72,7 +72,7 @@ struct StatusReport: Sendable {
         nodes = Self.nodes(snapshot, drained: drainedBrokers)
         partitions = Self.partitions(snapshot)
         let assessment = HealthAssessment(.snapshot(snapshot))
-        let unknown = ClusterChecks.unknownTopics(snapshot)
+        let unknown = ClusterChecks.checkTopicListingFailure(snapshot)
         let setAside = ClusterChecks.setAsideFindings(snapshot.setAsideRecords)
         problems =
             assessment.all + unknown + ClusterChecks.checkLaggingVoters(snapshot)

@@ -45,7 +45,7 @@ extension ToolContext {
             try await admin.waitUntilReachable(within: min(limit, configuration.operationTimeout))
         } catch {
             guard error.isRetriable else { throw ToolFailure(error) }
-            let remedy = ClusterChecks.noServerRemedy(after: [error])
+            let remedy = ClusterChecks.remedyForUnreachableServers(after: [error])
             throw .failed("\(error.description). To fix this, \(remedy).")
         }
         return admin

@@ -43,7 +43,7 @@ actor BrokerMonitor {
         let address: ServerAddress
         let admin: Admin
         /// The result of the latest DescribeCluster request.
-        let response: Cached<Result<ClusterDescription, ClientError>>
+        let response: CachedValue<Result<ClusterDescription, ClientError>>
     }
 
     /// How long a broker may take to respond before it counts as unreachable.
@@ -112,12 +112,14 @@ actor BrokerMonitor {
         probes = current
         for probe in obsolete { await probe.admin.close() }
         return await concurrently(Array(current)) { probe throws(ClientError) in
-            try await Self.recentResponse(probe.value.response)
+            try await Self.recentClusterDescription(probe.value.response)
         }.map { ($0.key, $1) }
     }
 
     /// Returns the broker's DescribeCluster response. A recent cached response is used if a refresh exceeds 50 ms.
-    private static func recentResponse(_ cached: Cached<Result<ClusterDescription, ClientError>>)
+    private static func recentClusterDescription(
+        _ cached: CachedValue<Result<ClusterDescription, ClientError>>
+    )
         async throws(ClientError) -> ClusterDescription
     {
         let recent = await cached.value(waitingAtMost: .milliseconds(50), staleMax: responseAgeMax)
@@ -133,7 +135,9 @@ actor BrokerMonitor {
         direct.connectTimeout = min(Self.timeout, direct.connectTimeout)
         let admin = Admin(direct, runtime: runtime)
         // A failure is cached as a value, so that callers do not wait for the next attempt to fail too.
-        let response = Cached<Result<ClusterDescription, ClientError>>(maxAge: .milliseconds(500)) {
+        let response = CachedValue<Result<ClusterDescription, ClientError>>(
+            maxAge: .milliseconds(500)
+        ) {
             await Result(of: { () async throws(ClientError) in try await admin.describeCluster() })
         }
         return BrokerProbe(address: address, admin: admin, response: response)

@@ -8,13 +8,13 @@ internal import WireMessages
 /// The sizes of the replicas on each broker, in bytes.
 struct ReplicaSizes: Sendable {
     /// The size of each partition on its leader.
-    private(set) var ofLeaders: PartitionValues
+    private(set) var ofLeaders: PerPartitionNumbers
     /// The total size of the replicas on each broker that responded.
     private(set) var ofBrokers: [Int32: Int64] = [:]
 
     /// Describes the log directories of all brokers. All sizes are unknown if the user may not describe the cluster.
     static func load(_ topology: Topology, using admin: Admin) async -> ReplicaSizes {
-        var sizes = ReplicaSizes(ofLeaders: PartitionValues(of: topology.topics))
+        var sizes = ReplicaSizes(ofLeaders: PerPartitionNumbers(of: topology.topics))
         guard topology.allowsOnCluster(.describe) else { return sizes }
         let responses = await concurrently(topology.upBrokers) { broker throws(ClientError) in
             var request = DescribeLogDirsRequest()

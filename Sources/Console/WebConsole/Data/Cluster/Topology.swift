@@ -94,7 +94,7 @@ extension Topology {
 
     /// Returns a copy of the topology in which the `failed` brokers are removed from all leaderships and ISRs. An
     /// active controller would make this change itself, and would also elect new leaders.
-    func removingFromService(_ failed: Set<Int32>) -> Topology {
+    func excludingFailedBrokers(_ failed: Set<Int32>) -> Topology {
         guard !failed.isEmpty else { return self }
         let topics = topics.map { topic in
             let partitions = topic.partitions.map { partition in
@@ -157,7 +157,7 @@ extension Topology {
         for topic in topics {
             for partition in topic.partitions {
                 for id in partition.replicas {
-                    brokers[id, default: Broker(id: id)].countReplica(partition)
+                    brokers[id, default: Broker(id: id)].addReplicaToCounts(partition)
                 }
             }
         }
@@ -224,7 +224,7 @@ extension Topology.Topic {
 }
 
 extension Topology.Broker {
-    fileprivate mutating func countReplica(_ partition: Topology.Partition) {
+    fileprivate mutating func addReplicaToCounts(_ partition: Topology.Partition) {
         replicaCount += 1
         if partition.leader == id { leaderCount += 1 }
         if !partition.isr.contains(id) { outOfSyncCount += 1 }

@@ -11,10 +11,10 @@ struct TopologyFreshnessCheck {
     private static let ageMax = Duration.seconds(5)
     private static let agePerPartition = Duration.milliseconds(2)
 
-    private let lastModified: Cached<Instant>
+    private let lastModified: CachedValue<Instant>
 
     init(_ lastModified: @escaping @Sendable () async -> Instant) {
-        self.lastModified = Cached(maxAge: .zero) { await lastModified() }
+        self.lastModified = CachedValue(maxAge: .zero) { await lastModified() }
     }
 
     /// Returns true if `topology`, which was loaded at `loaded`, can be reused.

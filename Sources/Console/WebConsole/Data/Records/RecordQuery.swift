@@ -24,8 +24,8 @@ struct RecordQuery: Sendable {
     var key, header, value: BytePattern?
     /// The conditions on the fields of the decoded key, the decoded value and the headers.
     var filter: FieldFilter?
-    var keyDecoder = DataDecoder.automatic
-    var valueDecoder = DataDecoder.automatic
+    var keyDecoder = RecordDataDecoder.automatic
+    var valueDecoder = RecordDataDecoder.automatic
     /// The maximum number of records to return.
     var limit = 50
     /// The read ends when the returned records reach this size in bytes. Their decoded forms may be twice as large.

@@ -84,7 +84,7 @@ internal import WireMessages
     private func scanPage() async throws(ClientError) -> RecordPage {
         await resolveStartOffsets()
         // The first round always runs, so that a sequence of requests makes progress even on an overloaded machine.
-        while try await scanRound(), !isFull, hasBudget {}
+        while try await fetchAndScanOnce(), !isFull, hasBudget {}
         for case (let position?, let end?) in zip(page.cursor, ends) {
             page.remaining = page.remaining.addingSaturating(max(0, end - position))
         }
@@ -114,7 +114,7 @@ internal import WireMessages
     }
 
     private func listOffsets(_ spec: OffsetSpec) async -> [Int64?] {
-        let found = await PartitionValues.offsets(
+        let found = await PerPartitionNumbers.offsets(
             spec, of: [fetcher.topic], isolation: query.isolation, using: fetcher.admin)
         return partitions.map { found[fetcher.topic.name, $0] }
     }
@@ -160,7 +160,7 @@ internal import WireMessages
     }
 
     /// Fetches and scans the next batches of the unfinished partitions. Returns false if no cursor advanced.
-    private func scanRound() async throws(ClientError) -> Bool {
+    private func fetchAndScanOnce() async throws(ClientError) -> Bool {
         let pending = partitions.indices.compactMap { index -> (index: Int, offset: Int64)? in
             guard let position = page.cursor[index], position < ends[index] ?? 0 else { return nil }
             return (index, position)
@@ -225,7 +225,7 @@ internal import WireMessages
                 page.scannedBytes += record.sizeInBytes
                 guard record.offset.rawValue >= found.next else { continue }
                 page.scannedCount += 1
-                if let match = await recordIfMatching(record, in: partitions[found.index]) {
+                if let match = await recordIfMatchingQuery(record, in: partitions[found.index]) {
                     addMatch(match, to: &found)
                 }
                 found.next = record.offset.rawValue.addingSaturating(1)
@@ -262,7 +262,8 @@ internal import WireMessages
         count > query.limit || (count > 1 && bytes > query.returnedBytesMax)
     }
 
-    private func recordIfMatching(_ record: Record, in partition: Int32) async -> FoundRecord? {
+    private func recordIfMatchingQuery(_ record: Record, in partition: Int32) async -> FoundRecord?
+    {
         guard record.headerCount <= Self.headersMax else {
             let place = "offset \(record.offset.rawValue) of partition \(partition)"
             addWarning("The record at \(place) was skipped: it has \(record.headerCount) headers.")

@@ -29,8 +29,8 @@ struct Timeline {
     mutating func add(_ log: ClusterChangeLog, showsBrokers: Bool, showsController: Bool) {
         for (index, change) in log.changes.enumerated().reversed() where events.count < limit {
             var found = change.transitions.compactMap { visibleEvent(for: $0, in: change) }
-            found += topicEvents(change.createdTopics, "created")
-            found += topicEvents(change.deletedTopics, "deleted")
+            found += eventsForVisibleTopics(change.createdTopics, "created")
+            found += eventsForVisibleTopics(change.deletedTopics, "deleted")
             if showsBrokers {
                 found += change.brokerEvents.map { TimelineEvent($0.event, of: $0.broker) }
             }
@@ -83,7 +83,7 @@ struct Timeline {
         return event
     }
 
-    private func topicEvents(_ names: [Identifier], _ verb: String) -> [TimelineEvent] {
+    private func eventsForVisibleTopics(_ names: [Identifier], _ verb: String) -> [TimelineEvent] {
         let visible = names.filter(showsTopic)
         guard let first = visible.first else { return [] }
         let subject = visible.count == 1 ? "Topic \(first) was" : "\(visible.count) topics were"

@@ -31,7 +31,7 @@ actor RecordTimestampCache {
     /// look-up failed or exceeded a limit.
     ///
     /// - Parameter fetchesMax: The maximum number of look-ups that are not served from the cache.
-    func recordAges(
+    func lookUpRecordAges(
         at offsets: [(partition: TopicPartition, offset: Int64)], in topology: Topology,
         fetchesMax: Int, until deadline: Instant
     ) async -> [TopicPartition: Double] {

@@ -21,8 +21,8 @@ struct UsageSample: Sendable {
 
     let time: Timestamp
     private let instant: Instant
-    let starts: PartitionValues
-    let ends: PartitionValues
+    let starts: PerPartitionNumbers
+    let ends: PerPartitionNumbers
     let sizes: ReplicaSizes
     private(set) var groups: [Identifier: GroupSample]
     /// The IDs of the groups that have committed an offset for each topic, sorted.
@@ -42,8 +42,8 @@ struct UsageSample: Sendable {
     ) async -> UsageSample {
         // The end offsets are read after the committed offsets, so that no lag is negative.
         let groups = await GroupSample.load(listed, using: admin)
-        let starts = await PartitionValues.offsets(.earliest, of: topology.topics, using: admin)
-        let ends = await PartitionValues.offsets(.latest, of: topology.topics, using: admin)
+        let starts = await PerPartitionNumbers.offsets(.earliest, of: topology.topics, using: admin)
+        let ends = await PerPartitionNumbers.offsets(.latest, of: topology.topics, using: admin)
         var sample = UsageSample(
             time: SystemClock.wall(), instant: SystemClock.monotonic(), starts: starts, ends: ends,
             sizes: await ReplicaSizes.load(topology, using: admin), groups: groups)
@@ -55,7 +55,7 @@ struct UsageSample: Sendable {
     }
 
     /// The number of partitions and committed offsets that the sample covers.
-    func partitionAndOffsetCount(_ topology: Topology) -> Int {
+    func sampledEntryCount(_ topology: Topology) -> Int {
         groups.values.reduce(topology.partitionCount) { $0 + 1 + $1.committed.count }
     }
 
@@ -113,7 +113,7 @@ struct UsageSample: Sendable {
             if group.lag == 0 {
                 group.lagSeconds = 0
             } else {
-                let found = await ages.recordAges(
+                let found = await ages.lookUpRecordAges(
                     at: lag.behind, in: topology, fetchesMax: mayFetchTimestamps ? share : 0,
                     until: deadline)
                 let carried = mayFetchTimestamps ? nil : previous?.groups[ids[index]]?.lagSeconds
@@ -133,8 +133,8 @@ struct GroupLag: Sendable {
     private(set) var total: Int64?
 
     init(
-        _ committed: [(partition: TopicPartition, offset: Int64)], starts: PartitionValues,
-        ends: PartitionValues
+        _ committed: [(partition: TopicPartition, offset: Int64)], starts: PerPartitionNumbers,
+        ends: PerPartitionNumbers
     ) {
         var lagging: [(lag: Int64, partition: TopicPartition, offset: Int64)] = []
         for (partition, offset) in committed where offset >= 0 {

@@ -15,8 +15,8 @@ actor UsageSampler {
     private static let waitMax = Duration.milliseconds(600)
 
     private let admin: Admin
-    private let topology: Cached<Topology>
-    private let groups: Cached<[ListedGroup]>
+    private let topology: CachedValue<Topology>
+    private let groups: CachedValue<[ListedGroup]>
     nonisolated let ages: RecordTimestampCache
     private var latest: UsageSample?
     private var history = UsageHistory()
@@ -25,8 +25,8 @@ actor UsageSampler {
     private var isClosed = false
 
     init(
-        _ admin: Admin, ages: RecordTimestampCache, topology: Cached<Topology>,
-        groups: Cached<[ListedGroup]>
+        _ admin: Admin, ages: RecordTimestampCache, topology: CachedValue<Topology>,
+        groups: CachedValue<[ListedGroup]>
     ) {
         (self.admin, self.topology, self.groups) = (admin, topology, groups)
         self.ages = ages
@@ -34,7 +34,9 @@ actor UsageSampler {
 
     /// Returns the latest sample and the history, and starts sampling. The sample is nil until the first sample is
     /// ready.
-    func latestUsage(waits: Bool = true) async -> (sample: UsageSample?, history: UsageHistory) {
+    func latestUsageSample(waits: Bool = true) async -> (
+        sample: UsageSample?, history: UsageHistory
+    ) {
         let start = SystemClock.monotonic()
         lastRequest = start
         if task == nil, !isClosed { task = Task(priority: .utility) { await sampleUntilIdle() } }
@@ -78,7 +80,7 @@ actor UsageSampler {
             latest = sample
             history.append(sample)
             return Self.intervalMin + Self.intervalPerEntry
-                * sample.partitionAndOffsetCount(topology)
+                * sample.sampledEntryCount(topology)
         } catch {
             // The error is not logged here, because the routes load the same topology and groups and report the error.
             // The previous sample is discarded, because the pages would show its values as current.

@@ -37,7 +37,7 @@ struct ExampleRecordSearch {
                     continue
                 }
                 for (parent, step) in difference.reversedPath {
-                    value = try embedInParent(value, at: step, in: parent)
+                    value = try embedValueInParentExample(value, at: step, in: parent)
                 }
                 if try demonstratesDifference(value) { return value }
                 // The record may need members that an enclosing `allOf` requires.
@@ -62,7 +62,7 @@ struct ExampleRecordSearch {
         let id = id ?? SchemaGraph.anything
         if let known = samples[id] {
             // Charge for a cached sample too, because each use makes the example record larger.
-            try writer.spendSteps((known?.size ?? 0) / 64)
+            try writer.consumeStepBudget((known?.size ?? 0) / 64)
             return known?.value
         }
         guard depth < 12 else { return nil }
@@ -83,7 +83,7 @@ struct ExampleRecordSearch {
     private mutating func candidateValues(_ id: NodeID, near limits: SubschemaKeywords?, depth: Int)
         throws(PayloadError) -> [JSONValue]
     {
-        try writer.spendSteps(50)
+        try writer.consumeStepBudget(50)
         let node = schemas.writer.nodes[id].keywords
         if let allowed = node.allowedValues.first { return allowed.values }
         var values =
@@ -166,7 +166,7 @@ struct ExampleRecordSearch {
         -> [JSONValue]
     {
         let array = node.array ?? ArrayKeywords()
-        try writer.spendSteps(count)
+        try writer.consumeStepBudget(count)
         var items: [JSONValue] = []
         for index in 0..<count {
             items.append(
@@ -183,7 +183,7 @@ struct ExampleRecordSearch {
         throws(PayloadError) -> [JSONValue]
     {
         // Charge for the required members, because each candidate object below contains a copy of them.
-        try writer.spendSteps(object.required.reduce(0) { $0 + 8 + $1.utf8.count / 64 })
+        try writer.consumeStepBudget(object.required.reduce(0) { $0 + 8 + $1.utf8.count / 64 })
         let extra: [Identifier] =
             (0..<min(max(object.minProperties ?? 0, (limits?.object?.maxProperties ?? 0)), 20) + 1)
             .map {
@@ -213,7 +213,7 @@ struct ExampleRecordSearch {
         return ([minimal] + withOne + withMany + withUndeclared).map(JSONValue.object)
     }
 
-    private mutating func embedInParent(
+    private mutating func embedValueInParentExample(
         _ value: JSONValue, at step: JSONSchemaDifference.PathStep, in parent: NodeID
     )
         throws(PayloadError) -> JSONValue

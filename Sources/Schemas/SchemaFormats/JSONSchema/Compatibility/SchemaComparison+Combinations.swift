@@ -2,7 +2,7 @@ extension SchemaComparison {
     /// Compares two facets, of which at least one is an `allOf`, `anyOf` or `oneOf`.
     mutating func compareCombinations(_ found: inout FacetDifferences) throws(PayloadError) {
         let (old, new) = (schemas.branches(of: found.writer), schemas.branches(of: found.reader))
-        try validator.spendSteps(old.count + new.count)
+        try validator.consumeStepBudget(old.count + new.count)
         switch (found.writer.criterion, found.reader.criterion) {
         case (let oldCriterion?, let newCriterion?):
             try compareBranchLists((oldCriterion, old), (newCriterion, new), &found)
@@ -134,7 +134,7 @@ extension SchemaComparison {
         }
         for offset in matching.new.indices {
             let candidate = (index + offset) % matching.new.count
-            try validator.spendSteps(1)
+            try validator.consumeStepBudget(1)
             guard !matching.visited.contains(candidate),
                 try compare(matching.old[index], matching.new[candidate]).isCompatible
             else { continue }

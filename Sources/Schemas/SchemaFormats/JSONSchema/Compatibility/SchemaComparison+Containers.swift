@@ -18,7 +18,7 @@ extension SchemaComparison {
     )
         throws(PayloadError)
     {
-        try spendSteps(
+        try consumeStepBudget(
             hashing: old.required + new.required + (old.properties + new.properties).map(\.name))
         let newlyRequired = Set(new.required).subtracting(old.required)
         for (name, node) in old.properties {
@@ -112,8 +112,8 @@ extension SchemaComparison {
         }
     }
 
-    private mutating func spendSteps(hashing names: [Identifier]) throws(PayloadError) {
-        try validator.spendSteps(
+    private mutating func consumeStepBudget(hashing names: [Identifier]) throws(PayloadError) {
+        try validator.consumeStepBudget(
             names.reduce(0) { $0 + 1 + $1.utf8.count / JSONSchemaValidator.instructionsPerStep })
     }
 
@@ -202,8 +202,8 @@ extension SchemaComparison {
         _ old: ObjectKeywords, _ new: ObjectKeywords, _ found: inout FacetDifferences
     ) throws(PayloadError) {
         let lists = old.dependentRequired + new.dependentRequired
-        try spendSteps(hashing: lists.flatMap { [$0.name] + $0.required })
-        try spendSteps(hashing: (old.dependentSchemas + new.dependentSchemas).map(\.name))
+        try consumeStepBudget(hashing: lists.flatMap { [$0.name] + $0.required })
+        try consumeStepBudget(hashing: (old.dependentSchemas + new.dependentSchemas).map(\.name))
         let oldLists = Dictionary(old.dependentRequired.map { ($0.name, Set($0.required)) }) {
             $0.union($1)
         }

@@ -28,7 +28,7 @@ struct SchemaComparison {
     mutating func compare(_ writer: SchemaFacet, _ reader: SchemaFacet) throws(PayloadError)
         -> FacetDifferences
     {
-        try validator.spendSteps(10)
+        try validator.consumeStepBudget(10)
         let key = [writer, reader]
         if let known = results[key] { return known }
         guard depth < Self.depthMax else {
@@ -116,7 +116,7 @@ struct SchemaComparison {
                 writer.keywords.comparedObject, reader.keywords.comparedObject, &found)
         case .integer, .number:
             let bounds = [writer, reader].flatMap { $0.keywords.number?.bounds ?? [] }
-            try validator.spendSteps(bounds.reduce(0) { $0 + $1.value.digits.count } / 16)
+            try validator.consumeStepBudget(bounds.reduce(0) { $0 + $1.value.digits.count } / 16)
             found.compareNumbers(
                 writer.keywords.number ?? NumberKeywords(),
                 reader.keywords.number ?? NumberKeywords())
@@ -136,7 +136,7 @@ struct SchemaComparison {
             missing.append(value)
         }
         guard let first = missing.first else { return }
-        try validator.spendSteps(
+        try validator.consumeStepBudget(
             min(new.keys.count, old.keys.count) + new.keyBytes
                 / JSONSchemaValidator.instructionsPerStep)
         found.add(

@@ -83,7 +83,7 @@ struct ComparedSchemas {
         func subschemaFacets(_ nodes: [NodeID]?) -> [SchemaFacet] {
             (nodes ?? []).map { facet($0, parent.side) }
         }
-        func facetsOfParent(_ kinds: [SchemaFacet.Kind]) -> [SchemaFacet] {
+        func makeFacetsOfParentNode(_ kinds: [SchemaFacet.Kind]) -> [SchemaFacet] {
             kinds.map { SchemaFacet(side: parent.side, node: parent.node, kind: $0) }
         }
         return switch parent.kind {
@@ -91,9 +91,9 @@ struct ComparedSchemas {
         case .anyOf: subschemaFacets(keywords.anyOf)
         case .oneOf: subschemaFacets(keywords.oneOf)
         case .conjunction:
-            facetsOfParent(Self.facetKinds(of: keywords))
+            makeFacetsOfParentNode(Self.facetKinds(of: keywords))
                 + subschemaFacets(keywords.references.map(\.target))
-        case .typeList: facetsOfParent((keywords.types ?? []).map { .type($0) })
+        case .typeList: makeFacetsOfParentNode((keywords.types ?? []).map { .type($0) })
         case .anything, .nothing, .type, .values, .not, .condition: []
         }
     }

@@ -17,7 +17,7 @@ extension SchemaCompiler {
     ]
 
     /// Reads the keywords of one subschema, and compiles the subschemas that they contain.
-    mutating func readKeywords(_ source: KeywordReader, into node: inout SubschemaKeywords)
+    mutating func readKeywords(_ source: SchemaKeywordReader, into node: inout SubschemaKeywords)
         throws(SchemaError)
     {
         for keyword in ["definitions", "$defs"] {
@@ -63,7 +63,7 @@ extension SchemaCompiler {
     }
 
     private mutating func readKeywords(
-        _ source: KeywordReader, for type: InstanceType, into node: inout SubschemaKeywords
+        _ source: SchemaKeywordReader, for type: InstanceType, into node: inout SubschemaKeywords
     ) throws(SchemaError) {
         let validates = resources[node.resource].validates
         if type == .number, validates, source.hasAny(of: Self.numberKeywords) {
@@ -84,7 +84,7 @@ extension SchemaCompiler {
     }
 
     private mutating func readApplicators(
-        _ source: KeywordReader, into node: inout SubschemaKeywords
+        _ source: SchemaKeywordReader, into node: inout SubschemaKeywords
     )
         throws(SchemaError)
     {
@@ -99,7 +99,7 @@ extension SchemaCompiler {
         node.condition = try compileChild(source, "if", of: node).map { ($0, then, otherwise) }
     }
 
-    private static func readNumberKeywords(_ source: KeywordReader, draft: JSONSchemaDraft)
+    private static func readNumberKeywords(_ source: SchemaKeywordReader, draft: JSONSchemaDraft)
         throws(SchemaError)
         -> NumberKeywords
     {
@@ -127,7 +127,9 @@ extension SchemaCompiler {
         return number
     }
 
-    private mutating func readArrayKeywords(_ source: KeywordReader, of node: SubschemaKeywords)
+    private mutating func readArrayKeywords(
+        _ source: SchemaKeywordReader, of node: SubschemaKeywords
+    )
         throws(SchemaError)
         -> ArrayKeywords
     {
@@ -157,7 +159,9 @@ extension SchemaCompiler {
         return array
     }
 
-    private mutating func readObjectKeywords(_ source: KeywordReader, of node: SubschemaKeywords)
+    private mutating func readObjectKeywords(
+        _ source: SchemaKeywordReader, of node: SubschemaKeywords
+    )
         throws(SchemaError)
         -> ObjectKeywords
     {
@@ -165,7 +169,8 @@ extension SchemaCompiler {
             minProperties: try source.nonNegativeInteger("minProperties"),
             maxProperties: try source.nonNegativeInteger("maxProperties"))
         object.required =
-            try source.convertedValue("required", "an array of names", KeywordReader.stringElements)
+            try source.convertedValue(
+                "required", "an array of names", SchemaKeywordReader.stringElements)
             ?? []
         for member in try source.objectMembers("properties") {
             let id = try compileChild(
@@ -182,7 +187,7 @@ extension SchemaCompiler {
             + (node.draft >= .draft2019 ? ["dependentRequired", "dependentSchemas"] : [])
         {
             for member in try source.objectMembers(keyword) {
-                if let names = KeywordReader.stringElements(in: member.value) {
+                if let names = SchemaKeywordReader.stringElements(in: member.value) {
                     object.dependentRequired.append((Identifier(member.name), names))
                 } else {
                     let id = try compileChild(
@@ -211,7 +216,7 @@ extension SchemaCompiler {
     }
 
     private mutating func compileChild(
-        _ source: KeywordReader, _ keyword: String, of parent: SubschemaKeywords
+        _ source: SchemaKeywordReader, _ keyword: String, of parent: SubschemaKeywords
     )
         throws(SchemaError) -> NodeID?
     {
@@ -220,7 +225,7 @@ extension SchemaCompiler {
     }
 
     private mutating func compileChildren(
-        _ source: KeywordReader, _ keyword: String, of parent: SubschemaKeywords
+        _ source: SchemaKeywordReader, _ keyword: String, of parent: SubschemaKeywords
     ) throws(SchemaError) -> [NodeID]? {
         guard let elements = try source.convertedValue(keyword, "an array of schemas", \.array)
         else {

@@ -32,12 +32,12 @@ extension SchemaCompiler {
     {
         var reference = reference
         let (address, fragment) = URIReference.split(reference.uri)
-        try checkAddress(fragment)
-        let uri = try resolveAddress(address, in: node.resource)
+        try checkSchemaURIWithinLimits(fragment)
+        let uri = try resolveSchemaURI(address, in: node.resource)
         let subject = "\(node.location): the reference \"\(reference.uri.prefix(200))\""
         guard
             let resource = address.isEmpty
-                ? node.resource : try findResource([uri, address], draft: node.draft)
+                ? node.resource : try findSchemaResource([uri, address], draft: node.draft)
         else {
             guard let draft = JSONSchemaDraft(uri: uri), fragment.isEmpty else {
                 throw SchemaError(
@@ -65,7 +65,7 @@ extension SchemaCompiler {
     }
 
     /// Returns the resource with one of these addresses. A referenced document is compiled when it is first needed.
-    private mutating func findResource(_ addresses: [String], draft: JSONSchemaDraft)
+    private mutating func findSchemaResource(_ addresses: [String], draft: JSONSchemaDraft)
         throws(SchemaError) -> Int?
     {
         for address in addresses {
@@ -106,7 +106,7 @@ extension SchemaCompiler {
         if let id = nodesByLocation[Identifier(location)] { return id }
         var json = resources[resource].json
         for segment in JSONPointer.segments(of: pointer) {
-            try spendSteps(json.members?.count ?? 1)
+            try consumeStepBudget(json.members?.count ?? 1)
             let element = Int(segment).flatMap {
                 json.array?.indices.contains($0) == true ? json.array?[$0] : nil
             }

@@ -65,7 +65,7 @@ struct SchemaCompiler {
         }
     }
 
-    mutating func spendSteps(_ steps: Int) throws(SchemaError) {
+    mutating func consumeStepBudget(_ steps: Int) throws(SchemaError) {
         work += steps
         if SchemaCancellation.isCancelled {
             // Mark the work limit as exceeded. Otherwise the compiler would ignore this error, as it ignores other
@@ -120,11 +120,11 @@ struct SchemaCompiler {
         guard json.bool != nil || json.members != nil else {
             throw SchemaError("\(location): a schema must be an object or a boolean")
         }
-        try spendSteps(1)
+        try consumeStepBudget(1)
         let id = nodes.count
         nodes.append(SubschemaKeywords())
         nodesByLocation[Identifier(location)] = id
-        let source = KeywordReader(json, location: location)
+        let source = SchemaKeywordReader(json, location: location)
         let resource = try registerIDAndAnchors(id, source, json: json, enclosing: resource)
         var keywords = SubschemaKeywords(
             location: location, resource: resource, draft: resources[resource].draft)
@@ -136,7 +136,7 @@ struct SchemaCompiler {
 
     /// Registers the `$id` and the anchors of a subschema, and returns its resource.
     private mutating func registerIDAndAnchors(
-        _ node: NodeID, _ source: KeywordReader, json: JSONValue, enclosing: Int
+        _ node: NodeID, _ source: SchemaKeywordReader, json: JSONValue, enclosing: Int
     ) throws(SchemaError) -> Int {
         // Only four fields of the enclosing resource are copied. A copy of the whole resource would force a copy of its
         // anchors at each change.
@@ -149,9 +149,9 @@ struct SchemaCompiler {
         let isHidden = parent.draft <= .draft7 && source["$ref"] != nil
         if !isHidden, let id = source[parent.draft == .draft4 ? "id" : "$id"]?.string {
             let (address, anchor) = URIReference.split(id)
-            try checkAddress(anchor)
+            try checkSchemaURIWithinLimits(anchor)
             if !address.isEmpty {
-                let uri = try resolveAddress(address, in: enclosing)
+                let uri = try resolveSchemaURI(address, in: enclosing)
                 var resource = SchemaResource(
                     uri: uri, json: json, location: source.location, draft: parent.draft)
                 resource.validates = parent.validates
@@ -169,7 +169,7 @@ struct SchemaCompiler {
         guard resources[index].draft >= .draft2019 else { return index }
         if let anchor = source["$anchor"]?.string { resources[index].anchors[anchor] = node }
         if let anchor = source["$dynamicAnchor"]?.string {
-            try checkAddress(anchor)
+            try checkSchemaURIWithinLimits(anchor)
             resources[index].anchors[anchor] = node
             resources[index].dynamicAnchors[anchor] = node
         }
@@ -179,20 +179,21 @@ struct SchemaCompiler {
         return index
     }
 
-    mutating func resolveAddress(_ address: String, in resource: Int) throws(SchemaError) -> String
+    mutating func resolveSchemaURI(_ address: String, in resource: Int) throws(SchemaError)
+        -> String
     {
         let uri = URIReference.resolve(address, against: resources[resource].uri)
-        try checkAddress(uri)
+        try checkSchemaURIWithinLimits(uri)
         return uri
     }
 
     /// Throws if an address, a pointer or an anchor would be too expensive to hash and to compare.
-    mutating func checkAddress(_ text: String) throws(SchemaError) {
+    mutating func checkSchemaURIWithinLimits(_ text: String) throws(SchemaError) {
         guard text.utf8.count <= Self.locationLengthMax else {
             throw SchemaError(
                 "an address in `$id` or `$ref` is longer than \(Self.locationLengthMax) bytes")
         }
-        try spendSteps(text.utf8.count)
+        try consumeStepBudget(text.utf8.count)
         guard normalization.charge(text) else {
             throw SchemaError(
                 "the addresses in `$id` and `$ref` have too many combining marks or other non-ASCII characters"
@@ -205,17 +206,17 @@ struct SchemaCompiler {
     {
         if let pattern = patterns[Identifier(text)] { return pattern }
         // The charge is high because a short pattern such as `\p{L}` expands to hundreds of character ranges.
-        try spendSteps(4_000 + 20 * min(text.utf8.count, SearchPattern.lengthMax))
+        try consumeStepBudget(4_000 + 20 * min(text.utf8.count, SearchPattern.lengthMax))
         let pattern: SchemaPattern
         do {
             pattern = SchemaPattern(text: text, compiled: try SearchPattern(text))
         } catch {
             // Charge for a failed pattern too, because it may have failed only after reaching the memory limit.
-            try spendSteps(40_000)
+            try consumeStepBudget(40_000)
             throw SchemaError(
                 "\(location): \"\(text.prefix(80))\" is not a valid regular expression: \(error)")
         }
-        try spendSteps(
+        try consumeStepBudget(
             min(pattern.compiled.size * 20, 200_000) + (pattern.compiled.isLarge ? 40_000 : 0))
         patterns[Identifier(text)] = pattern
         return pattern

@@ -84,11 +84,11 @@ struct SubschemaKeywords: Sendable {
 
 struct AllowedValues: Sendable {
     let values: [JSONValue]
-    let keys: Set<InstanceKey>
+    let keys: Set<JSONEqualityKey>
     let keyBytes: Int
 
     init(_ values: [JSONValue]) {
-        let keys = Set(values.map(InstanceKey.init))
+        let keys = Set(values.map(JSONEqualityKey.init))
         (self.values, self.keys, keyBytes) = (values, keys, keys.reduce(0) { $0 + $1.bytes.count })
     }
 }

@@ -10,7 +10,7 @@ extension JSONSchemaValidator {
         if node.keywords.isMetaSchema {
             return try checkAgainstMetaSchema(instance, draft: node.keywords.draft)
         }
-        if let number = instance.number { try spendSteps(number.text.utf8.count / 16) }
+        if let number = instance.number { try consumeStepBudget(number.text.utf8.count / 16) }
         if let types = node.keywords.types,
             !types.contains(where: { Self.hasType(instance, $0, draft: node.keywords.draft) })
         {
@@ -29,9 +29,9 @@ extension JSONSchemaValidator {
         return nil
     }
 
-    mutating func instanceKey(of instance: JSONValue) throws(PayloadError) -> InstanceKey {
-        let key = InstanceKey(instance)
-        try spendSteps(1 + key.bytes.count / 16)
+    mutating func instanceKey(of instance: JSONValue) throws(PayloadError) -> JSONEqualityKey {
+        let key = JSONEqualityKey(instance)
+        try consumeStepBudget(1 + key.bytes.count / 16)
         return key
     }
 
@@ -39,7 +39,7 @@ extension JSONSchemaValidator {
         -> Bool
     {
         let instructions = pattern.compiled.steps(forLength: text.utf8.count)
-        try spendSteps(1 + instructions / (patternDiscount * Self.instructionsPerStep))
+        try consumeStepBudget(1 + instructions / (patternDiscount * Self.instructionsPerStep))
         do {
             return try pattern.compiled.occurs(in: text)
         } catch {
@@ -51,7 +51,8 @@ extension JSONSchemaValidator {
     }
 
     /// Returns a description of the violation if `count` is outside the bounds, and otherwise nil.
-    static func checkCount(count: Int, of unit: String, _ minimum: Int?, _ maximum: Int?) -> String?
+    static func countViolationMessage(count: Int, of unit: String, _ minimum: Int?, _ maximum: Int?)
+        -> String?
     {
         if let minimum, count < minimum { return "has fewer than \(minimum) \(unit)" }
         if let maximum, count > maximum { return "has more than \(maximum) \(unit)" }
@@ -102,9 +103,9 @@ extension JSONSchemaValidator {
         throws(PayloadError)
         -> String?
     {
-        try spendSteps(text.utf8.count / Self.instructionsPerStep)
+        try consumeStepBudget(text.utf8.count / Self.instructionsPerStep)
         let length = text.unicodeScalars.count
-        if let problem = Self.checkCount(
+        if let problem = Self.countViolationMessage(
             count: length, of: "characters", keywords.minLength, keywords.maxLength)
         {
             return problem
@@ -126,7 +127,7 @@ extension JSONSchemaValidator {
         } catch {
             problem = "is not a valid schema (\(error))"
         }
-        try spendSteps(compiler.work / 16 + 16 * compiler.nodes.count)
+        try consumeStepBudget(compiler.work / 16 + 16 * compiler.nodes.count)
         return problem
     }
 }

@@ -27,13 +27,13 @@ extension JSONSchemaValidator {
         _ items: [JSONValue], _ keywords: ArrayKeywords, id: NodeID,
         _ evaluated: inout EvaluatedPositions
     ) throws(PayloadError) -> String? {
-        try spendSteps(items.count / 16)
-        if let problem = Self.checkCount(
+        try consumeStepBudget(items.count / 16)
+        if let problem = Self.countViolationMessage(
             count: items.count, of: "items", keywords.minItems, keywords.maxItems)
         {
             return problem
         }
-        var seen: Set<InstanceKey> = []
+        var seen: Set<JSONEqualityKey> = []
         for item in items where keywords.requiresUniqueItems {
             guard seen.insert(try instanceKey(of: item)).inserted else {
                 return "has duplicate items"
@@ -45,7 +45,7 @@ extension JSONSchemaValidator {
             matching.append(index)
         }
         if graph.nodes[id].keywords.draft >= .draft2020 { evaluated.formUnion(matching) }
-        return Self.checkCount(
+        return Self.countViolationMessage(
             count: matching.count, of: "items that match the `contains` schema",
             keywords.minContains ?? 1,
             keywords.maxContains)
@@ -59,7 +59,7 @@ extension JSONSchemaValidator {
         guard let keywords = graph.nodes[id].keywords.object, let members = object.members else {
             return nil
         }
-        try spendSteps(
+        try consumeStepBudget(
             members.reduce(keywords.dependentSchemas.count) {
                 $0 + 1 + $1.name.utf8.count / Self.instructionsPerStep
             })
@@ -113,14 +113,14 @@ extension JSONSchemaValidator {
         let dependents = keywords.dependentRequired.filter { names.contains($0.name) }.flatMap(
             \.required)
         let required = keywords.required + dependents
-        try spendSteps(
+        try consumeStepBudget(
             required.reduce(keywords.dependentRequired.count) {
                 $0 + 1 + $1.utf8.count / Self.instructionsPerStep
             })
         if let missing = required.first(where: { !names.contains($0) }) {
             return "lacks the required property \"\(missing.text.prefix(80))\""
         }
-        return Self.checkCount(
+        return Self.countViolationMessage(
             count: names.count, of: "properties", keywords.minProperties, keywords.maxProperties)
     }
 }

@@ -45,7 +45,7 @@ struct JSONSchemaValidator {
         (self.graph, remainingSteps, patternDiscount) = (graph, stepsMax, 1)
     }
 
-    mutating func spendSteps(_ steps: Int) throws(PayloadError) {
+    mutating func consumeStepBudget(_ steps: Int) throws(PayloadError) {
         if SchemaCancellation.isCancelled(spending: steps, of: remainingSteps) {
             remainingSteps = -1
             throw PayloadError(SchemaCancellation.message)
@@ -70,7 +70,7 @@ struct JSONSchemaValidator {
     )
         throws(PayloadError) -> ValidationFailure?
     {
-        try spendSteps(1)
+        try consumeStepBudget(1)
         guard dynamicScope.count < Self.depthMax else {
             throw PayloadError("Validation applies schemas more than \(Self.depthMax) levels deep.")
         }
@@ -90,7 +90,7 @@ struct JSONSchemaValidator {
         {
             return violation
         }
-        try spendSteps(own.count / 8)
+        try consumeStepBudget(own.count / 8)
         evaluated.formUnion(own)
         return nil
     }
@@ -101,7 +101,7 @@ struct JSONSchemaValidator {
         let node = graph.nodes[id]
         for reference in node.keywords.references {
             // A dynamic reference searches each enclosing scope for its anchor.
-            try spendSteps(
+            try consumeStepBudget(
                 reference.dynamicAnchor.map { dynamicScope.count * (1 + $0.utf8.count / 64) / 8 }
                     ?? 0)
         }

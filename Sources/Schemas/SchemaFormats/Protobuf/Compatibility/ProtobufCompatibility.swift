@@ -104,7 +104,7 @@ struct ProtobufCompatibility {
             let site = FieldLocation(message: writer, field: field, path: "\(path)/\(field.number)")
             if let other = reader.field(number: field.number) {
                 compareTypes(field, other, at: site)
-                compareLabels(other, at: site)
+                compareFieldLabels(other, at: site)
             } else if field.label == .required {
                 addFinding(
                     "REQUIRED_FIELD_REMOVED", site,
@@ -168,7 +168,7 @@ struct ProtobufCompatibility {
         )
     }
 
-    private mutating func compareLabels(_ new: ProtobufField, at site: FieldLocation) {
+    private mutating func compareFieldLabels(_ new: ProtobufField, at site: FieldLocation) {
         let old = site.field
         let isExplicitChange = old.label != new.label && old.label != .none && new.label != .none
         if isExplicitChange, old.kind.isPackable, new.kind.isPackable {

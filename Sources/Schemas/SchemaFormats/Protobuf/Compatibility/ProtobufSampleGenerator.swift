@@ -25,17 +25,18 @@ struct ProtobufSampleGenerator {
     private func sampleFieldValue(of field: ProtobufField, depth: Int) -> JSONValue {
         guard let entry = types.mapEntry(of: field) else {
             return field.label == .repeated
-                ? .array([sampleElement(of: field, depth: depth)])
-                : sampleElement(of: field, depth: depth)
+                ? .array([sampleSingleValue(of: field, depth: depth)])
+                : sampleSingleValue(of: field, depth: depth)
         }
-        let key = sampleElement(of: entry.key, depth: depth)
+        let key = sampleSingleValue(of: entry.key, depth: depth)
         return .object([
             .init(
-                name: key.string ?? key.text(), value: sampleElement(of: entry.value, depth: depth))
+                name: key.string ?? key.text(),
+                value: sampleSingleValue(of: entry.value, depth: depth))
         ])
     }
 
-    private func sampleElement(of field: ProtobufField, depth: Int) -> JSONValue {
+    private func sampleSingleValue(of field: ProtobufField, depth: Int) -> JSONValue {
         switch field.kind {
         case .bool: .bool(true)
         case .string: .string("example")

@@ -38,7 +38,7 @@ internal import CProtobuf
         // Text that defines anything contains a space or a brace, so it is never valid Base64.
         if !text.isEmpty, let descriptor = SharedBytes(base64: text)?.array {
             try addBuiltInImports(of: descriptor)
-            return try linkFile(try runLibraryStep(.decompile, descriptor), name: name)
+            return try linkFile(try callLibprotobuf(.decompile, descriptor), name: name)
         }
         let isEdition = text.drop(while: \.isWhitespace).hasPrefix("edition")
         guard !isEdition else {
@@ -47,7 +47,7 @@ internal import CProtobuf
         // Confluent's Java library does not escape NUL in a string, and libprotobuf rejects that byte.
         var bytes = Array(text.utf8)
         if bytes.contains(0) { bytes = bytes.flatMap { $0 == 0 ? Array(#"\000"#.utf8) : [$0] } }
-        return try linkFile(try runLibraryStep(.parse, bytes), name: name)
+        return try linkFile(try callLibprotobuf(.parse, bytes), name: name)
     }
 
     private func linkFile(_ parsed: [UInt8], name: String) throws(SchemaError) -> (
@@ -55,7 +55,7 @@ internal import CProtobuf
     ) {
         compiledNames.insert(name)
         try addBuiltInImports(of: parsed)
-        let linked = try runLibraryStep(.link, parsed, name: name)
+        let linked = try callLibprotobuf(.link, parsed, name: name)
         try SchemaCancellation.throwIfCancelled()
         let file = ProtobufFile(
             DescriptorPair(
@@ -75,22 +75,22 @@ internal import CProtobuf
             if let text = BuiltInProtoFiles.text(of: name) {
                 _ = try compile(text, name: name)
             } else if name.hasPrefix("google/protobuf/"),
-                case .success(let file) = resultOfLibraryStep(.wellKnown, [], name: name)
+                case .success(let file) = resultOfLibprotobufCall(.wellKnown, [], name: name)
             {
                 _ = try linkFile(file, name: name)
             }
         }
     }
 
-    private func runLibraryStep(_ step: CProtobufStep, _ input: [UInt8], name: String = "")
+    private func callLibprotobuf(_ step: CProtobufStep, _ input: [UInt8], name: String = "")
         throws(SchemaError)
         -> [UInt8]
     {
         try SchemaCancellation.throwIfCancelled()
-        return try resultOfLibraryStep(step, input, name: name).get()
+        return try resultOfLibprotobufCall(step, input, name: name).get()
     }
 
-    private func resultOfLibraryStep(_ step: CProtobufStep, _ input: [UInt8], name: String)
+    private func resultOfLibprotobufCall(_ step: CProtobufStep, _ input: [UInt8], name: String)
         -> Result<
             [UInt8], SchemaError
         >

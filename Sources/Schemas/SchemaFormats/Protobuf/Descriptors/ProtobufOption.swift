@@ -76,7 +76,7 @@ private struct AggregateOptionParser {
             guard name != ",", name != ";" else { continue }
             // The name of an extension is in square brackets.
             while name.hasPrefix("["), !name.hasSuffix("]"), let part = readToken() { name += part }
-            _ = skipSymbol(":")
+            _ = consumeSymbolIfPresent(":")
             fields.append(ProtobufOption(name: name, value: parseValue()))
         }
         return fields
@@ -99,8 +99,8 @@ private struct AggregateOptionParser {
         case "-": return .token("-" + (readToken() ?? ""))
         case "[":
             var elements: [ProtobufOption.Value] = []
-            while !rest.isEmpty, !skipSymbol("]") {
-                if !skipSymbol(",") { elements.append(parseValue()) }
+            while !rest.isEmpty, !consumeSymbolIfPresent("]") {
+                if !consumeSymbolIfPresent(",") { elements.append(parseValue()) }
             }
             return .list(elements)
         default: return .token(first)
@@ -111,7 +111,7 @@ private struct AggregateOptionParser {
         rest.first == UInt8(ascii: "\"") || rest.first == UInt8(ascii: "'")
     }
 
-    private mutating func skipSymbol(_ symbol: Unicode.Scalar) -> Bool {
+    private mutating func consumeSymbolIfPresent(_ symbol: Unicode.Scalar) -> Bool {
         rest.first == UInt8(ascii: symbol) && readToken() != nil
     }
 

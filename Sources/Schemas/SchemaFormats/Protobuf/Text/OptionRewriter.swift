@@ -10,7 +10,7 @@ struct OptionRewriter {
         /// The form in which equivalent options have the same text: sorted and fully qualified names, a message instead
         /// of paths such as `(a).b`, decimal numbers, and lists only for several values.
         case normalized
-        /// The normalized form with `foldingLatin1` applied to strings. This form is only compared, and never stored.
+        /// The normalized form after `normalizingLatin1Spelling`. This form is only compared, and never stored.
         case comparable
     }
 
@@ -104,7 +104,8 @@ struct OptionRewriter {
     private func normalizedValue(_ value: ProtobufOption.Value) -> ProtobufOption.Value {
         switch value {
         case .token(let text): .token(Self.decimalText(text) ?? text)
-        case .string(let bytes): .string(form == .comparable ? Self.foldingLatin1(bytes) : bytes)
+        case .string(let bytes):
+            .string(form == .comparable ? Self.normalizingLatin1Spelling(bytes) : bytes)
         case .list(let elements): .list(elements.map(normalizedValue))
         case .message(let fields): messageValue(Self.fieldAssignments(fields))
         }
@@ -150,7 +151,7 @@ struct OptionRewriter {
     ///
     /// Confluent's Java library reads the escape `\351` as the character U+00E9 instead of as a byte, and prints that
     /// character without an escape. Both spellings have the same result here.
-    private static func foldingLatin1(_ bytes: [UInt8]) -> [UInt8] {
+    private static func normalizingLatin1Spelling(_ bytes: [UInt8]) -> [UInt8] {
         var folded: [UInt8] = []
         for var byte in bytes {
             while let lead = folded.last, lead & 0xFE == 0xC2, byte & 0xC0 == 0x80 {

@@ -52,7 +52,7 @@ struct ProtobufPrinter {
     }
 
     /// Returns `head` and the sections in braces, with an empty line between two sections.
-    private func blockLines(_ head: String, _ sections: [Lines]) -> Lines {
+    private func bracedBlockLines(_ head: String, _ sections: [Lines]) -> Lines {
         let body = Array(sections.filter { !$0.isEmpty }.joined(separator: [""]))
         return body.isEmpty ? [head + " {}"] : [head + " {"] + indented(body) + ["}"]
     }
@@ -76,7 +76,7 @@ struct ProtobufPrinter {
         let inlined = Set(
             fields.filter { $0.kind == .group || isPrintedAsMap($0) }.compactMap(\.typeName))
         return messages.filter { !inlined.contains($0.fullName) }.flatMap {
-            blockLines("message \($0.name)", messageBody($0))
+            bracedBlockLines("message \($0.name)", messageBody($0))
         }
             + sortedIfNormalized(enums, by: \.name).flatMap(enumLines)
     }
@@ -90,7 +90,7 @@ struct ProtobufPrinter {
     private func messageSections(of message: ProtobufMessage) -> [Lines] {
         let oneofs = sortedIfNormalized(message.oneofs) { $0.fields.map(\.number).min() ?? 0 }
             .flatMap {
-                blockLines(
+                bracedBlockLines(
                     "oneof \($0.name)",
                     [
                         optionStatements($0.options),
@@ -124,7 +124,7 @@ struct ProtobufPrinter {
         if field.kind == .group, let group = types.message(of: field) {
             let head = declarationLines(
                 "\(label)group \(group.name) = \(field.number)", field.options, end: "")
-            return head.dropLast() + blockLines(head.suffix(1).joined(), messageBody(group))
+            return head.dropLast() + bracedBlockLines(head.suffix(1).joined(), messageBody(group))
         }
         var head = label + fieldTypeName(field)
         if isPrintedAsMap(field), let (key, value) = types.mapEntry(of: field) {
@@ -143,7 +143,7 @@ struct ProtobufPrinter {
             type.constants.prefix(1)
             + sortedIfNormalized(Array(type.constants.dropFirst()), by: \.number)
         let lines = constants.flatMap { declarationLines("\($0.name) = \($0.number)", $0.options) }
-        return blockLines(
+        return bracedBlockLines(
             "enum \(type.name)",
             [reservedLines(type.reserved, max: .max), optionStatements(type.options) + lines])
     }
@@ -170,7 +170,7 @@ struct ProtobufPrinter {
             printed.insert($0).inserted
         }
         return sortedIfNormalized(extendees, by: \.self).flatMap {
-            blockLines(
+            bracedBlockLines(
                 "extend \($0)",
                 [sortedIfNormalized(byExtendee[$0] ?? [], by: \.number).flatMap(fieldLines)])
         }
@@ -184,9 +184,10 @@ struct ProtobufPrinter {
             return method.options.isEmpty
                 ? [head + ";"]
                 : addingPrefixAndSuffix(
-                    "", blockLines(head, [optionStatements(method.options)]), ";")
+                    "", bracedBlockLines(head, [optionStatements(method.options)]), ";")
         }
-        return blockLines("service \(service.name)", [optionStatements(service.options), methods])
+        return bracedBlockLines(
+            "service \(service.name)", [optionStatements(service.options), methods])
     }
 
     // MARK: Options
@@ -207,16 +208,16 @@ struct ProtobufPrinter {
         guard let first = entries.first else { return [head + end] }
         return entries.count == 1
             ? addingPrefixAndSuffix(head + " [", first, "]" + end)
-            : listLines(head + " [", entries, "]" + end)
+            : bracketedListLines(head + " [", entries, "]" + end)
     }
 
     private func optionValueLines(_ value: ProtobufOption.Value) -> Lines {
         switch value {
         case .token(let text): [text]
         case .string(let bytes): [CEscapes.quotedLiteral(bytes)]
-        case .list(let elements): listLines("[", elements.map(optionValueLines), "]")
+        case .list(let elements): bracketedListLines("[", elements.map(optionValueLines), "]")
         case .message(let fields):
-            listLines(
+            bracketedListLines(
                 "{",
                 fields.map {
                     addingPrefixAndSuffix("\($0.name): ", optionValueLines($0.value), "")
@@ -224,7 +225,7 @@ struct ProtobufPrinter {
         }
     }
 
-    private func listLines(_ open: String, _ entries: [Lines], _ close: String) -> Lines {
+    private func bracketedListLines(_ open: String, _ entries: [Lines], _ close: String) -> Lines {
         let separated = entries.enumerated().flatMap {
             addingPrefixAndSuffix("", $1, $0 + 1 < entries.count ? "," : "")
         }

@@ -41,30 +41,33 @@ struct ProtobufJSONParser {
         -> ProtobufValue
     {
         guard field.label == .repeated else {
-            return try parseElement(json, of: field, depth: depth)
+            return try parseSingleValue(json, of: field, depth: depth)
         }
         var elements: [ProtobufValue] = []
         guard let entry = types.mapEntry(of: field) else {
             guard let array = json.array else {
                 throw PayloadError("The field \(field.name) must be an array.")
             }
-            for item in array { elements.append(try parseElement(item, of: field, depth: depth)) }
+            for item in array {
+                elements.append(try parseSingleValue(item, of: field, depth: depth))
+            }
             return .list(elements)
         }
         guard let members = json.members else {
             throw PayloadError("The map \(field.name) must be a JSON object.")
         }
         for member in members {
-            let key = try parseElement(.string(member.name), of: entry.key, depth: depth)
+            let key = try parseSingleValue(.string(member.name), of: entry.key, depth: depth)
             elements.append(
                 .message([
-                    1: key, 2: try parseElement(member.value, of: entry.value, depth: depth + 1),
+                    1: key,
+                    2: try parseSingleValue(member.value, of: entry.value, depth: depth + 1),
                 ]))
         }
         return .list(elements)
     }
 
-    private func parseElement(_ json: JSONValue, of field: ProtobufField, depth: Int)
+    private func parseSingleValue(_ json: JSONValue, of field: ProtobufField, depth: Int)
         throws(PayloadError) -> ProtobufValue
     {
         if let type = types.message(of: field) {

@@ -45,12 +45,12 @@ struct ProtobufJSONPrinter {
         _ value: ProtobufValue?, of field: ProtobufField, depth: Int
     ) throws(PayloadError) -> JSONValue {
         guard field.label == .repeated else {
-            return try printElement(value ?? .zero(of: field.kind), of: field, depth: depth)
+            return try printSingleValue(value ?? .zero(of: field.kind), of: field, depth: depth)
         }
         guard let entry = types.mapEntry(of: field) else {
             var elements: [JSONValue] = []
             for item in value?.elements ?? [] {
-                elements.append(try printElement(item, of: field, depth: depth))
+                elements.append(try printSingleValue(item, of: field, depth: depth))
             }
             return .array(elements)
         }
@@ -69,7 +69,7 @@ struct ProtobufJSONPrinter {
         return .object(members.reversed())
     }
 
-    private mutating func printElement(
+    private mutating func printSingleValue(
         _ value: ProtobufValue, of field: ProtobufField, depth: Int
     ) throws(PayloadError) -> JSONValue {
         let is64Bit = [.int64, .uint64, .sint64, .fixed64, .sfixed64].contains(field.kind)

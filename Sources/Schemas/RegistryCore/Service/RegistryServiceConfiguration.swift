@@ -2,7 +2,7 @@ public import ClientRuntime
 public import Model
 
 /// The settings of a `RegistryService`.
-public struct ServiceConfiguration: Sendable {
+public struct RegistryServiceConfiguration: Sendable {
     /// A listener of the cluster, and a password mechanism that it offers.
     public struct Login: Sendable {
         /// The connection settings, without credentials.

@@ -8,11 +8,11 @@ struct ProgressSample: Sendable {
     /// The last stable offsets, up to which `read_committed` consumers can read.
     var stableOffsets: [TopicPartition: Int64] = [:]
     /// The end offsets of some replicas that are not in the ISR.
-    var followers: [ReplicaID: Int64] = [:]
+    var followers: [PartitionReplicaID: Int64] = [:]
     var group: GroupSample?
 }
 
-struct ReplicaID: Hashable, Sendable {
+struct PartitionReplicaID: Hashable, Sendable {
     let partition: TopicPartition
     let broker: BrokerID
 }
@@ -109,7 +109,7 @@ struct BlockingTransaction: Sendable {
 }
 
 /// The data that `Explainer` has collected, from which `ExplanationChecks` derives findings without any I/O.
-struct Evidence: Sendable {
+struct ExplanationEvidence: Sendable {
     /// The cluster snapshot, limited to the examined partitions and the brokers that host their replicas.
     var snapshot: ClusterSnapshot
     /// The topics whose follower replication is throttled.
@@ -140,7 +140,7 @@ struct Evidence: Sendable {
 
     /// Returns the offset up to which the group can read: the last stable offset, or the high watermark if the group
     /// has already read past the last stable offset.
-    func readableEnd(of partition: TopicPartition, in sample: ProgressSample) -> Int64? {
+    func readableEndOffset(of partition: TopicPartition, in sample: ProgressSample) -> Int64? {
         guard let stable = sample.stableOffsets[partition],
             last.group?.offsets[partition] ?? 0 <= stable
         else { return sample.highWatermarks[partition] }
@@ -149,7 +149,7 @@ struct Evidence: Sendable {
 
     /// The partitions in which the group has not yet consumed all records that were readable in the first sample.
     var laggingPartitions: [TopicPartition] {
-        (last.group?.offsets ?? [:]).filter { $1 < readableEnd(of: $0, in: first) ?? 0 }.keys
+        (last.group?.offsets ?? [:]).filter { $1 < readableEndOffset(of: $0, in: first) ?? 0 }.keys
             .sorted()
     }
 

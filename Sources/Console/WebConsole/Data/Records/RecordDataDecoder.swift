@@ -6,7 +6,7 @@ internal import SchemaFormats
 internal import TextFormats
 
 /// The way in which the record browser interprets a key or a value.
-enum DataDecoder: Sendable {
+enum RecordDataDecoder: Sendable {
     /// Decodes the records of Kafka's internal topics, and data that starts with the ID of a registered schema.
     case automatic
     /// Shows the key or value as raw bytes, without decoding.

@@ -5,7 +5,7 @@ internal import Wire
 internal import WireMessages
 
 /// A non-negative number, such as an offset or a size, for each partition of some topics.
-struct PartitionValues: Sendable {
+struct PerPartitionNumbers: Sendable {
     /// The number that is stored for each partition, indexed by topic and partition number. An unknown value is -1.
     private var values: [Identifier: [Int64]] = [:]
 
@@ -41,7 +41,7 @@ struct PartitionValues: Sendable {
     }
 
     /// Returns how much a topic's values have grown in total since `earlier`, or nil if no partition has both values.
-    func increase(of topic: Identifier, since earlier: PartitionValues) -> Int64? {
+    func increase(of topic: Identifier, since earlier: PerPartitionNumbers) -> Int64? {
         var sum: Int64?
         for (new, old) in zip(values[topic] ?? [], earlier.values[topic] ?? [])
         where new >= 0 && old >= 0 {
@@ -59,14 +59,14 @@ extension Int64 {
     }
 }
 
-extension PartitionValues {
+extension PerPartitionNumbers {
     /// Looks up an offset for every partition of `topics`, with one concurrent ListOffsets request for each leader.
     ///
     /// Unlike `Admin.listOffsets`, this method does not retry. The offsets of a failed leader remain unknown.
     static func offsets(
         _ spec: OffsetSpec, of topics: [Topology.Topic],
         isolation: IsolationLevel = .readUncommitted, using admin: Admin
-    ) async -> PartitionValues {
+    ) async -> PerPartitionNumbers {
         var requests: [Int32: ListOffsetsRequest] = [:]
         var empty = ListOffsetsRequest()
         (empty.replicaID, empty.isolationLevel) = (-1, isolation.rawValue)
@@ -85,7 +85,7 @@ extension PartitionValues {
         let responses = await concurrently(Array(requests)) { pair throws(ClientError) in
             try await admin.send(pair.value, to: .node(BrokerID(pair.key)), within: brokerTimeout)
         }
-        var found = PartitionValues(of: topics)
+        var found = PerPartitionNumbers(of: topics)
         for topic in responses.flatMap({ $0.result.value?.message.topics ?? [] }) {
             for entry in topic.partitions where entry.errorCode == .none {
                 found[topic.name, entry.partitionIndex] = entry.offset

@@ -2,7 +2,7 @@ internal import TextFormats
 
 /// An encoding of a JSON value that is equal for equal instances. The order of members and the spelling of numbers do
 /// not matter, and strings are compared as bytes.
-struct InstanceKey: Hashable, Sendable {
+struct JSONEqualityKey: Hashable, Sendable {
     private(set) var bytes: [UInt8] = []
 
     init(_ value: JSONValue) { appendEncoding(value) }

@@ -11,7 +11,7 @@ internal import TextFormats
 /// The schema registry in a node's child process. The registry serves the REST API on the connections that the node
 /// accepts, and reads the schemas topic for the broker's schema ID validation. The registry starts nothing until its
 /// first use.
-public final class BrokerRegistry: Sendable {
+public final class BrokerHostedRegistry: Sendable {
     /// The time for which a Produce request with an unknown schema ID waits for the schemas topic.
     private static let refreshTimeout = Duration.seconds(5)
 
@@ -20,7 +20,7 @@ public final class BrokerRegistry: Sendable {
     private let memoryBytesMax: Int
     private let log: Log
     private let metrics: Metrics
-    private let store = SharedStore()
+    private let store = SharedSchemaStore()
     private let instance = Mutex<RegistryInstance?>(nil)
     private let isStopped = Atomic(false)
 
@@ -65,7 +65,7 @@ public final class BrokerRegistry: Sendable {
     public func refresh(completion: @escaping @Sendable (String?) -> Void) {
         do {
             try startInstanceIfNeeded().service.post {
-                $0.whenReady {
+                $0.callWhenServiceIsReady {
                     $0.refresh(within: Self.refreshTimeout) { completion($0?.description) }
                 }
             }
@@ -75,7 +75,7 @@ public final class BrokerRegistry: Sendable {
     }
 
     /// Calls `completion` on the registry's event loop, or at once if the registry has not started.
-    public func whenResponsive(_ completion: @escaping @Sendable () -> Void) {
+    public func pingEventLoop(_ completion: @escaping @Sendable () -> Void) {
         guard let instance = instance.withLock({ $0 }) else { return completion() }
         instance.service.post { _ in completion() }
     }
@@ -125,7 +125,7 @@ struct BrokerDefaults {
     /// True if the broker authenticates or authorizes its clients, so that the registry must not be open to all.
     let isProtected: Bool
     /// The broker's password mechanisms. The mechanisms of the client listeners come first.
-    let logins: [ServiceConfiguration.Login]
+    let logins: [RegistryServiceConfiguration.Login]
 
     init(_ node: NodeConfiguration) throws(ConfigError) {
         let name = node.interBrokerListener
@@ -143,7 +143,7 @@ struct BrokerDefaults {
         replicationFactor = node.settings.int("offsets.topic.replication.factor")
         let listeners = node.brokerListeners.filter(\.securityProtocol.usesSASL).map(\.listener)
         isProtected = node.settings.hasAuthorizer || !listeners.isEmpty
-        var logins: [ServiceConfiguration.Login] = []
+        var logins: [RegistryServiceConfiguration.Login] = []
         for listener in listeners.filter({ $0 != name }) + listeners.filter({ $0 == name }) {
             var local = try ClientConfiguration(localTo: node, listener: listener)
             (local.isDirect, local.clientID) = (true, "schema-registry")

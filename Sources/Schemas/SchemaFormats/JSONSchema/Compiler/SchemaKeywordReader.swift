@@ -3,7 +3,7 @@ internal import TextFormats
 
 /// The members of a schema object. The accessors of this type check the type of a keyword's value, and return nil if
 /// the keyword is absent.
-struct KeywordReader {
+struct SchemaKeywordReader {
     let location: String
     private let members: [Identifier: JSONValue]
 

@@ -1,7 +1,7 @@
 internal import Synchronization
 
 /// The store of a registry instance. The instance's event loop changes it, and any thread may read it.
-public final class SharedStore: Sendable {
+public final class SharedSchemaStore: Sendable {
     let state = Mutex(SchemaStore())
 
     public init() {}

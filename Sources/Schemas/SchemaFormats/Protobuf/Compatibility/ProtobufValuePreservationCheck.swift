@@ -1,5 +1,5 @@
 /// A check that a reader's Protobuf schema decodes a record to the same values as the writer's schema.
-struct ProtobufReadCheck {
+struct ProtobufValuePreservationCheck {
     let writerTypes: ProtobufTypes
     let readerTypes: ProtobufTypes
 

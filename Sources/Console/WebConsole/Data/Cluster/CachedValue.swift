@@ -4,7 +4,7 @@ internal import Model
 internal import Platform
 
 /// A value that is loaded on demand and reused for a short time. Concurrent callers share one load.
-actor Cached<Value: Sendable> {
+actor CachedValue<Value: Sendable> {
     private let maxAge: Duration
     private let isCurrent: (@Sendable (Value, Instant) async -> Bool)?
     private let load: @Sendable () async throws(ClientError) -> Value
