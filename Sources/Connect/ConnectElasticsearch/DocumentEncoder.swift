@@ -57,7 +57,7 @@ struct DocumentEncoder {
                 value: json(for: $0.value, schema: schema?.valueSchema)
             )
         }
-        if schema.map(isObject) ?? entries.allSatisfy({ $0.key.kind == .string }) {
+        if schema.map(encodesAsObject) ?? entries.allSatisfy({ $0.key.kind == .string }) {
             return JSONValue(entries: pairs.map { ($0.key.string ?? "null", $0.value) })
         }
         return .array(

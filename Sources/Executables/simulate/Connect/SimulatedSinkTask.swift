@@ -169,7 +169,7 @@ final class SimulatedSinkTask {
             checker.delivered(SourceRow(key: stored.record.value.value.string ?? ""))
         }
         buffer.removeFirst(storedCount)
-        stateMachine.preCommitted(
+        stateMachine.preCommitReturned(
             current.merging(buffer.map { ($0.origin, $0.offset) }, uniquingKeysWith: min))
         return nil
     }

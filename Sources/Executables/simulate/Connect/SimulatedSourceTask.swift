@@ -137,7 +137,7 @@ final class SimulatedSourceTask {
             }
         }
         if definesBoundaries {
-            stateMachine.requestBoundary(
+            stateMachine.requestTransactionBoundary(
                 afterRecordAt: scenario.cluster.randomInt(0...records.count), commits: true)
         }
         stateMachine.polled(records, now: control.now)
