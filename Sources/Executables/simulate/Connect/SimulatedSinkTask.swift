@@ -69,7 +69,7 @@ final class SimulatedSinkTask {
             for (partition, offset) in offsets.sorted(by: { $0.key < $1.key }) {
                 consumer.seek(TopicPartition(partition), to: .offset(Offset(offset)))
             }
-        case .convert(let records): stateMachine.converted(records.compactMap(convert))
+        case .convert(let records): stateMachine.recordsConverted(records.compactMap(convert))
         case .put(let records):
             if let error = control.injectedError(oneIn: 40) { return done(error) }
             buffer += records
@@ -107,7 +107,7 @@ final class SimulatedSinkTask {
         _ done: @escaping SimulatedTaskControl.StepCompletion
     ) {
         guard rebalances.isEmpty else {
-            stateMachine.rebalanced(rebalances.removeFirst())
+            stateMachine.rebalanceOccurred(rebalances.removeFirst())
             return done(nil)
         }
         consumer.poll(atMost: takesRecords ? .max : 0, timeout: timeout) { [self] fetched in
@@ -128,7 +128,7 @@ final class SimulatedSinkTask {
                 SourceRow(key: record.key?.utf8 ?? ""), at: record.offset.rawValue, of: partition)
             records.append(record)
         }
-        stateMachine.fetched(records, of: partition, from: chunk.firstOffset.rawValue)
+        stateMachine.recordsFetched(records, of: partition, from: chunk.firstOffset.rawValue)
     }
 
     /// Returns nil for an invalid row, which is sent to the dead-letter topic instead.

@@ -140,7 +140,7 @@ final class SimulatedSourceTask {
             stateMachine.requestTransactionBoundary(
                 afterRecordAt: scenario.cluster.randomInt(0...records.count), commits: true)
         }
-        stateMachine.polled(records, now: control.now)
+        stateMachine.recordsPolled(records, now: control.now)
         return nil
     }
 
@@ -151,7 +151,7 @@ final class SimulatedSourceTask {
         convertedRows = records.prefix(count).map {
             SourceRow(key: $0.record?.value.value.string ?? "")
         }.filter { !$0.isFiltered }
-        stateMachine.converted(count: count, hasOutput: !convertedRows.isEmpty)
+        stateMachine.recordsConverted(count: count, hasOutput: !convertedRows.isEmpty)
         return nil
     }
 
