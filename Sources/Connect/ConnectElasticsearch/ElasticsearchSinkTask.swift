@@ -14,7 +14,7 @@ final class ElasticsearchSinkTask: SinkTask {
         var body = ""
     }
 
-    /// The limit on the remembered targets. A transform such as `TimestampRouter` produces ever more targets.
+    /// The maximum number of cached destination index names. `TimestampRouter` produces new names without limit.
     private static let preparedTargetsMax = 10_000
     private static let conflictRemedy =
         "This happens if a topic was recreated, if its keys moved to other partitions, or if the index has another "

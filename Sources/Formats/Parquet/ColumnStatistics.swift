@@ -36,7 +36,7 @@ struct ColumnStatistics {
         ])
     }
 
-    /// Widens the bounds to include a value in the encoding of `ParquetRow.values`.
+    /// Updates the column's minimum and maximum with one value, which is encoded as in `ParquetRow.values`.
     mutating func include(_ whole: ArraySlice<UInt8>) {
         let value = whole.prefix(Self.boundBytesMax + 1)
         if floatingPoint(value)?.isNaN == true {

@@ -37,7 +37,7 @@ struct NumberSequence<Number: SignedNumeric & Comparable> {
 }
 
 extension NumberSequence<Int64> {
-    /// Returns the element at a position, which must not be negative.
+    /// Returns the number that the sequence generates at the zero-based `position`, which must not be negative.
     func element(at position: Int64) -> Int64 {
         let distance = Int128(initial) - Int128(start) + Int128(position) * Int128(step)
         return Int64(Int128(start) + distance % (Int128(restart) - Int128(start)))
@@ -45,7 +45,7 @@ extension NumberSequence<Int64> {
 }
 
 extension NumberSequence<Double> {
-    /// Returns the element at a position, which must not be negative.
+    /// Returns the number that the sequence generates at the zero-based `position`, which must not be negative.
     func element(at position: Int64) -> Double {
         let distance = initial - start + Double(position) * step
         return start + distance.truncatingRemainder(dividingBy: restart - start)

@@ -38,7 +38,7 @@ package struct ProbeRound: Sendable {
         return found
     }
 
-    /// The responses of all servers that answered DescribeCluster, including servers of another cluster.
+    /// One entry for each server that responded to DescribeCluster, even if the server is in another cluster.
     private var views: [ServerResponses] {
         addresses.compactMap { address in
             guard case .success(let cluster)? = clusters[address] else { return nil }

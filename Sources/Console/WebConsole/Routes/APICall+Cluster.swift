@@ -125,7 +125,7 @@ extension APICall {
         } else {
             log = await view.changes.log
         }
-        // The node's change log includes all topics, so ask a broker which deleted topics the user may describe.
+        // The node's change log is not filtered by ACLs. A broker lists the deleted topics that the user may describe.
         let describable = try await view.deletedTopics.describableDeletedTopics(in: log)
         var timeline = Timeline(limit: limit) { name in
             name == topic ?? name && (describable.contains(name) || topology[name] != nil)

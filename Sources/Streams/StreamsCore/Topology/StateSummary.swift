@@ -1,7 +1,7 @@
 /// The names of a topology's stores and repartition topics, which identify its persistent state.
 ///
 /// Generated names contain the position of their operator, so adding an operator can rename every later store, and a
-/// renamed store starts empty. The runtime saves this summary and refuses to start a topology that would orphan state.
+/// renamed store starts empty. The runtime saves this summary, and startup fails if a topology would orphan state.
 package struct StateSummary: Hashable, Sendable {
     /// The sorted lines of the summary, such as `store counts key-value` or `repartition app-words-repartition`.
     package let lines: [String]

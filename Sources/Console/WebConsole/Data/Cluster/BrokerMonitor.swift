@@ -116,7 +116,7 @@ actor BrokerMonitor {
         }.map { ($0.key, $1) }
     }
 
-    /// Returns the broker's DescribeCluster response. A recent cached response is used if a refresh exceeds 50 ms.
+    /// Returns a new DescribeCluster response, or a recent cached response if the broker takes more than 50 ms.
     private static func recentClusterDescription(
         _ cached: CachedValue<Result<ClusterDescription, ClientError>>
     )
