@@ -294,9 +294,7 @@ librdkafka-suite: tested-binary python java ## run librdkafka's own test suite (
 # The distribution is checked first, so that a missing one is reported before the build.
 interop: ## test with the Apache Kafka 4.x distribution in KAFKA_HOME: swaps, mixed clusters, Streams, Connect, tools; TESTS=names
 	@KAFKA_HOME='$(KAFKA_HOME)' python3 Tests/Interop/distribution.py >/dev/null
-	@$(MAKE) --no-print-directory $(if $(BINARY),,tested-binary) python
-	@$(SWIFT_BUILD) $(DEBUG_FLAGS) --product ClientScenarios
-	@$(SWIFT_BUILD) $(DEBUG_FLAGS) --product StreamsScenarios
+	@$(MAKE) --no-print-directory debug-build python
 	KAFKA_HOME='$(KAFKA_HOME)' Tests/Interop/run $(or $(BINARY),$(TESTED)) $(TESTS)
 
 # The other version is extracted from git into its own tree below .build, and is built once per commit.
@@ -389,7 +387,7 @@ docs: $(DOCS_VENV)/.installed ## build the searchable documentation site in .bui
 	  --conf-dir docs/site --doctree-dir $(BUILD)/site-cache . $(BUILD)/site
 	@echo "The site starts at $(BUILD)/site/index.html."
 
-release-check: ## run all kinds of tests on the release profile, which takes hours; PARTS=names, STATUS=1, KAFKA_HOME=…
+release-check: ## run all kinds of tests on the release profile, which takes hours; PARTS=names, STATUS=1, KAFKA_HOME=… DEBEZIUM_HOME=…
 	@KAFKA_HOME='$(KAFKA_HOME)' python3 Tests/Runner/release_check.py $(PARTS) $(if $(STATUS),--status)
 
 clean: ## remove the build products and the Python environment

@@ -1,5 +1,6 @@
 """Tests the decisions of the test runner: which jobs start, in which order, and which results fail a run."""
 
+import concurrent.futures
 import contextlib
 import glob
 import io
@@ -218,6 +219,18 @@ class ReleaseCheck(unittest.TestCase):
         self.assertEqual(started, ["build"])
         self.assertIn("| unselected | not run |", table)
         self.assertIn("| impossible | not run |  | needs root |", table)
+
+    def test_overlapping_runs_keep_each_others_results(self):
+        runs = [release_check.Results(self.directory, "first tree") for _ in range(4)]
+        names = [f"part-{number}" for number in range(100)]
+
+        def record(number):
+            runs[number % len(runs)].record(names[number], "passed", 1, "")
+
+        with concurrent.futures.ThreadPoolExecutor(len(runs)) as pool:
+            list(pool.map(record, range(len(names))))
+        for run in runs:
+            self.assertEqual([name for name in names if run.status(name) != "passed"], [])
 
     def test_no_part_runs_after_the_build_has_failed(self):
         self.assertEqual(self.check([self.part("build", status=1), self.part("good")])[1], ["build"])

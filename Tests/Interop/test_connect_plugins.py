@@ -19,6 +19,8 @@ ROOT = os.path.join(distribution.HERE, "..", "..")
 RECORDED = os.path.join(ROOT, "Tests", "Connect", "kafka-plugin-results.jsonl")
 RECORDED_BYTES_PER_KIND = 14_000
 RECORDED_CASE_BYTES = 2_500
+# `make debug-build` has built the tests. Building here would use other flags, and would recompile every module.
+SWIFT_TEST = "swift test --skip-build --filter KafkaComparisonTests"
 TIMEOUT = 3600
 
 
@@ -51,7 +53,7 @@ class ConnectPlugins(unittest.TestCase):
             with open(results, encoding="utf-8") as file:
                 lines = file.readlines()
             self.assertEqual(len(lines), len(cases))
-            command = shlex.split(os.environ.get("MARTLET_SWIFT_TEST", "swift test --filter KafkaComparisonTests"))
+            command = shlex.split(os.environ.get("MARTLET_SWIFT_TEST", SWIFT_TEST))
             swift = subprocess.run(
                 command,
                 cwd=ROOT,

@@ -17,6 +17,8 @@ import streams_cases
 ROOT = os.path.join(distribution.HERE, "..", "..")
 RECORDED = os.path.join(ROOT, "Tests", "Streams", "kafka-results.jsonl")
 RECORDED_BYTES = 700_000
+# `make debug-build` has built the tests. Building here would use other flags, and would recompile every module.
+SWIFT_TEST = "swift test --skip-build --filter DifferentialTests"
 TIMEOUT = 3600
 
 
@@ -76,7 +78,7 @@ class StreamsDSL(unittest.TestCase):
             failed = [line for line in lines if {"buildError", "runError"} & json.loads(line)["expected"].keys()]
             self.assertEqual(len(lines), len(seeds))
             self.assertLess(len(failed), len(seeds) / 10)
-            command = shlex.split(os.environ.get("MARTLET_SWIFT_TEST", "swift test --filter DifferentialTests"))
+            command = shlex.split(os.environ.get("MARTLET_SWIFT_TEST", SWIFT_TEST))
             swift = subprocess.run(
                 command,
                 cwd=ROOT,

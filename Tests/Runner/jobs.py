@@ -179,10 +179,13 @@ class Counts(Job):
 
 
 def suite_command(suite, binary):
-    """Returns the command that runs the integration or conformance tests against `binary`."""
-    return {"integration": ["Tests/Integration/run", binary], "conformance": ["Tests/Conformance/run", binary, PYTHON]}[
-        suite
-    ]
+    """Returns the command that runs the integration, conformance or interoperability tests against `binary`."""
+    commands = {
+        "integration": ["Tests/Integration/run", binary],
+        "conformance": ["Tests/Conformance/run", binary, PYTHON],
+        "interop": ["Tests/Interop/run", binary],
+    }
+    return commands[suite]
 
 
 class ProcessTests(Job):
@@ -199,6 +202,9 @@ class ProcessTests(Job):
             f"{suite} tests",
             MARTLET_TEST_PORT_BASE=str(PORT_BASE + CONFORMANCE_PORT_OFFSET * (suite == "conformance")),
         )
+        if suite == "interop":
+            # These tests use the ports of the integration tests.
+            self.port_range = "integration"
 
     def start(self):
         with contextlib.suppress(FileNotFoundError):

@@ -6,6 +6,7 @@ have passed.
 """
 
 import argparse
+import fcntl
 import hashlib
 import json
 import os
@@ -66,7 +67,7 @@ def all_parts(fingerprint):
             ["make", "kubernetes-test", f"BINARY={BINARY}"],
             lambda: needs_root() or needs_container_engine(),
         ),
-        Part("interop", ["make", "interop", f"BINARY={BINARY}"], needs_kafka),
+        Part("interop", [*stages, "interop"], needs_kafka),
         Part("fuzz", ["Tests/Fuzz/run", BINARY, "--minutes", "20"]),
         *(Part(f"seeds-{index + 1}", ["make", "simulate", seeds]) for index, seeds in enumerate(seed_ranges)),
         Part("mutants", ["make", "simulate-mutants"]),
@@ -85,31 +86,39 @@ def tree_fingerprint():
 
 
 class Results:
-    """The results of the parts on one source tree. The results of another tree are discarded."""
+    """The results of the parts on one source tree. The results of another tree are discarded.
+
+    Several runs can share the directory, so every method reads the stored results again.
+    """
 
     def __init__(self, directory, fingerprint):
-        self.directory, self.fingerprint, self.parts = directory, fingerprint, {}
+        self.directory, self.fingerprint = directory, fingerprint
         self.path = os.path.join(directory, "results.json")
         os.makedirs(directory, exist_ok=True)
-        if os.path.exists(self.path):
-            with open(self.path) as file:
-                stored = json.load(file)
-            if stored["fingerprint"] == fingerprint:
-                self.parts = stored["parts"]
+
+    def read(self):
+        """Returns the stored result of each part by name."""
+        if not os.path.exists(self.path):
+            return {}
+        with open(self.path) as file:
+            stored = json.load(file)
+        return stored["parts"] if stored["fingerprint"] == self.fingerprint else {}
 
     def status(self, name):
-        return self.parts.get(name, {}).get("status", "not run")
+        return self.read().get(name, {}).get("status", "not run")
 
     def record(self, name, status, seconds, detail):
-        self.parts[name] = {"status": status, "seconds": seconds, "detail": detail}
-        with open(self.path + ".new", "w") as file:
-            json.dump({"fingerprint": self.fingerprint, "parts": self.parts}, file, indent=1)
-        os.replace(self.path + ".new", self.path)
+        with open(self.path + ".lock", "w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            parts = {**self.read(), name: {"status": status, "seconds": seconds, "detail": detail}}
+            with open(self.path + ".new", "w") as file:
+                json.dump({"fingerprint": self.fingerprint, "parts": parts}, file, indent=1)
+            os.replace(self.path + ".new", self.path)
 
     def table(self, parts):
         lines = ["| Part | Result | Time | Detail |", "|---|---|--:|---|"]
         for part in parts:
-            result = self.parts.get(part.name, {})
+            result = self.read().get(part.name, {})
             seconds = duration(result["seconds"]) if result.get("seconds") else ""
             lines.append(f"| {part.name} | {self.status(part.name)} | {seconds} | {result.get('detail', '')} |")
         return "\n".join(lines)
@@ -128,7 +137,7 @@ def run_part(part, results):
         return
     log, started = os.path.join(results.directory, f"{part.name}.log"), time.monotonic()
     say(f"{part.name}: {' '.join(part.command)} (output: {log})")
-    results.record(part.name, "not run", 0, "was interrupted")
+    results.record(part.name, "not run", 0, "is running or was interrupted")
     # With CI set, a test that skips itself fails its part.
     environment = {**os.environ, "CI": "true"}
     with open(log, "w") as output:

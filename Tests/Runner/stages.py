@@ -8,6 +8,7 @@ import collections
 import contextlib
 import math
 import os
+import pathlib
 import re
 import signal
 import subprocess
@@ -65,6 +66,12 @@ def process_tests(options):
     return [job for _, job in sorted(required, key=lambda entry: -entry[0])] + [deferrable[module] for module in order]
 
 
+def interop_tests(binary):
+    """Returns one job for each module of the interoperability tests. KAFKA_HOME names the Kafka distribution."""
+    modules = sorted(path.stem for path in pathlib.Path("Tests/Interop").glob("test_*.py"))
+    return [ProcessTests("interop", binary, f"interop-{module}", [module]) for module in modules]
+
+
 def phases(options):
     """Yields lists of jobs. The jobs of one list run concurrently, after the previous list has ended."""
     concurrent = []
@@ -87,6 +94,8 @@ def phases(options):
     # The process tests start before the background jobs, so that the scheduler limits the number of background jobs.
     background = [job for job in concurrent if job.is_background]
     yield [job for job in concurrent if not job.is_background] + process_tests(options) + background
+    if "interop" in options.stages:
+        yield interop_tests(options.binary)
 
 
 def rerun_failures(jobs):
@@ -134,7 +143,9 @@ def report(jobs, seconds, skips_fail):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("stages", nargs="+", choices=("unit", "codec", "core", "counts", "seeds", "extended"))
+    parser.add_argument(
+        "stages", nargs="+", choices=("unit", "codec", "core", "counts", "seeds", "extended", "interop")
+    )
     parser.add_argument("--binary", default=".build/debug/martlet", help="the binary that the process tests run")
     parser.add_argument("--filter", help="run only the Swift tests that match this regular expression")
     parser.add_argument("--minutes", type=float, default=math.inf, help="start no deferrable test after this time")
