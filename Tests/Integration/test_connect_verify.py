@@ -118,7 +118,7 @@ class CapturedTables(VerificationTestCase):
         self.sql("ALTER TABLE items ADD filled int DEFAULT 1; UPDATE items SET flag = false WHERE id > 2")
         self.assert_findings({"id=2": "different filled"})
 
-    def test_verify_applies_toast_placeholders_and_truncate_events_for_a_source_and_a_sink(self):
+    def test_verify_accounts_for_toast_placeholders_and_truncate_events_in_a_source_and_a_sink(self):
         self.prepare_pipeline("large", LARGE, rows=3, skipped_operations="none")
         self.start_streaming()
         self.start_sink(truncate_enabled="true")

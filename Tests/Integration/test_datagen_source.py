@@ -42,7 +42,7 @@ class DatagenSource(SinkTestCase):
         eventually(lambda: task().get("progress"), "the report of the completion")
         self.assertEqual((task()["state"], task()["progress"]["completed"]), ("RUNNING", 6))
 
-    def test_a_schema_file_is_read_only_from_an_allowed_directory(self):
+    def test_datagen_reads_a_schema_file_only_if_the_file_is_in_an_allowed_directory(self):
         field = {"name": "n", "type": {"type": "int", "arg.properties": {"iteration": {"start": 7}}}}
         os.makedirs(f"{self.directory}/files", exist_ok=True)
         allowed, forbidden = f"{self.directory}/files/a.avsc", f"{self.directory}/a.avsc"

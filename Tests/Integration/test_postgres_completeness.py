@@ -216,7 +216,7 @@ class Sessions(CaptureTestCase):
         else:
             self.wait_for_status("slot.failover is ignored")
 
-    def test_the_task_warns_while_its_slot_lags_by_more_than_the_server_retains(self):
+    def test_the_task_warns_while_its_replication_slot_lags_by_more_than_the_wal_retention_limit(self):
         self.prepare("retained", lsn_flush_mode="manual")
         self.start_streaming()
         reset = "ALTER SYSTEM RESET max_slot_wal_keep_size; SELECT pg_reload_conf()"

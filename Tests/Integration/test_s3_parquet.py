@@ -118,7 +118,7 @@ class ParquetFiles(S3TestCase):
         self.assertEqual(json.loads(file.metadata.metadata[b"parquet.avro.schema"])["connect.name"], "shop.Order")
         self.assertTrue(path.endswith(".snappy.parquet"))
 
-    def test_a_decimal_without_a_precision_has_38_digits_unless_a_value_of_the_file_needs_more(self):
+    def test_a_parquet_decimal_column_defaults_to_38_digits_unless_a_written_value_needs_more_digits(self):
         values = [
             {"schema": struct(amount=decimal_schema(scale)), "payload": {"amount": unscaled(number)}}
             for scale, number in ((1, 10**38 - 1), (2, 5), (2, -(10**38)))
@@ -127,7 +127,7 @@ class ParquetFiles(S3TestCase):
         self.assertEqual((narrow.type, wide.type), (pyarrow.decimal128(38, 1), pyarrow.decimal256(64, 2)))
         self.assertEqual(wide.to_pylist(), [decimal.Decimal("0.05"), -(10**36)])
 
-    def test_a_file_larger_than_the_memory_limit_is_complete_although_its_requests_fail_once(self):
+    def test_a_parquet_file_larger_than_the_memory_limit_is_uploaded_completely_despite_failed_requests(self):
         seen = set()
 
         def fail_once(request):

@@ -30,7 +30,8 @@ final class DatagenConnector: SourceConnector {
         }
     }
 
-    /// Adds `task.id`, which a Java worker needs to take a task over.
+    /// Returns the task configurations. Each includes `task.id`, which Confluent's task needs if it runs on a Java
+    /// worker.
     func taskConfigs(maxTasks: Int) -> [[String: String]] {
         (0..<maxTasks).map { config.properties.merging([DatagenOffset.taskID: String($0)]) { $1 } }
     }

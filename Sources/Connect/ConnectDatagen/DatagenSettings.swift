@@ -18,18 +18,18 @@ enum DatagenSettings {
         "The number of records that each task generates. A value below 1 means no limit.")
     static let quickstart = ConfigKey<Quickstart?>.choice(
         "quickstart", of: [("", nil)] + Quickstart.all.map { ($0.name, $0) }, default: "",
-        "The name of a built-in schema."
+        "The name of the built-in schema from which the connector generates records."
     ).importance(.high)
     static let schemaText = ConfigKey.string(
         "schema.string", default: "", "An Avro schema with arg.properties annotations.")
     static let schemaFile = ConfigKey.string(
         "schema.filename", default: "",
-        "A file with such a schema, in one of the worker's file.connector.directories.")
+        "The path of an annotated Avro schema file, which must be in one of the worker's file.connector.directories.")
     static let keyField = ConfigKey.string(
         "schema.keyfield", default: "",
         "The field whose value is the record's key. Each quickstart has a default key field.")
     static let seed = ConfigKey.long(
-        "random.seed", "The seed from which a new connector always generates the same records."
+        "random.seed", "The random seed. New connectors with the same seed and schema generate the same records."
     ).optional()
 
     static let definition: ConfigDefinition = [

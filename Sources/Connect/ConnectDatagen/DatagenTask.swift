@@ -52,7 +52,8 @@ final class DatagenTask: SourceTask {
     private let partition: SourcePartition
     private let generation: Int64
     private var generator: RecordGenerator
-    /// The source of the delays. It is separate from the generator, so that `max.interval` does not affect the data.
+    /// The random number generator for the delays. The data has its own generator, so `max.interval` does not affect
+    /// it.
     private var delayRandom: PRNG
     /// The uptime at which the next record is due.
     private var nextRecordTime: Duration

@@ -25,7 +25,7 @@ enum BulkItemResult: Hashable {
         if fields?["error"] == nil, (200..<300).contains(status) || isMissingDocument {
             self = .written
         } else if status == 409, operation.version != nil || operation.action == .create {
-            // The reason starts with the document ID, which may contain any text, so the last match counts.
+            // Use the last match, because the reason starts with the document ID, which could contain the same words.
             let text = error.reason.split(separator: "current version [").dropFirst().last
             self = .conflict(storedVersion: text.flatMap { Int64($0.prefix { $0 != "]" }) })
         } else if status == 400, Self.malformedErrorTypes.contains(error.type) {
@@ -51,7 +51,7 @@ struct ServerError: Error, CustomStringConvertible {
         reason = json?["reason"]?.string ?? ""
     }
 
-    /// True if the same request may succeed later. A conflict is the result of concurrent updates.
+    /// True if the same request may succeed later. HTTP 409 is retriable, because concurrent updates cause that status.
     var isRetriable: Bool { [408, 409, 429].contains(status) || status >= 500 }
 
     var description: String {
@@ -63,7 +63,7 @@ struct ServerError: Error, CustomStringConvertible {
         return "HTTP \(status)\(details)"
     }
 
-    /// - Parameter action: The words that complete "The task could not".
+    /// - Parameter action: The failed action, such as "send a bulk request", for use in the error message.
     func connectError(action: String) -> ConnectError {
         let remedy =
             switch status {

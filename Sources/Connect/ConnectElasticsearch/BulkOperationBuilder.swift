@@ -7,7 +7,8 @@ struct BulkOperation: Hashable {
         case index, create, update, delete
     }
 
-    /// The origin of the version with which the server orders the writes of a document.
+    /// The external version of a document, which is the record's offset or the value of a header. The server uses the
+    /// version to discard outdated writes.
     enum Version: Hashable {
         case offset(Int64)
         case header(Int64)
@@ -49,7 +50,7 @@ struct BulkOperation: Hashable {
 
 /// The reason why a record is not written.
 struct RecordRejection: Error, Hashable {
-    /// The category of a rejection, which selects the setting that decides whether the task skips the record.
+    /// The category of a rejection. The category determines which setting allows the task to skip the record.
     enum Kind: Hashable {
         /// The record cannot be converted to an operation. `drop.invalid.message` applies.
         case invalid
@@ -60,7 +61,7 @@ struct RecordRejection: Error, Hashable {
     }
 
     let kind: Kind
-    /// The cause, as complete sentences.
+    /// The explanation for the user, which consists of complete sentences.
     let cause: String
 
     init(_ kind: Kind, _ cause: String) { (self.kind, self.cause) = (kind, cause) }
@@ -76,7 +77,7 @@ struct BulkOperationBuilder {
     private static let namespaceLengthMax = 100
 
     let writesDataStreams: Bool
-    /// The existing resource of each topic, or nil if the task derives the targets from the topic names.
+    /// The configured index, data stream or alias of each topic, or nil if the names are derived from the topic names.
     let resourcesByTopic: [String: String]?
     private let stream: (prefix: String, namespace: String)
     private let timestampFields: [String]
@@ -126,7 +127,7 @@ struct BulkOperationBuilder {
             }
             action = .delete
         }
-        // The consumed topic keeps the IDs distinct if a transform routes several topics to one index.
+        // Use the original topic name, so that the IDs stay unique if a transform routes several topics to one index.
         let position =
             "\(sinkRecord.origin.topic)+\(sinkRecord.origin.partition)+\(sinkRecord.offset)"
         // An update cannot have an external version. A deletion must not have a version either in that case, because

@@ -8,7 +8,7 @@ final class ElasticsearchSinkTask: SinkTask {
 
     /// Consecutive records, and the bulk request that writes them.
     private struct Batch {
-        /// For each record, its operation, nil for an ignored tombstone, or the reason why it has no operation.
+        /// The result of converting each record: a bulk operation, nil for an ignored tombstone, or a rejection.
         var conversions: [Result<BulkOperation?, RecordRejection>] = []
         var operations: [BulkOperation] = []
         var body = ""
@@ -29,7 +29,7 @@ final class ElasticsearchSinkTask: SinkTask {
     private var client: ElasticsearchClient
     private var retrier: PutRetrier
     private var conflicts = VersionConflictTracker()
-    /// The targets that exist and need no mapping from this task.
+    /// The indices and data streams that are known to exist, and for which this task does not need to set a mapping.
     private var preparedTargets: Set<String> = []
     /// The latest known end offset of each partition that has had a version conflict.
     private var endOffsets: [SinkPartition: Int64] = [:]
@@ -103,7 +103,7 @@ final class ElasticsearchSinkTask: SinkTask {
 
     // MARK: Requests
 
-    /// Converts as many records as fit in one request, and prepares the targets of their operations.
+    /// Converts as many records as fit in one bulk request, and creates any missing indices and mappings for them.
     private func makeBatch(from records: ArraySlice<SinkRecord>) throws(ConnectError) -> Batch {
         var batch = Batch()
         for record in records.prefix(batchSize) {
@@ -120,7 +120,8 @@ final class ElasticsearchSinkTask: SinkTask {
         return batch
     }
 
-    /// Creates the operation's target if it is missing, and gives an index without a mapping the record's mapping.
+    /// Creates the operation's index or data stream if it is missing. If the index has no mapping, this method sets the
+    /// mapping from the record's schema.
     private func prepareTarget(of operation: BulkOperation, for record: ConnectRecord)
         throws(ConnectError)
     {
@@ -166,13 +167,15 @@ final class ElasticsearchSinkTask: SinkTask {
                 "A data stream has not accepted the record at offset \(record.offset) of \(record.origin), because "
                     + "a document with the record's key exists. To keep all records of a key, set key.ignore=true."
             )
-        // Other conflicts are intended: the version header has decided, or the data stream already has the record.
+        // The remaining conflicts are expected. Either the record's version header is not newer than the stored
+        // document, or the data stream already contains this record.
         case (.written, _), (.conflict, _): break
         }
         conflicts.addWrite(operation, at: record.offset, in: record.origin)
     }
 
-    /// Fails if the stored version cannot be the offset of a later record, and otherwise waits for that record.
+    /// Throws if the stored version cannot be the offset of a later record in the partition. Otherwise, this method
+    /// adds the conflict to the tracker, which checks the later record when that record arrives.
     private func checkConflict(
         storedVersion: Int64?, of operation: BulkOperation, for record: SinkRecord
     )

@@ -1,10 +1,11 @@
 internal import ConnectAPI
 
-/// A check of the version conflicts of records whose version is their offset (decision 0219).
+/// A tracker that decides whether a version conflict means data loss, for documents whose version is the record's
+/// offset (decision 0219).
 ///
-/// A conflict is harmless if the task repeats records, because a later record of the same partition has then written
-/// the stored version. That record's offset equals the stored version, so the task must find a write of the same
-/// document at this offset. Otherwise the version has another origin, and the server has discarded current data.
+/// A conflict is harmless if the task is sending records again, because the stored document then came from a later
+/// record of the same partition. The stored version is that record's offset, so the tracker expects a record for the
+/// same document at that offset. If there is no such record, the server has discarded current data.
 struct VersionConflictTracker {
     /// A record that the server has not written, because its document has a higher version.
     struct Conflict: Hashable {
@@ -18,10 +19,11 @@ struct VersionConflictTracker {
         let offset: Int64
     }
 
-    /// The limit on the open conflicts of all partitions.
+    /// The maximum number of unresolved conflicts that the tracker stores for all partitions together.
     static let conflictsMax = 100_000
 
-    /// For each partition, the writes that would explain a conflict, each with the offset of the first such conflict.
+    /// For each partition, the future writes that would prove a conflict harmless. Each write maps to the offset of the
+    /// first conflicting record.
     private var expected: [SinkPartition: [ExpectedWrite: Int64]] = [:]
     private var count = 0
 
@@ -47,7 +49,8 @@ struct VersionConflictTracker {
         if expected[partition]?.removeValue(forKey: write) != nil { count -= 1 }
     }
 
-    /// Returns the first conflict whose explaining write is overdue, or nil if there is no such conflict.
+    /// Returns the first conflict for which the task has passed the stored version's offset without finding a record
+    /// for the same document. Returns nil if there is no such conflict.
     ///
     /// - Parameter position: The offset after the last record that the task has processed.
     func firstUnexplainedConflict(before position: Int64, in partition: SinkPartition) -> Conflict?
@@ -58,7 +61,8 @@ struct VersionConflictTracker {
         }
     }
 
-    /// Returns the offset of the first record whose conflict is open, or nil if the partition has no open conflict.
+    /// Returns the offset of the partition's first record with an unresolved conflict, or nil if there is no such
+    /// record.
     func firstOpenConflictOffset(in partition: SinkPartition) -> Int64? {
         expected[partition]?.values.min()
     }

@@ -7,23 +7,25 @@ internal import Compression
 /// Pages use the dictionary until the dictionary is full, and plain encoding afterwards. If the dictionary does not
 /// shrink the first page, the chunk has no dictionary. Parquet's Java library follows the same rules.
 struct ColumnChunkWriter {
-    /// The raw value is the number in Thrift's `Encoding`.
+    /// The encodings of a Parquet page. The raw values are those of the enum `Encoding` in `parquet.thrift`.
     private enum Encoding: Int {
         case plain = 0
         case runLength = 3
         case dictionary = 8
     }
 
-    /// The size of the plain values after which a page ends at the next row. Confluent's S3 sink has the same size.
+    /// The target size of a page in bytes. Once the page's plain-encoded values reach this size, the next row starts a
+    /// new page. Confluent's S3 sink uses the same page size.
     private static let pageBytes = 64 << 10
-    /// The number of entries after which a page ends at the next row, because a null occupies no bytes.
+    /// The number of values and nulls after which the next row starts a new page. This second limit is needed because
+    /// nulls do not count towards `pageBytes`.
     private static let pageEntries = 20_000
 
     private let column: ColumnDescriptor
     private let codec: ParquetCodec
     private var statistics: ColumnStatistics
     private var dictionary = ColumnDictionary()
-    /// Whether the open page can still use the dictionary.
+    /// True while the page that is being written can still use dictionary encoding.
     private var isDictionaryActive: Bool
     private var hasDictionaryPages = false
 
@@ -34,7 +36,7 @@ struct ColumnChunkWriter {
     private var uncompressedSize = 0
     private var entryCount = 0
 
-    // The open page keeps its values in both encodings, so that it can still fall back to plain encoding.
+    // The current page keeps both plain values and dictionary indexes, so that it can fall back to plain encoding.
     private var repetitionLevels: [UInt8] = []
     private var definitionLevels: [UInt8] = []
     private var plainValues: [UInt8] = []
@@ -56,7 +58,7 @@ struct ColumnChunkWriter {
             + 4 * dictionaryIndexes.capacity + dictionary.memorySize + statistics.memorySize
     }
 
-    /// Adds one entry of a row. `value` is ignored if the entry is a null.
+    /// Appends one value or null to the column. `value` is ignored if `entry` represents a null.
     mutating func append(_ entry: ParquetRow.Entry, value: ArraySlice<UInt8>) throws(ParquetError) {
         if entry.repetitionLevel == 0,
             plainValues.count >= Self.pageBytes || definitionLevels.count >= Self.pageEntries
@@ -89,7 +91,8 @@ struct ColumnChunkWriter {
         }
     }
 
-    /// Appends the chunk, which must have an entry, to `output`. The writer must not be used afterwards.
+    /// Appends the encoded column chunk to `output`. The chunk must not be empty, and the writer must not be used
+    /// again.
     ///
     /// - Parameter offset: The position of the chunk in the file.
     /// - Returns: The `ColumnChunk` struct of the footer, and the chunk's size without compression.

@@ -10,7 +10,7 @@ struct ColumnDictionary {
 
     /// The plain encoding of all values, which is the body of the dictionary page.
     private(set) var page: [UInt8] = []
-    /// For each value, the index in `page` after the value.
+    /// The end offset of each dictionary value within `page`.
     private var valueEnds: [UInt32] = []
     /// An open-addressing table that is at most half full. A slot holds the index of a value plus 1, or 0 if the slot
     /// is free. The number of slots is a power of two.
@@ -21,8 +21,8 @@ struct ColumnDictionary {
     /// The allocated memory in bytes.
     var memorySize: Int { page.capacity + 4 * (valueEnds.capacity + slots.capacity) }
 
-    /// Returns the index of a plain-encoded value, and adds the value if it is new. Returns nil if the dictionary
-    /// cannot take the value.
+    /// Returns the index of a plain-encoded value, and adds the value if it is new. Returns nil if the dictionary is
+    /// full, or if the value has too many hash collisions.
     mutating func index(of value: ArraySlice<UInt8>) -> UInt32? {
         if 2 * count >= slots.count { grow() }
         guard let slot = slot(for: value) else { return nil }
@@ -52,7 +52,8 @@ struct ColumnDictionary {
         return nil
     }
 
-    /// Doubles the table. A value that finds no slot is added again at its next occurrence, which Parquet allows.
+    /// Doubles the size of the hash table. If a value finds no free slot, its next occurrence adds a duplicate to the
+    /// dictionary, which Parquet allows.
     private mutating func grow() {
         slots = Array(repeating: 0, count: max(2 * slots.count, 16))
         for index in 0..<count {

@@ -6,7 +6,8 @@ struct ColumnStatistics {
 
     private let type: ParquetScalarType
     var nullCount = 0
-    /// The lowest and the highest value. A value that is too long for a bound is cut after one excess byte.
+    /// The lowest and the highest value so far. A value longer than `boundBytesMax` is truncated to `boundBytesMax + 1`
+    /// bytes, so that it can still be recognized as too long.
     private var extremes: (min: [UInt8], max: [UInt8])?
     /// Readers disagree about the position of NaN in the sort order, so a chunk that contains NaN has no bounds.
     private var hasNaN = false
@@ -16,18 +17,19 @@ struct ColumnStatistics {
     /// The allocated memory in bytes.
     var memorySize: Int { extremes.map { $0.min.capacity + $0.max.capacity } ?? 0 }
 
-    /// The bounds in plain encoding without a length, or nil if the chunk has no usable bounds.
+    /// The minimum and maximum in plain encoding, without a length prefix. The value is nil if the chunk has only
+    /// nulls, contains NaN, or has a minimum or maximum that is too long.
     var bounds: (min: [UInt8], max: [UInt8])? {
         guard var (min, max) = extremes, !hasNaN,
             min.count <= Self.boundBytesMax, max.count <= Self.boundBytesMax
         else { return nil }
-        // The two zeros are equal, so the specification requires -0 as a lower bound and +0 as an upper bound.
+        // The values -0 and +0 compare as equal, so the specification requires -0 as a minimum and +0 as a maximum.
         if floatingPoint(min[...]) == 0 { min[min.count - 1] = 0x80 }
         if floatingPoint(max[...]) == 0 { max[max.count - 1] = 0 }
         return (min, max)
     }
 
-    /// The `Statistics` struct of the footer.
+    /// The null count, minimum and maximum as the Thrift struct `Statistics` that the file's footer stores.
     var thrift: ThriftValue {
         let bounds = bounds
         return .fields([

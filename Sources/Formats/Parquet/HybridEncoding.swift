@@ -16,7 +16,8 @@ enum HybridEncoding {
         while index < values.count {
             var runEnd = index + 1
             while runEnd < values.count, values[runEnd] == values[index] { runEnd += 1 }
-            // Only the last group of all may be incomplete, so a run can start only after a whole group.
+            // Only the final bit-packed group may have fewer than eight values, so a run must start at a group
+            // boundary.
             guard runEnd - index >= groupSize else {
                 index = min(index + groupSize, values.count)
                 continue

@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Compression
 
-/// The compression of the pages of a Parquet file. The raw value is the number in Thrift's `CompressionCodec`.
+/// The compression of the pages of a Parquet file. The raw values match `CompressionCodec` in `parquet.thrift`.
 package enum ParquetCodec: Int, CaseIterable, Sendable {
     case uncompressed = 0
     case snappy = 1

@@ -52,7 +52,8 @@ package struct ParquetDecimalType: Hashable, Sendable {
     package let scale: Int
     /// The length in bytes of every value, or nil if the values have different lengths.
     package var fixedSize: Int?
-    /// If true, a file declares a precision of only 38 digits unless the scale or one of the file's values needs more.
+    /// If true, the file declares a precision of at most 38 digits, which Spark, Trino and DuckDB support. The file
+    /// declares the full precision only if the scale or a written value needs more than 38 digits.
     package var prefersPortablePrecision = false
 
     package init(precision: Int, scale: Int) {
@@ -61,7 +62,7 @@ package struct ParquetDecimalType: Hashable, Sendable {
     }
 }
 
-/// A value of a Parquet field. The value contains no names, so only its schema gives it a meaning.
+/// A value of a Parquet field. The value contains no field names, so it must be interpreted with its schema.
 package enum ParquetValue: Hashable, Sendable {
     case null
     case boolean(Bool)
@@ -81,7 +82,7 @@ package enum ParquetValue: Hashable, Sendable {
 
 /// The reason why a schema or a row cannot be written, or why compression failed.
 package struct ParquetError: Error, Hashable, Sendable, CustomStringConvertible {
-    /// What happened, as a complete sentence that contains no value of a row.
+    /// The error message, which is a complete sentence and never includes the data of a row.
     package let description: String
 
     package init(_ description: String) { self.description = description }

@@ -6,9 +6,9 @@ package struct ParquetRow: Sendable {
         let column: UInt16
         /// The depth of the list in which this entry starts a new element, or 0 if the entry starts a row.
         let repetitionLevel: UInt8
-        /// The number of optional and repeated fields above the value that are present.
+        /// The number of optional and repeated fields on the column's path that are present (not null and not empty).
         let definitionLevel: UInt8
-        /// The index in `values` after the entry's value. The value starts where the previous entry's value ends.
+        /// The end offset of the entry's value within `values`. The value starts where the previous entry's value ends.
         let valueEnd: UInt32
     }
 
@@ -59,7 +59,7 @@ package struct ParquetRow: Sendable {
         }
     }
 
-    /// Adds one entry to each of `columns`. The first entry receives the bytes that were appended to `values` last.
+    /// Adds one entry to each of `columns`. The first new entry refers to the value that was just appended, if any.
     private mutating func addEntries(
         _ columns: Range<Int>, _ repetitionLevel: UInt8, definitionLevel: UInt8
     ) throws(ParquetError) {

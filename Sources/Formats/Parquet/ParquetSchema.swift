@@ -7,7 +7,7 @@ package struct ParquetSchema: Sendable {
     /// The maximum nesting of fields. A list or a map counts as two levels.
     package static let depthMax = 64
 
-    /// The message that contains all top-level fields.
+    /// The root of the schema tree, whose children are the top-level fields. Parquet calls this node the message.
     let root: SchemaNode
     /// The columns, in depth-first order.
     let columns: [ColumnDescriptor]
@@ -31,7 +31,7 @@ struct SchemaPosition: Sendable {
     /// The number of optional and repeated fields in `path`.
     var definitionLevel: UInt8 = 0
 
-    /// The subject of an error message about the field.
+    /// The words with which an error message names the field, such as "The field address.city".
     var subject: String {
         path.isEmpty ? "The top-level record" : "The field \(path.joined(separator: "."))"
     }
@@ -45,7 +45,8 @@ struct ColumnDescriptor: Sendable {
 
 /// An element of the schema tree as a file stores it, which includes the repeated groups within lists and maps.
 struct SchemaNode: Sendable {
-    /// The raw value is the number in Thrift's `FieldRepetitionType`.
+    /// Whether a field is required, optional or repeated. The raw values match `FieldRepetitionType` in
+    /// `parquet.thrift`.
     enum Repetition: Int, Sendable {
         case required, optional, repeated
     }
@@ -66,7 +67,7 @@ struct SchemaNode: Sendable {
     let columns: Range<Int>
 }
 
-/// The conversion of fields to a tree of `SchemaNode`, which validates each field and numbers the columns.
+/// A builder that converts fields to a tree of `SchemaNode` values. It validates each field and numbers the columns.
 private struct SchemaTreeBuilder {
     private(set) var columns: [ColumnDescriptor] = []
 
@@ -146,7 +147,7 @@ extension ParquetError {
         "The schema has more than \(ParquetSchema.columnsMax) columns.")
 }
 
-/// The way in which a file stores the values of a column. The raw value is the number in Thrift's `Type`.
+/// The way in which a file stores the values of a column. The raw values match `Type` in `parquet.thrift`.
 enum PhysicalType: Int {
     case boolean = 0
     case int32 = 1

@@ -1,8 +1,9 @@
-// The schema as the footer stores it. The field IDs are those of `parquet.thrift` in the Parquet specification.
+// This file encodes the schema for the footer of a Parquet file. The field IDs are those of `parquet.thrift` in the
+// Parquet specification.
 
 extension SchemaNode {
-    /// The annotation of a field. `converted` is the number in `ConvertedType`, which older readers use, and `logical`
-    /// is the `LogicalType` union that has replaced it.
+    /// The logical type of a field in both of Parquet's notations. `converted` is the deprecated `ConvertedType`
+    /// number, which older readers use, and `logical` is the newer `LogicalType` union.
     private typealias Annotation = (converted: Int, logical: ThriftValue)
 
     /// Appends a `SchemaElement` struct for this node and for each node below it, in depth-first order.

@@ -24,7 +24,7 @@ enum ThriftValue {
         return writer.finish().array
     }
 
-    /// The type in a field header or a list header. A boolean field has its value in the type.
+    /// The type code that a field header or a list header stores. For a Boolean field, the code also encodes the value.
     private var typeCode: UInt8 {
         switch self {
         case .bool(let flag): flag ? 1 : 2
@@ -54,7 +54,7 @@ enum ThriftValue {
             var previousID = 0
             for case (let id, let value?) in fields {
                 precondition(
-                    (1...15).contains(id - previousID), "A field ID must fit the short header.")
+                    (1...15).contains(id - previousID), "Thrift field IDs must increase in steps of 1 to 15.")
                 writer.integer(UInt8(id - previousID) << 4 | value.typeCode)
                 value.write(to: &writer)
                 previousID = id

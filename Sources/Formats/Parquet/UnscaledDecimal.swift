@@ -36,7 +36,7 @@ struct UnscaledDecimal: Comparable {
         let limit = Self.powersOfTen[precision]
         if bytes.count < limit.bytes.count { return true }
         guard isNegative else { return self < limit }
-        // The extra leading byte holds the magnitude of the lowest integer of a given length.
+        // Negate the integer. The extra leading byte is needed because negating the lowest integer would overflow.
         var magnitude = [0] + bytes.map { ~$0 }
         for index in magnitude.indices.reversed() {
             magnitude[index] &+= 1

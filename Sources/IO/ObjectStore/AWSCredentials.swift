@@ -5,7 +5,7 @@ internal import TimeFormats
 package struct AWSCredentials: Sendable {
     let accessKey: String
     let secretKey: String
-    /// The token of temporary credentials.
+    /// The session token, which only temporary credentials have.
     let sessionToken: String?
 
     package init(accessKey: String, secretKey: String, sessionToken: String? = nil) {
@@ -29,7 +29,7 @@ package struct AWSRole: Sendable {
     }
 }
 
-/// A place where a host provides AWS credentials. The cases have the order of the default chain of the AWS SDKs.
+/// A place where a host provides AWS credentials. The AWS SDKs search these sources in the same order.
 package enum CredentialsSource: CaseIterable, Sendable, CustomStringConvertible {
     case environmentVariables, webIdentity, profile, container, instance
 
@@ -62,7 +62,8 @@ extension IssuedCredentials {
         credentials = AWSCredentials(
             accessKey: key, secretKey: secret, sessionToken: field(tokenField))
         expiration = field("Expiration").flatMap { text in
-            // The format allows neither a fraction of a second nor the letter Z as the offset.
+            // `expirationFormat` cannot parse fractional seconds or the zone Z, so remove the fraction and replace the
+            // Z.
             let rest = text.dropFirst("1970-01-01T00:00:00".count)
             let zone = rest.drop { $0 == "." || $0.isNumber }
             let normalized = text.dropLast(rest.count) + (zone == "Z" ? "+00:00" : zone)

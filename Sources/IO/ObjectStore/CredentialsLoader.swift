@@ -4,8 +4,8 @@ internal import Platform
 internal import Ports
 internal import TextFormats
 
-/// The search for AWS credentials in the sources that the AWS SDKs use. The loader caches nothing, so each call reads
-/// token files and profiles again.
+/// A loader that searches for AWS credentials in the same places as the AWS SDKs. The loader caches nothing, so each
+/// call reads token files and profiles again.
 struct CredentialsLoader {
     /// The maximum number of profiles that refer to each other through `source_profile`.
     private static let profileChainMax = 8
@@ -63,7 +63,7 @@ struct CredentialsLoader {
             .missingCredentials, "No AWS credentials were found in these sources: \(names).")
     }
 
-    /// Returns nil if the source is not set up on this host.
+    /// Loads the credentials from one source. Returns nil if the source is not configured on this host.
     private func credentials(from source: CredentialsSource) throws(ObjectStoreError)
         -> IssuedCredentials?
     {
@@ -99,7 +99,7 @@ struct CredentialsLoader {
             credentials: contents("AWS_SHARED_CREDENTIALS_FILE", default: "credentials"))
     }
 
-    /// Returns nil if the profile does not exist, or names neither keys nor a role.
+    /// Loads the credentials of an AWS profile. Returns nil if the profile is missing, or has neither keys nor a role.
     private func credentials(ofProfile name: String, in profiles: AWSProfiles, chainLength: Int)
         throws(ObjectStoreError) -> IssuedCredentials?
     {
@@ -109,7 +109,8 @@ struct CredentialsLoader {
         let profile = profiles[name]
         let keys = Self.keys(
             in: profile, "aws_access_key_id", "aws_secret_access_key", "aws_session_token")
-        // The keys of a source profile take precedence over its role, so a profile may be its own source.
+        // If a profile is reached through `source_profile`, its access keys are used and its role is ignored. A profile
+        // may therefore name itself as its `source_profile`.
         guard let arn = profile["role_arn"], keys == nil || chainLength == 1 else {
             let unsupported = ["credential_process", "sso_session", "sso_start_url"]
             if keys == nil, let setting = unsupported.first(where: { profile[$0] != nil }) {
@@ -175,8 +176,8 @@ struct CredentialsLoader {
         return try Self.credentials(inJSON: fetchLocally(request, from: server))
     }
 
-    /// Performs a request to a service on this host. A proxy would see the credentials, or would fetch the credentials
-    /// of its own host, so the request never uses a proxy.
+    /// Sends a request directly to the container agent or the instance metadata service. A proxy must not be used,
+    /// because the proxy would see the credentials or would fetch the credentials of its own host.
     private func fetchLocally(_ request: HTTPClientRequest, from server: String)
         throws(ObjectStoreError) -> HTTPClientResponse
     {
@@ -222,7 +223,7 @@ struct CredentialsLoader {
         let json: JSONValue
         do { json = try JSONValue(parsing: response.body.utf8 ?? "") } catch {
             throw ObjectStoreError(
-                .missingCredentials, "The response for the AWS role is \(error).", isRetriable: true
+                .missingCredentials, "The response with the AWS role's credentials is \(error).", isRetriable: true
             )
         }
         guard let issued = IssuedCredentials(tokenField: "Token", reading: { json[$0]?.string })

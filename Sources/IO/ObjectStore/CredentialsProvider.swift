@@ -2,22 +2,22 @@ internal import Model
 
 /// The cache of a client's AWS credentials, which replaces temporary credentials before they expire.
 ///
-/// A refresh runs within the first request that follows its due time. If the refresh fails, the client uses the cached
+/// When a refresh is due, the next request performs the refresh. If the refresh fails, the client uses the cached
 /// credentials until they expire, so a short outage of STS or of the metadata service fails no request (decision 0216).
 struct CredentialsProvider {
     private struct CacheEntry {
         let credentials: AWSCredentials
         /// The uptime at which the next refresh is due.
         var refreshTime: Duration
-        /// The uptime after which a failed refresh also fails the request.
+        /// The uptime at which the credentials expire. After this time, a request fails if the refresh fails.
         var expiryTime: Duration
     }
 
-    /// How long before their expiration credentials are replaced. An EC2 instance has its next credentials by then.
+    /// How long before the expiration the provider refreshes credentials. EC2 has issued new credentials by that time.
     private static let refreshMargin = Duration.seconds(300)
     /// How long credentials without an expiration are cached, so that a changed credentials file takes effect.
     private static let reloadInterval = Duration.seconds(120)
-    /// The wait after a refresh that failed, or that returned expired credentials.
+    /// The delay before the next attempt if a refresh has failed or has returned expired credentials.
     private static let retryInterval = Duration.seconds(10)
 
     private let loader: CredentialsLoader

@@ -8,9 +8,9 @@ package protocol ObjectStoreEnvironment {
     var uptime: Duration { get }
     var currentTime: Timestamp { get }
 
-    /// Performs a request and returns its response, whatever the status. Returns nil if the owner has cancelled it.
+    /// Performs a request and returns its response, whatever the status. Returns nil if the request was cancelled.
     ///
-    /// - Parameter isCancellable: false for a short request that releases a resource while the owner stops.
+    /// - Parameter isCancellable: false for a short cleanup request that must also be sent during a shutdown.
     func perform(_ request: HTTPClientRequest, via proxy: HTTPProxy, isCancellable: Bool)
         throws(HTTPClientError)
         -> HTTPClientResponse?

@@ -23,7 +23,7 @@ package struct ObjectStoreError: Error, Hashable, Sendable {
     }
 
     package let cause: Cause
-    /// What happened, as a complete sentence without secrets.
+    /// The error message, which is a complete sentence and contains no secrets.
     package let message: String
     /// Whether the same operation may succeed later.
     package let isRetriable: Bool

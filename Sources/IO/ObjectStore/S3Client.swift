@@ -63,7 +63,7 @@ package final class S3Client {
         ].filter { !$0.value.isEmpty }
     }
 
-    /// Throws if the bucket is missing or the credentials are wrong. Credentials that may only write pass this check.
+    /// Throws if the bucket is missing or the credentials are wrong. Write-only credentials also pass this check.
     package func checkAccess() throws(ObjectStoreError) {
         let operation = Operation(
             method: "GET", key: "", query: ["list-type": "2", "max-keys": "1"],
@@ -114,12 +114,12 @@ package final class S3Client {
         _ = try perform(operation) { $0.element("ETag") }
     }
 
-    /// Deletes the parts of an upload, even if the owner has cancelled the other requests.
+    /// Aborts a multipart upload, which deletes its parts. This request is sent even if other requests were cancelled.
     package func abortUpload(_ key: String, upload: String) throws(ObjectStoreError) {
         let operation = Operation(
             method: "DELETE", key: key, query: ["uploadId": upload], timeout: .seconds(2))
         guard let credentials = provider.latest else {
-            preconditionFailure("Creating the upload needed credentials.")
+            preconditionFailure("The credentials that created the upload must still be cached.")
         }
         let request = try request(for: operation, credentials)
         let response = try environment.perform(request, to: "S3", via: proxy, isCancellable: false)
@@ -153,7 +153,7 @@ package final class S3Client {
     private func request(for operation: Operation, _ credentials: AWSCredentials)
         throws(ObjectStoreError) -> HTTPClientRequest
     {
-        // A slash and a combining mark form one character, so the key is split as bytes.
+        // Split the key's bytes, because Swift treats a slash that is followed by a combining mark as one `Character`.
         let segments = operation.key.utf8
             .split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false)
             .map { PercentEncoding.encode(String(Substring($0))) }
@@ -183,7 +183,7 @@ package final class S3Client {
         if code == "ExpiredToken" || Self.causes[code] == .invalidCredentials {
             provider.invalidate()
         }
-        // An error of S3 has a code. Proxies also use 401 and 403 for a wrong password or a forbidden host.
+        // S3 includes an error code in its error responses, so a 401 or 403 without a code comes from the proxy.
         let hasProxy = if case .server = proxy { true } else { false }
         if response.status == 407
             || (hasProxy && code.isEmpty && [401, 403].contains(response.status))

@@ -17,7 +17,7 @@ package struct S3Configuration: Sendable {
     package var role: AWSRole?
     /// The region of STS. The default is `AWS_REGION`, `AWS_DEFAULT_REGION` or `region`, in this order.
     package var stsRegion: String?
-    /// The session name for a role of the environment variables or of a profile, unless they state a session name.
+    /// The default session name for a role that environment variables or an AWS profile specify.
     package var roleSessionName = "martlet"
     /// The server-side encryption: `AES256`, `aws:kms`, or empty for the bucket's default.
     package var encryption = ""

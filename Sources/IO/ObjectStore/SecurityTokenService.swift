@@ -5,7 +5,8 @@ internal import Ports
 
 /// A client of the AWS Security Token Service (STS), which issues the temporary credentials of a role.
 struct SecurityTokenService {
-    /// The errors that can end without an operator. An expired token is among them because its file is rotated.
+    /// The STS error codes for which a retry may succeed. An expired web identity token is retriable, because the
+    /// platform regularly replaces the token file.
     private static let retriableCodes = [
         "Throttling", "ThrottlingException", "IDPCommunicationError", "InvalidIdentityToken",
         "ExpiredToken", "ExpiredTokenException",

@@ -132,7 +132,7 @@ import Testing
         #expect(ledger.tableNames(with: .rewritten) == ["t"])
     }
 
-    @Test func `a table snapshot clears a missing-event warning only if the warning is older`() {
+    @Test func `a snapshot clears a missing-event warning only if it began after the warning`() {
         var ledger = ledger(original)
         ledger.snapshotStarted(ofTables: ["t"])
         _ = ledger.update(to: ["t": State(id: 6, file: 6, membership: "m")], newestID: 9) { _, _ in

@@ -91,7 +91,7 @@ struct BulkOperationTests {
 
     @Test
     func
-        `a record without a valid operation is rejected in the category of the setting that can skip it`()
+        `an unwritable record is classified as invalid, malformed or a tombstone without an ID`()
     {
         let cases: [(settings: [String: String], record: SinkRecord, kind: RecordRejection.Kind)] =
             [
@@ -149,7 +149,7 @@ struct BulkOperationTests {
 
     @Test
     func
-        `only a successful bulk item counts as written, and only a document's own fault rejects it`()
+        `a bulk item's status and error type determine whether it is written, rejected or retried`()
         throws
     {
         let write = try #require(try operation([:], record()))
@@ -178,7 +178,7 @@ struct BulkOperationTests {
 
     @Test
     func
-        `a version conflict is explained only by a write of the same document at the stored version`()
+        `a version conflict is harmless only if a later record wrote the stored document version`()
         throws
     {
         let (same, other) = (

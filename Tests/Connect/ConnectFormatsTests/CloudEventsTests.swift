@@ -88,7 +88,7 @@ struct CloudEventsTests {
     }
 
     @Test
-    func `the CloudEvents converter returns null for heartbeats and rejects other non-events`()
+    func `the CloudEvents converter returns null for a heartbeat and rejects a flattened row`()
         throws
     {
         for data in [.null, make("io.debezium.connector.common.Heartbeat", ["ts_ms": long(1)])] {
@@ -99,7 +99,7 @@ struct CloudEventsTests {
         }
     }
 
-    @Test func `a decoded CloudEvent has its attributes and the schema of its data`() throws {
+    @Test func `decoding a CloudEvent restores its attributes and its structured data`() throws {
         let converter = try converter([:])
         let event = try converter.decode(converter.encode(change(), topic: "t"), topic: "t").value
             .struct

@@ -10,7 +10,8 @@ struct TableComparisonTests {
         DigestedRow(key: RowKey(.int64(id)), columns: [("version", ValueDigest(.int64(version)))])
     }
 
-    /// Compares 3,000 keys. A row is missing if its key ends in 1, deleted if it ends in 2, and outdated for 3.
+    /// Compares a table with a faulty topic of 3,000 keys. The topic lacks the keys that end in 1, the table lacks the
+    /// keys that end in 2, and the topic has outdated values for the keys that end in 3.
     private func compareFaultyCopy(
         limits: ComparisonLimits, makeFile: @escaping TemporaryFileFactory
     ) throws -> (result: TableResult, partCount: Int) {
@@ -33,7 +34,7 @@ struct TableComparisonTests {
 
     @Test
     func
-        `small memory limits move rows to the file and split the ranges without changing the result`()
+        `a table comparison finds the same differences if low memory limits make it spill to disk`()
         throws
     {
         var small = ComparisonLimits()

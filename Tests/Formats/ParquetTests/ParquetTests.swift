@@ -21,7 +21,7 @@ import Testing
         .decimal(ParquetDecimalType(precision: precision, scale: scale))
     }
 
-    @Test func `the levels of a nested list distinguish null, empty and null elements`() throws {
+    @Test func `Parquet levels distinguish a null list, an empty list and a null element`() throws {
         let inner = ParquetType.list(of: .scalar(.int32), hasOptionalElements: true)
         let schema = try schema(.list(of: inner, hasOptionalElements: true), isOptional: true)
         // Each expected entry is a repetition level and a definition level.
@@ -38,7 +38,7 @@ import Testing
         }
     }
 
-    @Test func `a row is rejected if a value does not match its field`() {
+    @Test func `a Parquet row is rejected if a value does not match the type of its field`() {
         let twoDigits = ParquetType.scalar(decimal(precision: 2))
         let cases: [(value: ParquetValue, type: ParquetType, message: String?)] = [
             (.null, .scalar(.int32), "The field f is null"),
@@ -76,12 +76,12 @@ import Testing
         }
     }
 
-    @Test func `a row is rejected if it exceeds the size limit`() {
+    @Test func `a Parquet row is rejected if it exceeds the size limit`() {
         let value = ParquetValue.bytes(Array(repeating: 0, count: ParquetRow.bytesMax))
         #expect(rejection(of: value, as: .scalar(.bytes))?.contains("needs more than") == true)
     }
 
-    @Test func `the hybrid encoding starts a run only after a whole bit-packed group`() {
+    @Test func `Parquet's run-length encoding starts a run only after a full bit-packed group`() {
         let cases: [(values: [UInt32], bitWidth: Int, bytes: [UInt8])] = [
             ([], 1, []),
             // This case is the example in the Parquet specification.
@@ -95,7 +95,7 @@ import Testing
         }
     }
 
-    @Test func `a Thrift list has a separate length from 15 elements on`() {
+    @Test func `a Thrift list with 15 or more elements stores its length after the header byte`() {
         for (count, header) in [(14, [0xE5]), (15, [0xF5, 15])] as [(Int, [UInt8])] {
             let list = ThriftValue.list(Array(repeating: .i32(-1), count: count))
             let expected: [UInt8] = [0x39] + header + Array(repeating: 1, count: count) + [0]
@@ -103,7 +103,7 @@ import Testing
         }
     }
 
-    @Test func `the bounds of a chunk follow the sort order of its type, or are omitted`() throws {
+    @Test func `a column's min and max follow its type's order and are omitted for NaN or long values`() throws {
         let long = Array(repeating: UInt8(5), count: ColumnStatistics.boundBytesMax + 9)
         let cases: [(type: ParquetScalarType, values: [ParquetValue], bounds: [ParquetValue])] = [
             (.int32, [.int32(256), .int32(-1), .int32(1)], [.int32(-1), .int32(256)]),
@@ -133,7 +133,7 @@ import Testing
         }
     }
 
-    @Test func `a full dictionary keeps the indexes of its values and takes no new value`() {
+    @Test func `a full Parquet dictionary still finds existing values but rejects new values`() {
         func value(_ number: Int) -> ArraySlice<UInt8> {
             var bytes = [UInt8](repeating: 0, count: 1_022)
             bytes.appendLittleEndian(UInt64(number), count: 2)
@@ -146,7 +146,7 @@ import Testing
     }
 
     @Test(arguments: ParquetCodec.allCases)
-    func `the writer emits row groups so that its memory stays near the limit`(codec: ParquetCodec)
+    func `the Parquet writer flushes row groups to keep its memory use near the limit`(codec: ParquetCodec)
         throws
     {
         let (schema, limit) = (try schema(.scalar(.bytes)), 256 << 10)

@@ -8,7 +8,7 @@ import TextFormats
 @testable import ObjectStore
 
 @Suite struct CredentialsTests {
-    /// A manual clock, and servers that issue the access keys `key1`, `key2` and so on, and that accept every upload.
+    /// A fake AWS with a manual clock. It issues the access keys `key1`, `key2` and so on, and accepts every upload.
     private final class FakeAWS: ObjectStoreEnvironment {
         var uptime = Duration.zero
         var currentTime: Timestamp { Timestamp(1_700_000_000_000 + uptime.inMilliseconds) }
@@ -62,7 +62,7 @@ import TextFormats
         makeClient(variables: keys) { $0.role = AWSRole(arn: "arn:r", sessionName: "s") }
     }
 
-    /// Uploads an object at a time, and returns the access key that signed the upload or the message of the error.
+    /// Sets the clock and uploads an object. Returns the access key that signed the upload, or the error message.
     private func upload(with client: S3Client, atSecond second: Int) -> String {
         aws.uptime = .seconds(second)
         do { try client.putObject("key", .empty) } catch { return error.message }
@@ -71,7 +71,7 @@ import TextFormats
     }
 
     @Test(arguments: [(3_600, 3_300), (60, 30), (-5, 10)])
-    func `credentials are replaced five minutes before they expire, or after half of a short life`(
+    func `AWS credentials are refreshed five minutes before expiry, or halfway if short-lived`(
         lifetime: Int, refreshSecond: Int
     ) {
         aws.lifetimeSeconds = Int64(lifetime)
@@ -82,7 +82,7 @@ import TextFormats
         #expect(signers == ["key1", "key1", "key2"])
     }
 
-    @Test func `a failed refresh is reported, and fails requests only after the expiration`() {
+    @Test func `after a failed credentials refresh, uploads succeed until the credentials expire`() {
         let client = makeClientWithRole()
         _ = upload(with: client, atSecond: 0)
         aws.stsError = (503, "Unavailable")
@@ -93,7 +93,7 @@ import TextFormats
         #expect(upload(with: client, atSecond: 3_600) == "key2")
     }
 
-    @Test func `credentials that the store reports as expired are replaced at once`() {
+    @Test func `the client replaces its credentials as soon as S3 reports them as expired`() {
         let client = makeClientWithRole()
         aws.s3ErrorCode = "ExpiredToken"
         #expect(upload(with: client, atSecond: 0).contains("ExpiredToken"))
@@ -101,7 +101,7 @@ import TextFormats
         #expect(upload(with: client, atSecond: 0) == "key2")
     }
 
-    @Test func `an STS error is retriable only if it can end without an operator`() {
+    @Test func `STS throttling and server errors are retriable, but AccessDenied is not`() {
         for (status, code, isRetriable) in [
             (403, "AccessDenied", false), (400, "Throttling", true), (500, "", true),
         ] {
@@ -113,7 +113,7 @@ import TextFormats
         }
     }
 
-    @Test func `a role is assumed with its external ID in the region of the environment`() {
+    @Test func `an AssumeRole request includes the external ID and uses the region in AWS_REGION`() {
         let client = makeClient(variables: keys.merging(["AWS_REGION": "us-east-2"]) { $1 }) {
             $0.role = AWSRole(arn: "arn:r", sessionName: "s")
             $0.role?.externalID = "a&b"
@@ -125,7 +125,7 @@ import TextFormats
         #expect(request.headers.last?.value.contains("=base/20231114/us-east-2/sts/") == true)
     }
 
-    @Test func `only requests to the store use the configured proxy`() {
+    @Test func `S3 requests use the configured proxy, but requests for credentials do not`() {
         let proxy = HTTPProxy.server(url: "http://proxy:80", user: "", password: "")
         let client = makeClient(variables: ["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI": "/r"]) {
             ($0.proxy, $0.role) = (proxy, AWSRole(arn: "arn:r", sessionName: "s"))
@@ -134,19 +134,19 @@ import TextFormats
         #expect(aws.requests.map(\.proxy) == [.direct, .fromEnvironment, proxy])
     }
 
-    @Test func `a client that is limited to one source does not use another source`() {
+    @Test func `a client limited to web identity credentials ignores AWS_ACCESS_KEY_ID`() {
         let client = makeClient(variables: keys) { $0.credentialsSources = [.webIdentity] }
         #expect(upload(with: client, atSecond: 0).contains("AWS_WEB_IDENTITY_TOKEN_FILE"))
     }
 
-    @Test func `an expiration may have a fraction of a second or an offset`() {
+    @Test func `a credentials expiration is parsed with fractional seconds or a time zone offset`() {
         for text in ["01T00:00:07Z", "01T00:00:07.123456Z", "01T02:00:07.5+02:00"] {
             let issued = IssuedCredentials(tokenField: "Token") { _ in "1970-01-" + text }
             #expect(issued?.expiration == Timestamp(7_000), "\(text)")
         }
     }
 
-    @Test func `the credentials file overrides the profiles of the config file`() {
+    @Test func `a setting in the AWS credentials file overrides the same setting in the config file`() {
         let profiles = AWSProfiles(
             config: "[profile p]\na = 1\nb=x=y\n[q]\na=2\n[default]\r\na=3",
             credentials: "[ p ] # comment\na=4")

@@ -64,7 +64,7 @@ import Testing
         }
     }
 
-    @Test func `an upload succeeds if its response has an entity tag`() {
+    @Test func `an S3 upload succeeds if the response has an ETag header`() {
         let response = HTTPClientResponse(status: 200, headers: [HTTPHeaderField("ETag", "1")])
         #expect(errorOfPut(receiving: response) == nil)
     }
@@ -80,7 +80,7 @@ import Testing
         for (url, proxy) in cases { #expect(HTTPProxy(url: url) == proxy, "\(url)") }
     }
 
-    @Test func `an upload that the owner cancels fails as cancelled`() {
+    @Test func `a cancelled S3 upload throws an error whose cause is cancelled`() {
         #expect(errorOfPut(receiving: nil)?.cause == .cancelled)
     }
 }

@@ -28,7 +28,7 @@ final class PostgresTableReader: CapturedTableReader {
         (self.settings, self.context) = (settings, context)
         writer = EventWriter(settings)
         placeholder = ToastPlaceholder(String(decoding: settings.placeholderBytes, as: UTF8.self))
-        // The running task already shows the warnings about columns.
+        // Discard the catalog's warnings about columns, because the running task already reports them.
         let warnings = TaskWarnings(log: PluginLog { _, _, _ in }, report: { _ in })
         catalog = try context.interruption.runCancellable(cancellation) { [cancellation] in
             try PostgresCatalog(settings, warnings: warnings, cancellation: cancellation)
@@ -135,7 +135,7 @@ final class PostgresTableReader: CapturedTableReader {
         else {
             throw ConnectError(
                 .failed,
-                "A repair needs a signal table, and the connector's stream has no signal table.",
+                "A repair needs a signal table, but the connector does not stream changes from such a table.",
                 remedy:
                     "Create a table with the columns id, type and data, add it to the publication, "
                     + "and name it in signal.data.collection."

@@ -18,13 +18,14 @@ package final class SlotConversion {
 
     private let settings: PostgresSettings
     private let catalog: PostgresCatalog
-    /// An LSN such that every transaction after the LSN began when the publication already existed.
+    /// An LSN after which pgoutput can decode every transaction, because those transactions began after the publication
+    /// was created.
     private var barrier: LSN?
 
     package var slot: String { settings[PostgresKeys.slot] }
     /// The name of the backup slot, which preserves the position while the original slot is replaced.
     private var backup: String {
-        // A slot's name has at most 63 characters. The hash keeps the backups of two long names apart.
+        // A slot's name has at most 63 characters. The hash keeps the backup names of two long slot names distinct.
         let hash = slot.utf8.reduce(UInt32(0)) { $0 &* 31 &+ UInt32($1) }
         return (slot.count <= 52 ? slot : "\(slot.prefix(40))_\(hash)") + "_converting"
     }
@@ -40,8 +41,8 @@ package final class SlotConversion {
         catalog = try PostgresCatalog(settings, warnings: warnings, cancellation: SQLCancellation())
     }
 
-    /// Performs the steps that are possible now. Call this method until it returns `converted`. A new instance
-    /// continues an interrupted conversion.
+    /// Advances the slot conversion as far as possible without waiting. Call this method until it returns `converted`.
+    /// A new instance continues an interrupted conversion.
     package func advance() throws -> Progress {
         guard let original = try ReplicationSlot(slot, catalog: catalog) else {
             guard try ReplicationSlot(backup, catalog: catalog) != nil else {
@@ -58,7 +59,7 @@ package final class SlotConversion {
             guard leftover.confirmed == original.confirmed else {
                 throw ConnectError(
                     .failed,
-                    "An interrupted conversion has left the slot \(backup) at another position than \(slot).",
+                    "An interrupted conversion has left the slot \(backup) at a different position from \(slot).",
                     remedy:
                         "If \(slot) has been created again since then, drop \(slot). Otherwise, drop \(backup). "
                         + "Then run the command again.")

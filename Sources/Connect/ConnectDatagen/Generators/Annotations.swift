@@ -1,8 +1,8 @@
 internal import ConnectAPI
 internal import TextFormats
 
-/// The members of one type's `arg.properties`. Reading an annotation removes it, so the remaining annotations are
-/// exactly the annotations that have no effect.
+/// The annotations in the `arg.properties` of one Avro type. Reading an annotation removes it, so any annotation that
+/// remains after compilation was unused.
 struct TypeAnnotations {
     static let propertyName = "arg.properties"
 
@@ -56,6 +56,6 @@ struct TypeAnnotations {
         return shortest...(end - 1)
     }
 
-    /// The number of different lengths if the annotation `length` has no `max`.
+    /// The size of the range of generated lengths if the annotation `length` has a `min` but no `max`.
     private static let openLengthSpan = 16
 }

@@ -65,7 +65,7 @@ struct GeneratorCompiler {
         return iterationCount - 1
     }
 
-    /// Runs `body`, and adds `path` to its error.
+    /// Runs `body`. If `body` throws, this method adds the field's path to the error message.
     private static func addingErrorPath<Result>(
         _ path: String, _ body: () throws(InvalidValue) -> Result
     )
@@ -107,7 +107,7 @@ struct GeneratorCompiler {
 
     // MARK: Containers
 
-    /// Returns nil if the type contains no other types.
+    /// Returns the generator for a record, union, array or map. Returns nil for any other type.
     private mutating func compileContainer(
         _ type: AvroType, _ annotations: inout TypeAnnotations, path: String
     ) throws(InvalidValue) -> ValueGenerator? {

@@ -7,7 +7,7 @@ struct NumberSequence<Number: SignedNumeric & Comparable> {
     let start: Number
     let restart: Number
     let step: Number
-    /// The first element.
+    /// The first number that is generated, which may differ from `start`.
     let initial: Number
 
     /// - Parameters:
@@ -30,7 +30,7 @@ struct NumberSequence<Number: SignedNumeric & Comparable> {
         let isDescending = step < 0 && start >= initial && initial > restart
         guard isAscending || isDescending else {
             throw InvalidValue(
-                "In the annotation iteration, step must lead from start to restart, and initial must be between them."
+                "In the annotation iteration, step must lead from start towards restart, and initial must lie in that range."
             )
         }
     }

@@ -73,7 +73,8 @@ struct TextPattern {
         }
     }
 
-    /// Appends a string for each part. Each part leaves a length that the remaining parts can fill.
+    /// Appends a matching string for each part. Each string's length is chosen so that the remaining parts can still
+    /// bring the total length into `wanted`.
     private static func appendMatch(
         _ parts: some Collection<TextPattern>, to text: inout String.UnicodeScalarView,
         lengths wanted: ClosedRange<Int>, using random: inout PRNG

@@ -146,7 +146,7 @@ extension Quickstart {
     private static let goods = SampleType.oneOf(
         "backpack", "gloves", "kettle", "lamp", "scarf", "umbrella")
     private static let pizzeriaID = SampleType.int(1..<11)
-    /// One of 100 IDs, so that the orders and the clicks can be joined with the products.
+    /// A product ID from a set of 100 IDs, so that the orders and the clicks can be joined with the products.
     private static let shoeID = SampleType.matching(#"00000000-0000-4000-8000-0000000001\d\d"#)
     private static let shoeCustomerID = SampleType.matching(
         #"00000000-0000-4000-8000-0000000002\d\d"#)

@@ -41,7 +41,7 @@ struct SampleType: Sendable {
             ]))
     }
 
-    /// Returns a record type whose values are chosen from `rows`, so that the values of its fields belong together.
+    /// Returns a record type for which the generator picks one whole row from `rows`, so that related fields match.
     static func table(
         _ fullName: String, columns: KeyValuePairs<String, String>, rows: [[any JSONConvertible]]
     ) -> Self {

@@ -198,7 +198,8 @@ final class CloudEventsConverter: Converter {
         }.joined(separator: ".")
     }
 
-    /// Returns a struct of `fields`. This method reuses the schema `latest` if it matches, and otherwise updates it.
+    /// Returns a struct of `fields`. The schema in `latest` is reused if it matches the fields, and is replaced
+    /// otherwise.
     private func makeStruct(_ fields: [Attribute], name: String?, reusing latest: inout Schema?)
         throws(ConnectError) -> SchemaAndValue
     {
@@ -246,7 +247,8 @@ final class CloudEventsConverter: Converter {
             attributes + [("data", schema, data.value)], name: nil, reusing: &eventSchema)
     }
 
-    /// Returns the encoded data of the event `bytes`, whose attribute `data` has the value `attribute`.
+    /// Returns the still-encoded `data` of a CloudEvent. `bytes` is the whole event, and `attribute` is the value that
+    /// the event converter decoded for `data`.
     private func payload(of bytes: [UInt8], _ attribute: Value) throws(ConnectError) -> [UInt8]? {
         if attribute.isNull { return nil }
         if case .bytes(let payload) = attribute { return payload }

@@ -42,7 +42,7 @@ enum CloudEventsSettings {
         "The format of the CloudEvent. The value avro also requires data.serializer.type=avro.")
     static let dataSerializer = ConfigKey<Serializer>.choice(
         "data.serializer.type", default: .json,
-        "The format of the attribute data. Settings with the prefix json. or avro. configure its converter."
+        "The format of the event's data attribute. The json.* or avro.* settings configure the data's converter."
     )
     static let addsExtensions = ConfigKey.boolean(
         "extension.attributes.enable", default: true,
@@ -50,10 +50,10 @@ enum CloudEventsSettings {
     )
     static let addsTracing = ConfigKey.boolean(
         "opentelemetry.tracing.attributes.enable", default: false,
-        "Whether the header traceparent becomes an attribute.")
+        "Whether the record's traceparent header is copied to an attribute of the CloudEvent.")
     static let nameAdjustment = ConfigKey<NameAdjustment>.choice(
         "schema.name.adjustment.mode", default: .avro,
-        "Whether underscores replace the characters of the event schema's name that Avro forbids.")
+        "With avro, characters that Avro forbids in a name are replaced with underscores in the event's schema name.")
     static let schemaName = ConfigKey.string(
         "schema.cloudevents.name",
         "The name of the event's Avro schema, instead of a generated name."
@@ -67,7 +67,7 @@ enum CloudEventsSettings {
             "value", "id:generate", "type:generate", "traceparent:header",
             "dataSchemaName:generate",
         ],
-        "Where the change's metadata is read from (value or header), followed by NAME:generate or NAME:header entries."
+        "The source of the metadata (value or header), followed by NAME:generate or NAME:header for each attribute."
     ).map(MetadataSource.init)
 
     static let descriptor = PluginDescriptor(

@@ -8,7 +8,7 @@ package enum CopyDirection {
 
 /// The truncate events in the topics of one comparison group. A truncate event deletes the rows of all keys.
 struct TruncateEvents {
-    /// The latest truncate event that precedes the window of records that were written during the table scan.
+    /// The latest truncate event from before the table scan. A truncate event during the scan only sets `isInWindow`.
     private(set) var latest: TopicRecordOrigin?
     private(set) var isInWindow = false
 
@@ -48,8 +48,8 @@ struct KeyHistory {
         (self.row, self.direction) = (row, direction)
     }
 
-    /// Applies a record whose `columns` are nil if the record deletes the row. The records of one partition must arrive
-    /// in offset order.
+    /// Updates the key's state with one topic record. `columns` is nil if the record deletes the row. The records of
+    /// one partition must arrive in offset order.
     mutating func apply(
         _ columns: [ValueDigest]?, from record: TopicRecordOrigin, truncations: TruncateEvents
     ) {
@@ -75,7 +75,8 @@ struct KeyHistory {
         return hasChangedInWindow || truncations.isInWindow ? .undecided : current
     }
 
-    /// Returns the row after a write. A column keeps its value if the record has a placeholder, or if a sink omits it.
+    /// Returns the row's columns after a record has been applied. A column keeps its previous value if the record has
+    /// only a placeholder for the column, or if a sink's record omits the column.
     private func columnsAfterWrite(_ columns: [ValueDigest]) -> [ValueDigest] {
         guard let state else { return columns }
         return (0..<max(columns.count, state.count)).map { index in
@@ -100,7 +101,8 @@ struct KeyHistory {
         switch direction {
         case .tableToTopic: return stored == (recorded == .absent ? .null : recorded)
         case .topicToTable:
-            // If the record has only a placeholder, any stored value is accepted except the placeholder itself.
+            // The record's real value is unknown if the record has a placeholder. In that case, the column differs only
+            // if the sink has wrongly stored the placeholder itself.
             return recorded == .unavailable
                 ? stored != .unavailable : recorded == .absent || stored == recorded
         }

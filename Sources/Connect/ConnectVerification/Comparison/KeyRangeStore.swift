@@ -2,7 +2,7 @@ internal import Bytes
 internal import ConnectAPI
 package import Ports
 
-/// The limits on the memory of a comparison.
+/// The limits on the memory that the comparison of tables with topics may use.
 package struct ComparisonLimits {
     /// The number of key ranges. Each key is assigned to a range by its hash.
     var rangeCount = 256

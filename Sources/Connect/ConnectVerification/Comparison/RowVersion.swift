@@ -7,7 +7,7 @@ struct RowVersion: Equatable {
         case topic(TopicRecordOrigin)
     }
 
-    /// A key, qualified by the number of the group of tables and topics to which it belongs.
+    /// A row key together with the number of its comparison group, which distinguishes equal keys of unrelated tables.
     struct QualifiedKey: Hashable {
         let group: Int
         let key: RowKey
@@ -15,7 +15,7 @@ struct RowVersion: Equatable {
 
     let key: QualifiedKey
     let origin: Origin
-    /// The digests by column number, or nil for a record that deletes the row.
+    /// The hash of each column's value, indexed by column number. The array is nil if the record deletes the row.
     let columns: [ValueDigest]?
 }
 

@@ -1,6 +1,6 @@
 internal import ConnectAPI
 
-/// The comparison of tables with topics. The owner adds rows and records in any order, and then calls `compare`.
+/// The comparison of tables with topics. The caller adds rows and records in any order, and then calls `compare`.
 ///
 /// Keys are compared within *groups*. The group of a capture connector is a topic with all tables that are routed to
 /// the topic. The group of a sink is a table with all topics that are written to the table.
@@ -19,7 +19,7 @@ package final class TableComparison {
         var isDuplicate = false
     }
 
-    /// The error with which the comparison of a range ends if the range's keys need too much memory.
+    /// The error that is thrown if the keys of one range need more memory than the limit allows.
     private struct RangeTooLarge: Error {}
 
     private static let groupsMax = 10_000
@@ -84,7 +84,7 @@ package final class TableComparison {
         )
     }
 
-    /// Notes that `count` rows or records of a group cannot be compared, so that the group is not reported as equal.
+    /// Records that `count` rows or records of a group cannot be compared, so that the group is not reported as equal.
     package func countAsSkipped(
         _ count: Int64, in group: Int, because cause: @autoclosure () -> String
     ) {
@@ -92,7 +92,7 @@ package final class TableComparison {
         if groups[group].result.skipCause == nil { groups[group].result.skipCause = cause() }
     }
 
-    /// Compares all keys, and returns the result of each group. The owner may add records and compare again.
+    /// Compares all keys, and returns the result of each group. The caller may add more records and compare again.
     ///
     /// - Parameter onProgress: Receives the number of compared ranges and the number of all ranges. An error that the
     ///   function throws ends the comparison.

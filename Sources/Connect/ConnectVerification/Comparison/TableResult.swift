@@ -29,11 +29,11 @@ package struct TableResult {
     private(set) var counts: [Finding: Int64] = [:]
     /// The example findings that the result shows, which are the findings with the lowest keys.
     private(set) var examples: [Example] = []
-    /// The rows that a snapshot would correct, by the index of their table in `tables`.
+    /// The rows that a new snapshot would repair in the topic. The dictionary's key is the table's index in `tables`.
     package internal(set) var repairableRows: [Int: RowSelection] = [:]
     package var isSnapshotRequested = false
 
-    /// True if any key has a finding, including the keys that are undecided.
+    /// True if the comparison found a difference for any key, or could not decide whether a key matches.
     package var hasFindings: Bool { !counts.isEmpty }
 
     package var outcome: VerificationOutcome {
@@ -48,7 +48,7 @@ package struct TableResult {
         if examples.count > Self.examplesMax { examples.removeLast() }
     }
 
-    /// The result in the format of the REST API.
+    /// The comparison result as the JSON object that the REST API returns.
     package var json: JSONValue {
         let examples = examples.map {
             JSONValue(fields: [

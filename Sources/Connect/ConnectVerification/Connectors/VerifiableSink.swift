@@ -14,7 +14,7 @@ package protocol WrittenTableReader: AnyObject {
     func expectedChanges(for records: [SinkRecord]) throws(ConnectError) -> [ExpectedChange]
 
     /// Passes each row of a table to `receive`, with the columns that `expectedChanges` has returned for the table.
-    /// Throws an error of the kind `data` if no record has revealed the table's key.
+    /// Throws a data error if the table's key columns are unknown, because no record for the table had a usable key.
     func readRows(of table: String, _ receive: (DigestedRow) throws -> Void) throws(ConnectError)
 
     /// The warnings about records that the sink's settings ignore.

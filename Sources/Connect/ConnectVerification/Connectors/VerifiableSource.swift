@@ -38,7 +38,8 @@ package protocol CapturedTableReader: AnyObject {
     /// Returns true if a value is the placeholder for a value that an update did not change.
     func isPlaceholder(_ value: Value) -> Bool
 
-    /// Marks a position in the database's change log that is later than every change that `readRows` has seen.
+    /// Remembers the current position of the database's change log for `isMarkReached`. That position is later than
+    /// every change that `readRows` has seen.
     func markLogPosition() throws(ConnectError)
 
     /// Returns true if the connector's stored offsets have reached the marked position, and no snapshot is running.
@@ -51,11 +52,12 @@ package protocol CapturedTableReader: AnyObject {
     func requestSnapshot(of table: String, rows: RowSelection) throws(ConnectError)
 }
 
-/// A set of rows of one table, in bounded memory. A large set is described only by its first and its last row.
+/// A set of rows of one table that uses a bounded amount of memory. For a large set, only the first row and the last
+/// row are available.
 package struct RowSelection {
     private static let locatorsMax = 100
 
-    /// The locators of all rows, or nil if the set is too large.
+    /// The text that identifies each selected row in a snapshot request, or nil if the set has too many rows to list.
     package var locators: [String]? {
         count <= Self.locatorsMax ? rows.sorted { $0.number < $1.number }.map(\.locator) : nil
     }

@@ -3,7 +3,8 @@ internal import TextFormats
 
 /// The identity of a row, as a text such as `id=7, region="north"`. Reports show this text.
 package struct RowKey: Hashable, Comparable, CustomStringConvertible {
-    /// The length above which the end of a key's text is replaced with a digest.
+    /// The maximum length of a key's text in bytes. A longer text is truncated, and a hash of the whole text is
+    /// appended.
     private static let bytesMax = 256
 
     let bytes: [UInt8]

@@ -2,9 +2,9 @@
 package struct TableRowOrigin: Equatable {
     /// The index of the table among the tables that share a topic.
     let table: Int
-    /// The number of rows that the scan has read before this row.
+    /// The sequence number of the row, which increases in the order in which the table scan reads the rows.
     let number: Int64
-    /// The text by which a capture connector finds the row again. The text is empty if no repair was requested.
+    /// The text that identifies the row in a snapshot request. The text is empty if the user did not request a repair.
     let locator: String
 
     package init(table: Int = 0, number: Int64, locator: String = "") {

@@ -5,7 +5,8 @@ package struct ValueDigest: Equatable {
     /// The marker for a column that a row or a record does not have.
     static let absent = ValueDigest(rawValue: 0)
     static let null = ValueDigest(rawValue: 1)
-    /// The marker for a placeholder. A change event has a placeholder for a large value that an update did not change.
+    /// The marker for a column whose value is unknown. A change event has only a placeholder for a large value that an
+    /// update did not change.
     package static let unavailable = ValueDigest(rawValue: 2)
 
     let rawValue: UInt64

@@ -13,8 +13,8 @@ package struct OfflineWorker {
         /// The errors for which the worker would reject the connector, apart from missing plug-ins.
         package var problems: [ConfigProblem] = []
         package var warnings: [SettingWarning] = []
-        /// The settings that refer to an undefined config provider. If this list is not empty, the connector's own
-        /// validation was skipped, because the connector could try to log in with the variable as its password.
+        /// The settings that refer to an undefined config provider. If this list is not empty, the check skipped the
+        /// connector's own validation, which might have sent the unresolved variable to a database as the password.
         package var unresolvedSettings: [String] = []
     }
 

@@ -16,9 +16,11 @@ final class SinkVerification {
     private let session: VerificationSession
     private let reader: any WrittenTableReader
     private let nullSource: NullReplacementWarnings.Source
-    /// The comparison group number of each selected table that had records before the table scan.
+    /// Maps each selected table to the number of its group in `TableComparison`. A table is included only if the topics
+    /// had records for the table before the table scan.
     private var groups: [String: Int] = [:]
-    /// The number of records that a converter or transform has rejected, and the first cause. Their table is unknown.
+    /// The number of records that a converter or a transform has rejected, and the error of the first such record.
+    /// These records cannot be assigned to a table.
     private var rejected: (count: Int64, firstCause: String?) = (0, nil)
 
     init(_ session: VerificationSession, reader: any WrittenTableReader) {

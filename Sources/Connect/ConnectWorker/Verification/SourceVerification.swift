@@ -14,7 +14,7 @@ final class SourceVerification {
 
     private let session: VerificationSession
     private let reader: any CapturedTableReader
-    /// The comparison group number of each topic that is compared.
+    /// Maps each compared topic to the number of its group in `TableComparison`.
     private var groups: [String: Int] = [:]
     private var windowStarts: [TopicPartition: Offset] = [:]
     private var positions: [TopicPartition: Offset] = [:]
@@ -43,7 +43,7 @@ final class SourceVerification {
         try reader.markLogPosition()
         var ranges = try readNewRecords()
         var results = try session.compareTablesWithTopics()
-        // If everything matches already, the changes that the connector has not delivered yet do not matter.
+        // Wait for the connector only if some rows differ, because undelivered changes may explain those differences.
         if results.contains(where: \.hasFindings) {
             try session.waitForConnector {
                 let offsets = try session.services.storedOffsets().read(
@@ -140,7 +140,7 @@ final class SourceVerification {
             case .write(let row) = ChangeEventContents.rowEffect(
                 of: decoded, isPlaceholder: reader.isPlaceholder)
         else {
-            throw ConnectError(.data, "The key or the value of its record is null.")
+            throw ConnectError(.data, "The record for this row has a null key or a null value.")
         }
         return row
     }

@@ -5,7 +5,8 @@ internal import ConnectVerification
 internal import Model
 internal import Records
 
-/// A blocking reader of the committed records in given offset ranges, for a verification. It joins no consumer group.
+/// A blocking reader that fetches the committed records in given offset ranges for a verification. The reader does not
+/// join a consumer group.
 final class TopicScanner {
     typealias OffsetRanges = [TopicPartition: Range<Offset>]
 
@@ -16,7 +17,7 @@ final class TopicScanner {
     private let services: PluginServices
     private var partitionNumbers: [TopicPartition: Int] = [:]
 
-    /// - Parameter role: The client of the connector whose address and credentials the scanner uses.
+    /// - Parameter role: Selects whether the scanner connects with the connector's producer or consumer settings.
     init(_ services: PluginServices, role: ClientSettings.Role) throws(ConnectError) {
         self.services = services
         admin = BlockingAdmin(

@@ -89,7 +89,7 @@ final class VerificationRegistry: Sendable {
             throw RequestError(
                 400,
                 "The connector cannot be verified. "
-                    + "Only change data capture connectors and SQL sinks keep a table and a topic equal."
+                    + "Verification supports only change data capture connectors and SQL sinks."
             )
         }
         guard options.repairs else { return }
@@ -113,7 +113,7 @@ final class VerificationRegistry: Sendable {
             guard all.count(where: \.isRunning) < Self.runningMax else {
                 throw RequestError(
                     429,
-                    "The worker already runs \(Self.runningMax) verifications. Retry when one has ended."
+                    "The worker already runs \(Self.runningMax) verifications. Retry when a verification has ended."
                 )
             }
             all.removeAll { $0.connector == added.connector }
@@ -174,7 +174,8 @@ final class VerificationRegistry: Sendable {
     }
 
     private static func compareTables(in session: VerificationSession) throws -> [TableResult] {
-        // Rows and records pass through the same plug-ins, so the comparison itself cannot detect a replaced NULL.
+        // If a converter or a transform replaces NULL with a default, it changes table rows and topic records alike.
+        // The comparison cannot detect that replacement, so the verification reports the replacement as a warning.
         let nullWarnings = NullReplacementWarnings { [unowned session] in session.addWarning($1) }
         session.pipeline.nullWarnings = nullWarnings
         var results: [TableResult] = []

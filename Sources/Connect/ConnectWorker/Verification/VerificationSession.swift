@@ -15,7 +15,8 @@ struct VerificationOptions: Equatable {
     func selects(_ table: String) -> Bool { tables.isEmpty || tables.contains(table) }
 }
 
-/// The resources and steps that the verifications of sources and sinks share. A session is confined to one thread.
+/// The clients, converters and helper methods that both a source verification and a sink verification use. Only one
+/// thread may use a session.
 final class VerificationSession {
     private static let warningsMax = 20
     private static let offsetPollInterval = Duration.milliseconds(500)
@@ -53,7 +54,7 @@ final class VerificationSession {
         }
     }
 
-    /// Publishes the progress. Throws if the verification has been cancelled.
+    /// Updates the progress that the REST API reports. Throws if the verification has been cancelled.
     func reportProgress(_ activity: String, completed: Int64 = 0, total: Int64? = nil)
         throws(ConnectError)
     {
@@ -77,8 +78,8 @@ final class VerificationSession {
         }
     }
 
-    /// Counts a row or a record that a converter or a transform has rejected. Throws if the error is not caused by the
-    /// data, for example if a schema registry is unavailable.
+    /// Counts a row or a record as skipped after a converter or a transform has rejected it. This method rethrows an
+    /// error that is not caused by the data, such as an unavailable schema registry.
     func countAsSkipped(_ subject: String, in group: Int, after error: ConnectError)
         throws(ConnectError)
     {
@@ -132,7 +133,7 @@ final class VerificationSession {
         }
     }
 
-    /// Creates a file and removes its name, so that the file's space is released even if the worker is killed.
+    /// Creates a temporary file and unlinks it, so that the file's space is released even if the worker is killed.
     private static func makeTemporaryFile() throws -> any File {
         let directory = HostProcess.environment["TMPDIR"] ?? "/tmp"
         let (fileSystem, path) = (

@@ -13,7 +13,7 @@ extension ConnectCommand {
     private static let folderDepthMax = 32
 
     private static let workerNote = HealthFinding(
-        .note, "worker-defaults", "A Martlet worker has some other defaults than a Java worker.",
+        .note, "worker-defaults", "Some defaults of a Martlet worker differ from a Java worker's defaults.",
         evidence: "it listens only on 127.0.0.1, restarts failed tasks, and has no JMX port",
         remedy: "set listeners, and read 'Differences from Kafka Connect' in docs/connect.md")
     private static let assumedWorkerNote = HealthFinding(
@@ -23,8 +23,8 @@ extension ConnectCommand {
             "the check has assumed JsonConverter, no config providers and no file.connector.directories",
         remedy: "run this check with --worker-config worker.properties")
 
-    /// Checks the connectors of each operand, or of `--url` if there is no operand. The exit codes are those of
-    /// `martlet migrate check`: 2 for warnings and 3 for errors.
+    /// Checks the connectors at each given file, folder or URL. Without operands, the command checks the cluster at
+    /// `--url`. The exit codes are those of `martlet migrate check`: 2 for warnings and 3 for errors.
     func check(_ operands: [String]) async throws(ToolFailure) -> Int32 {
         let (offlineWorker, workerFindings) = try makeOfflineWorker()
         var results: [ConnectorCompatibility] = []
@@ -146,7 +146,8 @@ extension ConnectCommand {
         return paths
     }
 
-    /// Returns nil if the file does not configure a connector. A connector without a name gets the file's name.
+    /// Checks the connector that a file configures, or returns nil if the file configures no connector. If the
+    /// connector has no name, the report uses the file's name.
     private func checkFile(_ path: String, with offlineWorker: OfflineWorker)
         -> ConnectorCompatibility?
     {

@@ -6,8 +6,8 @@ internal import ToolKit
 extension ConnectCommand {
     private static let conversionTimeoutMilliseconds: Int64 = 600_000
 
-    /// Converts the replication slot of a PostgreSQL connector's file to pgoutput. The command connects to the
-    /// database, and needs no worker.
+    /// Converts a PostgreSQL connector's replication slot to pgoutput. `path` is the connector's configuration file.
+    /// The command connects directly to the database, and needs no worker.
     func convertSlot(file path: String) async throws(ToolFailure) {
         let settings = try ConnectorFile(path).settings
         let variables = settings.filter {
@@ -16,7 +16,7 @@ extension ConnectCommand {
         if let name = variables.keys.min() {
             throw .failed(
                 "The setting \(name) refers to a config provider, which only a worker can resolve. "
-                    + "Use a copy of the file that has the value itself.")
+                    + "Use a copy of the file in which the variable is replaced with its value.")
         }
         let limit = try arguments.number(Flag.timeout.name, in: 1...Int64(Int32.max))
         let deadline =

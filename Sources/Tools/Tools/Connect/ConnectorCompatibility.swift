@@ -88,7 +88,8 @@ struct ConnectorCompatibility {
             .0 ?? .runs
     }
 
-    /// Returns the manual steps that a running Java connector needs although its settings are valid.
+    /// Returns a warning for each manual step that is needed before Martlet can take over a connector from a Java
+    /// worker, even if the connector's settings are valid.
     private static func takeoverSteps(of name: String, settings: [String: String])
         -> [HealthFinding]
     {

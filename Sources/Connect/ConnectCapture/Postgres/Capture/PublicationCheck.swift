@@ -39,7 +39,8 @@ struct PublicationCoverage {
             && (published.contains(table.name) || streamedRoots.contains(table.rootID))
     }
 
-    /// The captured tables that the publication lacks. A partitioned table may be published as its partitions.
+    /// The captured tables that are missing from the publication. A partitioned table counts as published if the
+    /// publication streams a captured partition of that table.
     var unpublished: [PostgresCatalog.Table] {
         let viaPartitions = Set(captured.filter { $0.isPartition && isStreamed($0) }.map(\.rootID))
         return captured.filter {

@@ -11,8 +11,8 @@ struct LastTransaction: Equatable {
 /// A check that the WAL between the slot and the offset is the same WAL that the task has read (decision 0185).
 ///
 /// A restored disk snapshot keeps its timeline and its slots, and writes new transactions at LSNs that the offset has
-/// already passed. The stream therefore starts before the offset. The server must send the last transaction again, and
-/// must send no other transaction before the offset.
+/// already passed. To detect such a restore, the task starts the stream before the offset. The check passes only if the
+/// server sends the same last transaction again, and sends no other transaction before the offset.
 struct ReplayCheck {
     enum Verdict {
         /// The stream has not reached the offset. The task has already processed the current transaction, if any.
@@ -27,7 +27,8 @@ struct ReplayCheck {
     /// The last transaction before the offset, or nil if the server is not expected to send the transaction again.
     private var expected: LastTransaction?
 
-    /// Returns nil if the slot has confirmed everything that the task has read, so that there is nothing to compare.
+    /// Creates the check. Returns nil if the slot has confirmed all WAL that the task has read, so nothing can be
+    /// compared.
     init?(offset: LSN, last: LastTransaction, confirmed: LSN) {
         self.offset = offset
         start = max(confirmed, min(last.lsn, offset))

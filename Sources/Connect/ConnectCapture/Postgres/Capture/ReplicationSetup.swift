@@ -264,7 +264,8 @@ struct ReplicationSetup {
             try replication.executeScript("ALTER_REPLICATION_SLOT \"\(slot)\" (FAILOVER true)")
         }
         let commit = max(position.commit ?? .zero, confirmed)
-        // With another publication or other options, the server may send other transactions for the same WAL.
+        // Ignore the stored last transaction if the publication or the options have changed, because the server may
+        // then send different transactions for the same WAL.
         let known = position.streamOptions == streamOptions ? position.lastTransaction : nil
         let last = known ?? LastTransaction(lsn: commit)
         (position.commit, position.ownsSlotPosition) = (commit, true)

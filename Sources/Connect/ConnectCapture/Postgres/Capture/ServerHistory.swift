@@ -19,7 +19,7 @@ struct ServerHistory {
     /// Moves `position` to the server's current timeline. A position after the switch point is moved back to the switch
     /// point, provided that the task has returned no event from after that point.
     ///
-    /// - Returns: nil on success, or the cause if the returned events do not belong to the server's history.
+    /// - Returns: nil on success, or an explanation if the task has emitted events that the server's history lacks.
     func moveToCurrentTimeline(_ position: inout CapturePosition) -> String? {
         guard let stored = position.wal, let commit = position.commit, stored != identity else {
             position.wal = identity

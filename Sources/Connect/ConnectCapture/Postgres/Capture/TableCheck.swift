@@ -1,8 +1,8 @@
 internal import ConnectDatabase
 internal import SQLClient
 
-/// A check for DDL that has added, changed or removed rows of captured tables without any change event. It compares
-/// the catalog with the task's `TableLedger`, and reports the differences as warnings.
+/// A check for DDL that has added, changed or removed rows of captured tables without any change event. The check
+/// compares the catalog with the task's `TableLedger`, and reports the differences as warnings.
 struct TableCheck {
     static let lockNotAvailableState = "55P03"
 
@@ -44,7 +44,7 @@ struct TableCheck {
         Self.updateWarnings(ledger, to: catalog.warnings)
     }
 
-    /// Shows a warning for each kind of gap in the ledger, and removes the warnings of repaired gaps.
+    /// Sets a warning for each reason why tables lack change events, and clears the warnings that no longer apply.
     static func updateWarnings(_ ledger: TableLedger, to warnings: TaskWarnings) {
         for gap in TableLedger.EventGap.allCases {
             let names = ledger.tableNames(with: gap)
@@ -99,7 +99,7 @@ struct TableCheck {
         return Dictionary(rows.map { ($0[0].objectID, $0[1].text ?? "") }) { first, _ in first }
     }
 
-    /// Tests the condition `probe` on the table's first rows. Returns nil if the table is locked.
+    /// Returns whether any of the table's first 1,000 rows satisfies `probe`. Returns nil if the table is locked.
     private func evaluate(_ probe: TableLedger.RowProbe, about table: PostgresCatalog.Table) throws
         -> Bool?
     {

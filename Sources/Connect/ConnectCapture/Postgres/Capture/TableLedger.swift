@@ -40,7 +40,7 @@ struct TableLedger: Equatable {
     struct Entry: Equatable {
         var state: State
         var gap: EventGap?
-        /// True if a snapshot of the table has begun since the gap occurred. The offset does not store this flag.
+        /// True if a snapshot of the table began after events were missed. The offset does not store this flag.
         var isBeingRepaired = false
     }
 
@@ -70,7 +70,8 @@ struct TableLedger: Equatable {
         updateStoredJSON()
     }
 
-    /// Records the current state of the captured tables, and the gaps that the differences imply.
+    /// Records the current state of the captured tables, and marks each table whose change of state means that events
+    /// may be missing.
     ///
     /// - Parameter probe: tests a condition on the named table, or returns nil if the table is locked. The next
     ///   update repeats the comparison for a locked table.
@@ -100,7 +101,8 @@ struct TableLedger: Equatable {
         return removed
     }
 
-    /// Returns the gap that a table's change of state suggests, and the probe that must confirm the gap, if any.
+    /// Returns the reason why events may be missing after a table's state changed, or nil if no events are missing. If
+    /// the result includes a probe, the table's rows must satisfy the probe to confirm the reason.
     private func possibleGap(from old: State?, to new: State) -> (EventGap, RowProbe?)? {
         guard let newestID else { return nil }
         guard let old else {
@@ -125,7 +127,7 @@ struct TableLedger: Equatable {
         for name in names { entries[name]?.isBeingRepaired = true }
     }
 
-    /// Removes the gaps that occurred before the snapshot of the named tables began.
+    /// Clears the missing-event marks of the named tables, except for marks that were set after the snapshot began.
     mutating func snapshotCompleted(ofTables names: [String]) {
         for name in names where entries[name]?.isBeingRepaired == true { entries[name]?.gap = nil }
         updateStoredJSON()

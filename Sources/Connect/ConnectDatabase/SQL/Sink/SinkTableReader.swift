@@ -38,7 +38,7 @@ final class SinkTableReader: WrittenTableReader {
                 .failed,
                 "The sink writes rows without a key, so a row cannot be matched with a record.",
                 remedy:
-                    "A verification needs another \(settings.settingName(of: SinkSettings.keyMode)) than none."
+                    "To verify the sink, set \(settings.settingName(of: SinkSettings.keyMode)) to a value other than none."
             )
         }
         (self.settings, self.context) = (settings, context)
@@ -92,7 +92,7 @@ final class SinkTableReader: WrittenTableReader {
 
     func readRows(of name: String, _ receive: (DigestedRow) throws -> Void) throws(ConnectError) {
         guard let written = tables[name] else {
-            throw ConnectError(.data, "None of its records has a usable key.")
+            throw ConnectError(.data, "No record for this table has a usable key.")
         }
         let (product, columns) = (connection.product, written.keyColumns + written.otherColumns)
         let list = columns.map(product.quoted).joined(separator: ", ")
@@ -112,7 +112,8 @@ final class SinkTableReader: WrittenTableReader {
         }
     }
 
-    /// Remembers the columns of a plan, and appends an empty batch. Returns the index of the batch.
+    /// Records which columns `plan` writes, and appends an empty batch for the plan. Returns the index of the new
+    /// batch.
     private func startBatch(
         of plan: WritePlan, in batches: inout [(plan: WritePlan, rows: [PendingRow])]
     ) throws(ConnectError) -> Int {
@@ -120,7 +121,7 @@ final class SinkTableReader: WrittenTableReader {
         var written =
             tables[plan.table.description] ?? WrittenTable(table: plan.table, keyColumns: key)
         guard Set(written.keyColumns) == Set(key) else {
-            throw ConnectError(.data, "Its key has other columns than the keys of earlier records.")
+            throw ConnectError(.data, "The record's key columns differ from those of earlier records.")
         }
         written.otherColumns += plan.columnNames.dropFirst(key.count).filter {
             !written.otherColumns.contains($0)
@@ -160,7 +161,7 @@ final class SinkTableReader: WrittenTableReader {
                             of: rejected.row, stored: $0 + values[0].dropFirst(plan.keyCount),
                             plan: plan))
                 }
-                ?? .failure(ConnectError(.data, "The database rejects its key."))
+                ?? .failure(ConnectError(.data, "The database rejects the record's key."))
         } else {
             let middle = rows.startIndex + rows.count / 2
             try computeExpectedEffects(of: rows[..<middle], plan: plan, query: query, in: &changes)
@@ -168,7 +169,7 @@ final class SinkTableReader: WrittenTableReader {
         }
     }
 
-    /// Returns the stored form of rows, or nil if the database rejects a value.
+    /// Returns the rows' values as the database would store them, or nil if the database rejects a value.
     private func storedValuesIfAccepted(_ rows: [[SQLValue]], query: StoredValueQuery) throws
         -> [[SQLValue]]?
     {

@@ -6,10 +6,10 @@ internal import ObjectStore
 /// The settings of the S3 sink that select its credentials and its proxy. The settings have the same names as in
 /// Confluent's connector.
 enum S3AccessSettings {
-    /// The meaning of a class name in `s3.credentials.provider.class`.
+    /// The way of obtaining credentials that the class name in `s3.credentials.provider.class` selects.
     enum CredentialsProvider: Equatable, Sendable {
         case defaultChain
-        /// The default chain or the configured keys, followed by the assumption of a role.
+        /// The sink assumes an IAM role, and authenticates to STS with the configured keys or AWS's default chain.
         case assumedRole
         case only(CredentialsSource)
     }
@@ -34,12 +34,12 @@ enum S3AccessSettings {
 
     static let accessKey = ConfigKey.string(
         "aws.access.key.id", default: "",
-        "The access key. If it is empty, the worker's AWS credentials apply.")
+        "The AWS access key ID. If this setting is empty, the sink uses the AWS credentials of the worker's host.")
     static let secretKey = ConfigKey.password(
-        "aws.secret.access.key", default: "", "The secret of the access key.")
+        "aws.secret.access.key", default: "", "The AWS secret access key for aws.access.key.id.")
     static let provider = ConfigKey.className(
         "s3.credentials.provider.class", default: "",
-        "Confluent's AwsAssumeRoleCredentialsProvider, or a provider of the AWS SDK. By default, AWS's default chain."
+        "The class that provides credentials: AwsAssumeRoleCredentialsProvider or a provider class of the AWS SDK."
     ).map { name throws(InvalidValue) -> CredentialsProvider in
         if name.isEmpty { return .defaultChain }
         if name == assumeRoleClass || assumeRoleClass.hasSuffix("." + name) { return .assumedRole }
@@ -53,7 +53,7 @@ enum S3AccessSettings {
     }
     static let roleARN = ConfigKey.string(
         "s3.credentials.provider.sts.role.arn", default: "",
-        "The role that AwsAssumeRoleCredentialsProvider assumes.")
+        "The ARN of the IAM role that AwsAssumeRoleCredentialsProvider assumes.")
     static let sessionName = ConfigKey.string(
         "s3.credentials.provider.sts.role.session.name", default: "martlet-connect",
         "The name of the role's session in AWS's audit log."
@@ -63,7 +63,7 @@ enum S3AccessSettings {
         "The external ID, if the role's trust policy requires an external ID.")
     static let stsRegion = ConfigKey.string(
         "s3.credentials.provider.sts.region", default: "",
-        "The region of STS. If it is empty, the worker's AWS_REGION applies, and otherwise s3.region."
+        "The AWS region for STS requests. The default is the worker's AWS_REGION, or s3.region if that is unset."
     ).require("The value is not a valid AWS region name.") {
         $0.isEmpty || S3Settings.isHostLabel($0)
     }

@@ -6,7 +6,8 @@ internal import SchemaFormats
 /// Parquet's Java library, and covers the logical types that Connect has.
 struct AvroParquetMapping {
     private let avro: AvroSchema
-    /// The number of columns so far. A schema that reuses named records can expand to exponentially many columns.
+    /// The number of columns that have been mapped, which is checked against a limit. A schema that reuses named
+    /// records can expand to exponentially many columns.
     private var columnCount = 0
 
     init(_ avro: AvroSchema) { self.avro = avro }
@@ -27,7 +28,8 @@ struct AvroParquetMapping {
     private mutating func parquetType(of id: AvroTypeID, depth: Int) throws(ParquetError)
         -> ParquetType
     {
-        // A union with null takes a level here, but no level in Parquet. `ParquetSchema` checks the exact depth.
+        // This limit is approximate, because a nullable union adds a nesting level in Avro but not in Parquet.
+        // `ParquetSchema` checks the exact depth.
         guard depth <= 2 * ParquetSchema.depthMax else { throw .tooDeep }
         var children: [ParquetField] = []
         switch avro.kind(of: id) {

@@ -6,7 +6,8 @@ internal import SchemaFormats
 /// The conversion of Connect values to Parquet rows. As in Confluent's sink, a value is first converted to Avro, so the
 /// columns have the same names and types in both sinks (decision 0215).
 final class ParquetRecordEncoder {
-    /// The three schemas of a file. The Connect schema is never optional, because a file has no null rows.
+    /// The Connect, Avro and Parquet forms of a file's schema. The Connect schema is never optional, because a file has
+    /// no null rows.
     private struct FileSchemas {
         let connect: Schema
         let avro: AvroSchema
@@ -14,7 +15,7 @@ final class ParquetRecordEncoder {
         let parquet: ParquetSchema
     }
 
-    /// The number of cached schemas. The number is low because a schema may have thousands of columns.
+    /// The maximum number of cached schemas. The limit is low because a schema may have thousands of columns.
     private static let cacheCapacity = 100
 
     private let avroEncoder: AvroRecordEncoder
