@@ -23,7 +23,7 @@ def records(schema, payloads):
 
 
 def comparable(value):
-    """Returns a value in which 0.0 differs from -0.0, and text equals its bytes, because pyarrow reads enums as bytes."""
+    """Normalizes a value so that 0.0 differs from -0.0. Text becomes bytes, because pyarrow reads enums as bytes."""
     if isinstance(value, dict):
         return {name: comparable(inner) for name, inner in value.items()}
     if isinstance(value, list | tuple):

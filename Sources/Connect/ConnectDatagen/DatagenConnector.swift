@@ -25,7 +25,7 @@ final class DatagenConnector: SourceConnector {
                 config, at: RecordGenerator.Position(count: 0, seed: 0), context: context)
             return []
         } catch {
-            let name = DatagenSettings.schemaSources(in: config).first
+            let name = DatagenSettings.configuredSchemaSettings(in: config).first
             return [ConfigProblem(name ?? DatagenSettings.quickstart.name, error.description)]
         }
     }

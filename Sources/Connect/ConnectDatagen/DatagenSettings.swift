@@ -24,12 +24,14 @@ enum DatagenSettings {
         "schema.string", default: "", "An Avro schema with arg.properties annotations.")
     static let schemaFile = ConfigKey.string(
         "schema.filename", default: "",
-        "The path of an annotated Avro schema file, which must be in one of the worker's file.connector.directories.")
+        "The path of an annotated Avro schema file, which must be in one of the worker's file.connector.directories."
+    )
     static let keyField = ConfigKey.string(
         "schema.keyfield", default: "",
         "The field whose value is the record's key. Each quickstart has a default key field.")
     static let seed = ConfigKey.long(
-        "random.seed", "The random seed. New connectors with the same seed and schema generate the same records."
+        "random.seed",
+        "The random seed. New connectors with the same seed and schema generate the same records."
     ).optional()
 
     static let definition: ConfigDefinition = [
@@ -37,7 +39,7 @@ enum DatagenSettings {
     ]
 
     /// Returns the names of the schema settings that have a value. A valid configuration has exactly one such setting.
-    static func schemaSources(in config: Config) -> [String] {
+    static func configuredSchemaSettings(in config: Config) -> [String] {
         [quickstart.name, schemaText.name, schemaFile.name].filter {
             config.properties[$0]?.trimmedAsInJava.isEmpty == false
         }
@@ -47,7 +49,7 @@ enum DatagenSettings {
     static func makeGenerator(
         _ config: Config, at position: RecordGenerator.Position, context: any PluginContext
     ) throws(ConnectError) -> RecordGenerator {
-        guard schemaSources(in: config).count == 1 else {
+        guard configuredSchemaSettings(in: config).count == 1 else {
             throw ConnectError(
                 .config, "Set exactly one of quickstart, schema.string and schema.filename.")
         }

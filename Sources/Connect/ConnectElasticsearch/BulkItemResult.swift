@@ -20,7 +20,7 @@ enum BulkItemResult: Hashable {
     init(_ item: JSONValue, of operation: BulkOperation) {
         let fields = item[operation.action.rawValue]
         let status = Int(fields?["status"]?.number?.int64 ?? 0)
-        let error = ServerError(status: status, fields?["error"])
+        let error = ElasticsearchError(status: status, fields?["error"])
         let isMissingDocument = status == 404 && operation.action == .delete
         if fields?["error"] == nil, (200..<300).contains(status) || isMissingDocument {
             self = .written
@@ -37,7 +37,7 @@ enum BulkItemResult: Hashable {
 }
 
 /// An error in a response of Elasticsearch or OpenSearch.
-struct ServerError: Error, CustomStringConvertible {
+struct ElasticsearchError: Error, CustomStringConvertible {
     private static let reasonLengthMax = 500
 
     let status: Int

@@ -26,7 +26,7 @@ struct BulkOperation: Hashable {
     let document: JSONValue?
 
     /// The operation in the newline-delimited format of the Bulk API.
-    var lines: String {
+    var ndjsonLines: String {
         // With external_gte, the server accepts a repeated record instead of reporting a conflict.
         let versioning: (number: Int64, type: String)? =
             switch version {

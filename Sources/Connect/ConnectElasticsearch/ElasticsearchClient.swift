@@ -12,7 +12,7 @@ struct ElasticsearchClient {
     private typealias Keys = ElasticsearchSettings
 
     /// The state of an index, a data stream or an alias.
-    enum TargetState {
+    enum IndexMappingState {
         case missing, withoutMapping, withMapping
     }
 
@@ -67,7 +67,7 @@ struct ElasticsearchClient {
 
     /// Sends a bulk request, and returns one result for each operation.
     ///
-    /// - Parameter body: The concatenated `lines` of the operations.
+    /// - Parameter body: The concatenated `ndjsonLines` of the operations.
     mutating func write(_ operations: [BulkOperation], body: String) throws(ConnectError)
         -> [BulkItemResult]
     {
@@ -95,7 +95,7 @@ struct ElasticsearchClient {
         return zip(items, operations).map { BulkItemResult($0, of: $1) }
     }
 
-    mutating func state(of target: String) throws(ConnectError) -> TargetState {
+    mutating func fetchMappingState(of target: String) throws(ConnectError) -> IndexMappingState {
         switch try send(template, path: "\(PercentEncoding.encode(target))/_mapping") {
         case .success(let indices):
             let hasMapping = indices.members?.contains {
@@ -139,7 +139,7 @@ struct ElasticsearchClient {
     }
 
     private mutating func sendPut(_ body: JSONValue?, path: String) throws(ConnectError) -> Result<
-        JSONValue, ServerError
+        JSONValue, ElasticsearchError
     > {
         var request = template
         (request.method, request.body) = ("PUT", SharedBytes(utf8: body?.text() ?? ""))
@@ -149,7 +149,7 @@ struct ElasticsearchClient {
 
     /// Returns the body of a successful response, or the server's error. Throws if there is no response.
     private mutating func send(_ unaddressed: HTTPClientRequest, path: String) throws(ConnectError)
-        -> Result<JSONValue, ServerError>
+        -> Result<JSONValue, ElasticsearchError>
     {
         var request = unaddressed
         request.url = urls[0] + path
@@ -167,7 +167,7 @@ struct ElasticsearchClient {
         guard let response else { throw .interrupted }
         let body = JSONValue(bytes: response.body) ?? .null
         guard !response.isSuccess else { return .success(body) }
-        let error = ServerError(status: response.status, body["error"])
+        let error = ElasticsearchError(status: response.status, body["error"])
         if error.isRetriable { urls.append(urls.removeFirst()) }
         return .failure(error)
     }

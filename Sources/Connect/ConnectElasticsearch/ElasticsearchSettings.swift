@@ -32,7 +32,8 @@ enum ElasticsearchSettings {
     static let tlsPrefix = "elastic.https."
 
     static let urls = ConfigKey.list(
-        "connection.url", "The URLs of the Elasticsearch or OpenSearch nodes. After a failed request, the task uses the next URL."
+        "connection.url",
+        "The URLs of the Elasticsearch or OpenSearch nodes. After a failed request, the task uses the next URL."
     ).nonEmpty().require("Each element must be host:port, or an http:// or https:// URL.") {
         $0.allSatisfy { !$0.isEmpty && ($0.isHTTPURL || !$0.contains("://")) }
     }.importance(.high).secret()
@@ -42,7 +43,8 @@ enum ElasticsearchSettings {
         "connection.password", default: "", "The password for basic authentication.")
     static let securityProtocol = ConfigKey<SecurityProtocol>.choice(
         "elastic.security.protocol", default: .plaintext,
-        "The security protocol. With SSL, the task requires HTTPS and applies the elastic.https.ssl.* settings.")
+        "The security protocol. With SSL, the task requires HTTPS and applies the elastic.https.ssl.* settings."
+    )
     static let compresses = ConfigKey.boolean(
         "connection.compression", default: false, "Whether bulk requests are compressed with gzip.")
     static let connectTimeout = ConfigKey.milliseconds(
@@ -57,9 +59,11 @@ enum ElasticsearchSettings {
     )
     static let bulkBytes = ConfigKey.long(
         "bulk.size.bytes", default: 5 << 20, in: -1...Int(Int32.max),
-        "The size in bytes after which the task adds no more records to a bulk request. -1 means no limit.")
+        "The size in bytes after which the task adds no more records to a bulk request. -1 means no limit."
+    )
     static let retriesMax = ConfigKey.int(
-        "max.retries", default: 5, in: 0...Int(Int32.max), "The maximum number of retries of a failed request.")
+        "max.retries", default: 5, in: 0...Int(Int32.max),
+        "The maximum number of retries of a failed request.")
     static let backoff = ConfigKey.milliseconds(
         "retry.backoff.ms", default: 100,
         "The delay before the first retry. The delay doubles with each retry, up to one minute.")
@@ -82,20 +86,23 @@ enum ElasticsearchSettings {
         "topic.schema.ignore", default: [], "The topics for which schema.ignore is true.")
     static let compactsMaps = ConfigKey.boolean(
         "compact.map.entries", default: true,
-        "Whether a map with string keys is written as a JSON object instead of an array of key-value pairs.")
+        "Whether a map with string keys is written as a JSON object instead of an array of key-value pairs."
+    )
     static let replacesNull = ConfigKey.boolean(
         "replace.null.with.default", default: true,
         "Whether documents contain the default of a field instead of NULL, as with Confluent's sink."
     )
     static let writeMethod = ConfigKey<WriteMethod>.choice(
         "write.method", default: .insert,
-        "Whether a record replaces the whole document (INSERT), or updates only the fields that it has (UPSERT).")
+        "Whether a record replaces the whole document (INSERT), or updates only the fields that it has (UPSERT)."
+    )
     static let versionHeader = ConfigKey.string(
         "external.version.header", default: "",
         "The header that contains a document's version. By default, the version is the record's offset."
     )
     static let nullBehavior = ConfigKey<NullBehavior>.choice(
-        "behavior.on.null.values", default: .fail, "Whether a tombstone is ignored, deletes the document with its key, or fails the task.")
+        "behavior.on.null.values", default: .fail,
+        "Whether a tombstone is ignored, deletes the document with its key, or fails the task.")
     static let malformedBehavior = ConfigKey<MalformedBehavior>.choice(
         "behavior.on.malformed.documents", default: .fail,
         "Whether the task skips, logs and skips, or fails on a document that the server rejects as malformed."
@@ -110,16 +117,19 @@ enum ElasticsearchSettings {
         "The type in a data stream's name, such as logs or metrics. With NONE, the task writes to indices."
     )
     static let streamDataset = ConfigKey.string(
-        "data.stream.dataset", default: "", "The dataset part of the data stream name type-dataset-namespace.")
+        "data.stream.dataset", default: "",
+        "The dataset part of the data stream name type-dataset-namespace.")
     static let streamNamespace = ConfigKey.string(
-        "data.stream.namespace", default: "${topic}", "The namespace part of the data stream name type-dataset-namespace.")
+        "data.stream.namespace", default: "${topic}",
+        "The namespace part of the data stream name type-dataset-namespace.")
     static let timestampFields = ConfigKey.list(
         "data.stream.timestamp.field", default: [],
         "The fields to copy to @timestamp. The first non-null field is used. The default is the record's timestamp."
     )
     static let resourceUsage = ConfigKey<ResourceUsage>.choice(
         "external.resource.usage", default: .disabled,
-        "Whether the names in topic.to.external.resource.mapping refer to indices, data streams or aliases.")
+        "Whether the names in topic.to.external.resource.mapping refer to indices, data streams or aliases."
+    )
     static let resourcesByTopic = ConfigKey.list(
         "topic.to.external.resource.mapping", default: [],
         "The existing index, data stream or alias of each topic, as topic:resource pairs."
@@ -196,7 +206,7 @@ enum ElasticsearchSettings {
     }
 
     /// Returns the problems that involve several settings.
-    static func conflicts(in config: Config) -> [ConfigProblem] {
+    static func contradictorySettings(in config: Config) -> [ConfigProblem] {
         let isStream = writesDataStreams(config)
         let hasHTTPS = config[urls].contains { $0.lowercased().hasPrefix("https://") }
         let hasHTTP = config[urls].contains { $0.lowercased().hasPrefix("http://") }

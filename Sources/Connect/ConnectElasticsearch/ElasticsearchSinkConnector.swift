@@ -18,7 +18,7 @@ final class ElasticsearchSinkConnector: SinkConnector {
 
     func validate() -> [ConfigProblem] {
         do { _ = try ElasticsearchClient.requestTemplate(config) } catch { return [error] }
-        return ElasticsearchSettings.conflicts(in: config)
+        return ElasticsearchSettings.contradictorySettings(in: config)
     }
 
     func taskConfigs(maxTasks: Int) -> [[String: String]] {
@@ -31,7 +31,7 @@ final class ElasticsearchSinkConnector: SinkConnector {
     static func makeTask(config: Config, context: any SinkTaskContext) throws(ConnectError)
         -> any SinkTask
     {
-        let problems = ElasticsearchSettings.conflicts(in: config)
+        let problems = ElasticsearchSettings.contradictorySettings(in: config)
         guard problems.isEmpty else { throw ConnectError(problems) }
         return try ElasticsearchSinkTask(config, context: context)
     }

@@ -7,7 +7,7 @@ final class ElasticsearchSinkTask: SinkTask {
     private typealias Keys = ElasticsearchSettings
 
     /// Consecutive records, and the bulk request that writes them.
-    private struct Batch {
+    private struct BulkRequestBatch {
         /// The result of converting each record: a bulk operation, nil for an ignored tombstone, or a rejection.
         var conversions: [Result<BulkOperation?, RecordRejection>] = []
         var operations: [BulkOperation] = []
@@ -85,7 +85,7 @@ final class ElasticsearchSinkTask: SinkTask {
         var safe = current
         for (partition, offset) in current.sorted(by: { $0.key < $1.key }) {
             if let lost = conflicts.firstUnexplainedConflict(before: offset, in: partition) {
-                throw Self.error(for: lost, in: partition)
+                throw Self.discardedRecordError(for: lost, in: partition)
             }
             safe[partition] = min(
                 offset, conflicts.firstOpenConflictOffset(in: partition) ?? offset)
@@ -104,17 +104,19 @@ final class ElasticsearchSinkTask: SinkTask {
     // MARK: Requests
 
     /// Converts as many records as fit in one bulk request, and creates any missing indices and mappings for them.
-    private func makeBatch(from records: ArraySlice<SinkRecord>) throws(ConnectError) -> Batch {
-        var batch = Batch()
+    private func makeBatch(from records: ArraySlice<SinkRecord>) throws(ConnectError)
+        -> BulkRequestBatch
+    {
+        var batch = BulkRequestBatch()
         for record in records.prefix(batchSize) {
             let conversion = Result { () throws(RecordRejection) in
                 try builder.operation(for: record)
             }
             batch.conversions.append(conversion)
             guard case .success(let operation?) = conversion else { continue }
-            try prepareTarget(of: operation, for: record.record)
+            try prepareIndexOrDataStream(of: operation, for: record.record)
             batch.operations.append(operation)
-            batch.body += operation.lines
+            batch.body += operation.ndjsonLines
             if batch.body.utf8.count >= bulkBytes { break }
         }
         return batch
@@ -122,12 +124,12 @@ final class ElasticsearchSinkTask: SinkTask {
 
     /// Creates the operation's index or data stream if it is missing. If the index has no mapping, this method sets the
     /// mapping from the record's schema.
-    private func prepareTarget(of operation: BulkOperation, for record: ConnectRecord)
+    private func prepareIndexOrDataStream(of operation: BulkOperation, for record: ConnectRecord)
         throws(ConnectError)
     {
         let target = operation.target
         guard !preparedTargets.contains(target) else { return }
-        var state = try client.state(of: target)
+        var state = try client.fetchMappingState(of: target)
         if state == .missing {
             guard builder.resourcesByTopic == nil else {
                 throw ConnectError(
@@ -136,7 +138,7 @@ final class ElasticsearchSinkTask: SinkTask {
             }
             try client.createIndexOrDataStream(target, isDataStream: builder.writesDataStreams)
             // An index template may have given the new target a mapping.
-            state = try client.state(of: target)
+            state = try client.fetchMappingState(of: target)
         }
         if state != .withMapping {
             // A tombstone has no schema, so the first document must set the mapping.
@@ -171,7 +173,7 @@ final class ElasticsearchSinkTask: SinkTask {
         // document, or the data stream already contains this record.
         case (.written, _), (.conflict, _): break
         }
-        conflicts.addWrite(operation, at: record.offset, in: record.origin)
+        conflicts.recordWrite(operation, at: record.offset, in: record.origin)
     }
 
     /// Throws if the stored version cannot be the offset of a later record in the partition. Otherwise, this method
@@ -194,7 +196,7 @@ final class ElasticsearchSinkTask: SinkTask {
         let conflict = VersionConflictTracker.Conflict(
             offset: record.offset, storedVersion: storedVersion)
         guard storedVersion < endOffsets[record.origin] ?? 0 else {
-            throw Self.error(for: conflict, in: record.origin)
+            throw Self.discardedRecordError(for: conflict, in: record.origin)
         }
         if !conflicts.addConflict(conflict, of: operation, in: record.origin) {
             setWarning(
@@ -205,7 +207,7 @@ final class ElasticsearchSinkTask: SinkTask {
         }
     }
 
-    private static func error(
+    private static func discardedRecordError(
         for conflict: VersionConflictTracker.Conflict, in partition: SinkPartition
     )
         -> ConnectError

@@ -41,7 +41,7 @@ struct VersionConflictTracker {
     }
 
     /// Records that the task has sent the operation of the record at `offset`.
-    mutating func addWrite(
+    mutating func recordWrite(
         _ operation: BulkOperation, at offset: Int64, in partition: SinkPartition
     ) {
         guard count > 0 else { return }

@@ -72,7 +72,7 @@ struct ColumnChunkWriter {
             statistics.nullCount += 1
             return
         }
-        statistics.include(value)
+        statistics.updateBounds(value)
         if case .decimal(let decimal) = column.type, decimal.prefersPortablePrecision,
             !UnscaledDecimal(value).fits(precision: ParquetDecimalType.portablePrecision)
         {
@@ -121,7 +121,7 @@ struct ColumnChunkWriter {
             7: .i64(dictionaryPage.count + pagesSize),
             9: .i64(offset + dictionaryPage.count),
             11: hasDictionaryPages ? .i64(offset) : nil,
-            12: statistics.thrift,
+            12: statistics.thriftStruct,
         ])
         return (.fields([2: .i64(0), 3: metadata]), uncompressedSize)
     }
@@ -172,7 +172,7 @@ struct ColumnChunkWriter {
             stopUsingDictionary()
         }
         if column.type == .boolean {
-            HybridEncoding.pack(plainValues[...], bitWidth: 1, to: &body)
+            HybridEncoding.packBits(plainValues[...], bitWidth: 1, to: &body)
         } else {
             body.bytes(plainValues)
         }

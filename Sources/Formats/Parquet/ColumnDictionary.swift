@@ -24,7 +24,7 @@ struct ColumnDictionary {
     /// Returns the index of a plain-encoded value, and adds the value if it is new. Returns nil if the dictionary is
     /// full, or if the value has too many hash collisions.
     mutating func index(of value: ArraySlice<UInt8>) -> UInt32? {
-        if 2 * count >= slots.count { grow() }
+        if 2 * count >= slots.count { growHashTable() }
         guard let slot = slot(for: value) else { return nil }
         if slots[slot] == 0 {
             guard page.count + value.count <= Self.bytesMax else { return nil }
@@ -54,7 +54,7 @@ struct ColumnDictionary {
 
     /// Doubles the size of the hash table. If a value finds no free slot, its next occurrence adds a duplicate to the
     /// dictionary, which Parquet allows.
-    private mutating func grow() {
+    private mutating func growHashTable() {
         slots = Array(repeating: 0, count: max(2 * slots.count, 16))
         for index in 0..<count {
             if let slot = slot(for: value(at: index)) { slots[slot] = UInt32(index + 1) }

@@ -24,13 +24,13 @@ struct ColumnStatistics {
             min.count <= Self.boundBytesMax, max.count <= Self.boundBytesMax
         else { return nil }
         // The values -0 and +0 compare as equal, so the specification requires -0 as a minimum and +0 as a maximum.
-        if floatingPoint(min[...]) == 0 { min[min.count - 1] = 0x80 }
-        if floatingPoint(max[...]) == 0 { max[max.count - 1] = 0 }
+        if decodeFloatingPoint(min[...]) == 0 { min[min.count - 1] = 0x80 }
+        if decodeFloatingPoint(max[...]) == 0 { max[max.count - 1] = 0 }
         return (min, max)
     }
 
     /// The null count, minimum and maximum as the Thrift struct `Statistics` that the file's footer stores.
-    var thrift: ThriftValue {
+    var thriftStruct: ThriftValue {
         let bounds = bounds
         return .fields([
             3: .i64(nullCount), 5: bounds.map { .binary($0.max) },
@@ -39,9 +39,9 @@ struct ColumnStatistics {
     }
 
     /// Updates the column's minimum and maximum with one value, which is encoded as in `ParquetRow.values`.
-    mutating func include(_ whole: ArraySlice<UInt8>) {
+    mutating func updateBounds(_ whole: ArraySlice<UInt8>) {
         let value = whole.prefix(Self.boundBytesMax + 1)
-        if floatingPoint(value)?.isNaN == true {
+        if decodeFloatingPoint(value)?.isNaN == true {
             hasNaN = true
         } else if let (min, max) = extremes {
             if isLess(value, than: min[...]) {
@@ -58,24 +58,25 @@ struct ColumnStatistics {
     private func isLess(_ left: ArraySlice<UInt8>, than right: ArraySlice<UInt8>) -> Bool {
         switch type {
         case .int32, .int64, .date, .timeMillis, .timestampMillis:
-            Self.signedInteger(left) < Self.signedInteger(right)
-        case .float, .double: floatingPoint(left) ?? 0 < floatingPoint(right) ?? 0
+            Self.decodeSignedInteger(left) < Self.decodeSignedInteger(right)
+        case .float, .double: decodeFloatingPoint(left) ?? 0 < decodeFloatingPoint(right) ?? 0
         case .decimal: UnscaledDecimal(left) < UnscaledDecimal(right)
         case .boolean, .bytes, .string, .enumeration, .fixed: left.lexicographicallyPrecedes(right)
         }
     }
 
     /// Decodes a value of a `float` or `double` column. Returns nil for a column of another type.
-    private func floatingPoint(_ value: ArraySlice<UInt8>) -> Double? {
+    private func decodeFloatingPoint(_ value: ArraySlice<UInt8>) -> Double? {
         if case .float = type {
-            return Double(Float(bitPattern: UInt32(truncatingIfNeeded: Self.signedInteger(value))))
+            return Double(
+                Float(bitPattern: UInt32(truncatingIfNeeded: Self.decodeSignedInteger(value))))
         }
         guard case .double = type else { return nil }
-        return Double(bitPattern: UInt64(bitPattern: Self.signedInteger(value)))
+        return Double(bitPattern: UInt64(bitPattern: Self.decodeSignedInteger(value)))
     }
 
     /// Decodes a little-endian two's complement integer of 4 or 8 bytes.
-    private static func signedInteger(_ bytes: ArraySlice<UInt8>) -> Int64 {
+    private static func decodeSignedInteger(_ bytes: ArraySlice<UInt8>) -> Int64 {
         bytes.reversed().reduce(bytes[bytes.endIndex - 1] >= 0x80 ? -1 : 0) { $0 << 8 | Int64($1) }
     }
 }

@@ -22,19 +22,19 @@ enum HybridEncoding {
                 index = min(index + groupSize, values.count)
                 continue
             }
-            writeGroups(values[packedStart..<index], bitWidth: bitWidth, to: &writer)
+            writeBitPackedGroups(values[packedStart..<index], bitWidth: bitWidth, to: &writer)
             writer.unsignedVarlong(UInt64(runEnd - index) << 1)
             for byte in 0..<(bitWidth + 7) / 8 {
                 writer.integer(UInt8(truncatingIfNeeded: values[index] >> (8 * byte)))
             }
             (packedStart, index) = (runEnd, runEnd)
         }
-        writeGroups(values[packedStart...], bitWidth: bitWidth, to: &writer)
+        writeBitPackedGroups(values[packedStart...], bitWidth: bitWidth, to: &writer)
         return writer.finish()
     }
 
     /// Packs `values` from the lowest bit of each byte upwards, and fills the last group of eight with zeros.
-    static func pack(
+    static func packBits(
         _ values: ArraySlice<some UnsignedInteger>, bitWidth: Int, to writer: inout ByteWriter
     ) {
         let end = writer.count + groupCount(for: values.count) * bitWidth
@@ -55,11 +55,11 @@ enum HybridEncoding {
         (valueCount + groupSize - 1) / groupSize
     }
 
-    private static func writeGroups(
+    private static func writeBitPackedGroups(
         _ values: ArraySlice<some UnsignedInteger>, bitWidth: Int, to writer: inout ByteWriter
     ) {
         guard !values.isEmpty else { return }
         writer.unsignedVarlong(UInt64(groupCount(for: values.count)) << 1 | 1)
-        pack(values, bitWidth: bitWidth, to: &writer)
+        packBits(values, bitWidth: bitWidth, to: &writer)
     }
 }

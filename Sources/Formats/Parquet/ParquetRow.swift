@@ -55,7 +55,7 @@ package struct ParquetRow: Sendable {
                     repetitionLevel: index == 0
                         ? repetitionLevel : repeated.position.repetitionLevel)
             }
-        default: throw Self.mismatch(value, at: node.position)
+        default: throw Self.typeMismatchError(value, at: node.position)
         }
     }
 
@@ -95,19 +95,21 @@ package struct ParquetRow: Sendable {
             // Readers reject a whole file, or return wrong numbers, if one value exceeds the column's precision.
             guard number.fits(precision: decimal.precision) else {
                 throw ParquetError(
-                    "\(position.subject) has a decimal with more than \(decimal.precision) digits.")
+                    "\(position.fieldDescription) has a decimal with more than \(decimal.precision) digits."
+                )
             }
             values += decimal.fixedSize == nil ? number.bytes : bytes[...]
-        default: throw Self.mismatch(value, at: position)
+        default: throw Self.typeMismatchError(value, at: position)
         }
     }
 
-    private static func mismatch(_ value: ParquetValue, at position: SchemaPosition) -> ParquetError
+    private static func typeMismatchError(_ value: ParquetValue, at position: SchemaPosition)
+        -> ParquetError
     {
         ParquetError(
             value == .null
-                ? "\(position.subject) is null, but is not optional."
-                : "\(position.subject) has a value of the wrong type or size.")
+                ? "\(position.fieldDescription) is null, but is not optional."
+                : "\(position.fieldDescription) has a value of the wrong type or size.")
     }
 }
 

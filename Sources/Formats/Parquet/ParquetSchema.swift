@@ -16,7 +16,7 @@ package struct ParquetSchema: Sendable {
     /// limit, or if Parquet cannot represent a field.
     package init(name: String, fields: [ParquetField]) throws(ParquetError) {
         var builder = SchemaTreeBuilder()
-        root = try builder.node(
+        root = try builder.makeNode(
             name, .group(fields), .required, at: SchemaPosition(path: []))
         columns = builder.columns
     }
@@ -32,7 +32,7 @@ struct SchemaPosition: Sendable {
     var definitionLevel: UInt8 = 0
 
     /// The words with which an error message names the field, such as "The field address.city".
-    var subject: String {
+    var fieldDescription: String {
         path.isEmpty ? "The top-level record" : "The field \(path.joined(separator: "."))"
     }
 }
@@ -71,7 +71,7 @@ struct SchemaNode: Sendable {
 private struct SchemaTreeBuilder {
     private(set) var columns: [ColumnDescriptor] = []
 
-    mutating func node(
+    mutating func makeNode(
         _ name: String, _ type: ParquetType, _ repetition: SchemaNode.Repetition,
         at position: SchemaPosition
     ) throws(ParquetError) -> SchemaNode {
@@ -85,30 +85,30 @@ private struct SchemaTreeBuilder {
         case .group(let fields):
             kind = .group
             guard !fields.isEmpty else {
-                throw ParquetError("\(position.subject) is a struct without fields.")
+                throw ParquetError("\(position.fieldDescription) is a struct without fields.")
             }
             for field in fields {
                 let repetition: SchemaNode.Repetition = field.isOptional ? .optional : .required
-                children.append(try child(field.name, field.type, repetition, of: position))
+                children.append(try makeChildNode(field.name, field.type, repetition, of: position))
             }
         case .list(let type, let isOptional):
             kind = .list
             let element = ParquetField("element", type, isOptional: isOptional)
-            children = [try child("list", .group([element]), .repeated, of: position)]
+            children = [try makeChildNode("list", .group([element]), .repeated, of: position)]
         case .map(let keys, let values, let isOptional):
             kind = .map
             let entry = [
                 ParquetField("key", .scalar(keys)),
                 ParquetField("value", values, isOptional: isOptional),
             ]
-            children = [try child("key_value", .group(entry), .repeated, of: position)]
+            children = [try makeChildNode("key_value", .group(entry), .repeated, of: position)]
         }
         return SchemaNode(
             name: name, kind: kind, repetition: repetition, position: position, children: children,
             columns: firstColumn..<columns.count)
     }
 
-    private mutating func child(
+    private mutating func makeChildNode(
         _ name: String, _ type: ParquetType, _ repetition: SchemaNode.Repetition,
         of parent: SchemaPosition
     ) throws(ParquetError) -> SchemaNode {
@@ -117,7 +117,7 @@ private struct SchemaTreeBuilder {
         position.path.append(name)
         if repetition != .required { position.definitionLevel += 1 }
         if repetition == .repeated { position.repetitionLevel += 1 }
-        return try node(name, type, repetition, at: position)
+        return try makeNode(name, type, repetition, at: position)
     }
 
     private mutating func addColumn(_ type: ParquetScalarType, at position: SchemaPosition)
@@ -125,14 +125,14 @@ private struct SchemaTreeBuilder {
     {
         guard columns.count < ParquetSchema.columnsMax else { throw .tooManyColumns }
         if let size = type.fixedSize, !(1...Int(Int32.max)).contains(size) {
-            throw ParquetError("\(position.subject) has the invalid fixed size \(size).")
+            throw ParquetError("\(position.fieldDescription) has the invalid fixed size \(size).")
         }
         if case .decimal(let decimal) = type,
             !(1...ParquetDecimalType.precisionMax).contains(decimal.precision)
                 || !(0...decimal.precision).contains(decimal.scale)
         {
             throw ParquetError(
-                "\(position.subject) is a decimal with the precision \(decimal.precision) and the scale "
+                "\(position.fieldDescription) is a decimal with the precision \(decimal.precision) and the scale "
                     + "\(decimal.scale). The precision must be from 1 to \(ParquetDecimalType.precisionMax), "
                     + "and the scale from 0 to the precision.")
         }

@@ -97,7 +97,7 @@ package struct ParquetWriter {
     package mutating func finish(to output: inout [UInt8]) throws(ParquetError) {
         try endRowGroup(to: &output)
         var elements: [ThriftValue] = []
-        schema.root.appendElements(to: &elements, wideDecimalColumns: wideDecimalColumns)
+        schema.root.appendSchemaElements(to: &elements, wideDecimalColumns: wideDecimalColumns)
         // Readers use the bounds in the statistics only if the footer declares this sort order.
         let typeDefinedOrder = ThriftValue.fields([1: .emptyStruct])
         let footer = ThriftValue.fields([

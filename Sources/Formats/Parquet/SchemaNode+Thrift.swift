@@ -9,7 +9,7 @@ extension SchemaNode {
     /// Appends a `SchemaElement` struct for this node and for each node below it, in depth-first order.
     ///
     /// - Parameter wideDecimalColumns: The columns that have a decimal with more digits than the portable precision.
-    func appendElements(to elements: inout [ThriftValue], wideDecimalColumns: Set<Int>) {
+    func appendSchemaElements(to elements: inout [ThriftValue], wideDecimalColumns: Set<Int>) {
         let type: ParquetScalarType? = if case .scalar(let type) = kind { type } else { nil }
         var decimal: (precision: Int, scale: Int)?
         if case .decimal(let declared) = type {
@@ -33,7 +33,7 @@ extension SchemaNode {
                 10: annotation?.logical,
             ]))
         for child in children {
-            child.appendElements(to: &elements, wideDecimalColumns: wideDecimalColumns)
+            child.appendSchemaElements(to: &elements, wideDecimalColumns: wideDecimalColumns)
         }
     }
 

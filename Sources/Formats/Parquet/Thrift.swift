@@ -54,7 +54,8 @@ enum ThriftValue {
             var previousID = 0
             for case (let id, let value?) in fields {
                 precondition(
-                    (1...15).contains(id - previousID), "Thrift field IDs must increase in steps of 1 to 15.")
+                    (1...15).contains(id - previousID),
+                    "Thrift field IDs must increase in steps of 1 to 15.")
                 writer.integer(UInt8(id - previousID) << 4 | value.typeCode)
                 value.write(to: &writer)
                 previousID = id

@@ -69,7 +69,7 @@ struct CredentialsLoader {
     {
         switch source {
         case .environmentVariables:
-            return Self.keys(
+            return Self.staticCredentials(
                 in: variables, "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN")
         case .webIdentity:
             guard let file = variables["AWS_WEB_IDENTITY_TOKEN_FILE"],
@@ -77,7 +77,8 @@ struct CredentialsLoader {
             else { return nil }
             let session = variables["AWS_ROLE_SESSION_NAME"] ?? configuration.roleSessionName
             return try tokenService.assume(
-                AWSRole(arn: arn, sessionName: session), webIdentityToken: Self.text(of: file))
+                AWSRole(arn: arn, sessionName: session),
+                webIdentityToken: Self.readTrimmedFile(at: file))
         case .profile:
             return try credentials(
                 ofProfile: variables["AWS_PROFILE"] ?? "default", in: profiles(), chainLength: 1)
@@ -92,7 +93,7 @@ struct CredentialsLoader {
     private func profiles() throws(ObjectStoreError) -> AWSProfiles {
         func contents(_ variable: String, default name: String) throws(ObjectStoreError) -> String {
             let path = variables[variable] ?? "\(variables["HOME"] ?? "")/.aws/\(name)"
-            return LinuxFileSystem().exists(path) ? try Self.text(of: path) : ""
+            return LinuxFileSystem().exists(path) ? try Self.readTrimmedFile(at: path) : ""
         }
         return try AWSProfiles(
             config: contents("AWS_CONFIG_FILE", default: "config"),
@@ -103,18 +104,18 @@ struct CredentialsLoader {
     private func credentials(ofProfile name: String, in profiles: AWSProfiles, chainLength: Int)
         throws(ObjectStoreError) -> IssuedCredentials?
     {
-        func invalid(_ reason: String) -> ObjectStoreError {
+        func invalidProfileError(_ reason: String) -> ObjectStoreError {
             ObjectStoreError(.missingCredentials, "The AWS profile \(name) \(reason).")
         }
         let profile = profiles[name]
-        let keys = Self.keys(
+        let keys = Self.staticCredentials(
             in: profile, "aws_access_key_id", "aws_secret_access_key", "aws_session_token")
         // If a profile is reached through `source_profile`, its access keys are used and its role is ignored. A profile
         // may therefore name itself as its `source_profile`.
         guard let arn = profile["role_arn"], keys == nil || chainLength == 1 else {
             let unsupported = ["credential_process", "sso_session", "sso_start_url"]
             if keys == nil, let setting = unsupported.first(where: { profile[$0] != nil }) {
-                throw invalid("uses \(setting), which is not supported")
+                throw invalidProfileError("uses \(setting), which is not supported")
             }
             return keys
         }
@@ -122,20 +123,22 @@ struct CredentialsLoader {
             arn: arn, sessionName: profile["role_session_name"] ?? configuration.roleSessionName)
         role.externalID = profile["external_id"]
         if let file = profile["web_identity_token_file"] {
-            return try tokenService.assume(role, webIdentityToken: Self.text(of: file))
+            return try tokenService.assume(role, webIdentityToken: Self.readTrimmedFile(at: file))
         }
         if let source = profile["credential_source"].flatMap({ Self.namedSources[$0] }) {
             return try tokenService.assume(
                 role, signingWith: firstCredentials(in: [source]).credentials)
         }
         guard chainLength < Self.profileChainMax else {
-            throw invalid("is in a cycle or a chain of more than \(Self.profileChainMax) profiles")
+            throw invalidProfileError(
+                "is in a cycle or a chain of more than \(Self.profileChainMax) profiles")
         }
         guard let source = profile["source_profile"],
             let base = try credentials(
                 ofProfile: source, in: profiles, chainLength: chainLength + 1)
         else {
-            throw invalid("has a role_arn, but no source_profile or credential_source with keys")
+            throw invalidProfileError(
+                "has a role_arn, but no source_profile or credential_source with keys")
         }
         return try tokenService.assume(role, signingWith: base.credentials)
     }
@@ -150,11 +153,11 @@ struct CredentialsLoader {
             return nil
         }
         let token =
-            try variables["AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"].map(Self.text)
+            try variables["AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"].map(Self.readTrimmedFile)
             ?? variables["AWS_CONTAINER_AUTHORIZATION_TOKEN"]
         let headers = token.map { [HTTPHeaderField("Authorization", $0)] } ?? []
         return try Self.credentials(
-            inJSON: fetchLocally(
+            inJSON: fetchWithoutProxy(
                 HTTPClientRequest(url: url, headers: headers), from: "the container agent"))
     }
 
@@ -165,20 +168,20 @@ struct CredentialsLoader {
         let server = "the EC2 metadata service (the last source of AWS credentials)"
         let latest = base + (base.hasSuffix("/") ? "latest" : "/latest")
         let lifetime = HTTPHeaderField("X-aws-ec2-metadata-token-ttl-seconds", "60")
-        let session = try fetchLocally(
+        let session = try fetchWithoutProxy(
             HTTPClientRequest(
                 method: "PUT", url: "\(latest)/api/token", headers: [lifetime], body: .empty),
             from: server)
         var request = HTTPClientRequest(
             url: "\(latest)/meta-data/iam/security-credentials/",
             headers: [HTTPHeaderField("X-aws-ec2-metadata-token", session.body.utf8 ?? "")])
-        request.url += try fetchLocally(request, from: server).body.utf8?.trimmed ?? ""
-        return try Self.credentials(inJSON: fetchLocally(request, from: server))
+        request.url += try fetchWithoutProxy(request, from: server).body.utf8?.trimmed ?? ""
+        return try Self.credentials(inJSON: fetchWithoutProxy(request, from: server))
     }
 
     /// Sends a request directly to the container agent or the instance metadata service. A proxy must not be used,
     /// because the proxy would see the credentials or would fetch the credentials of its own host.
-    private func fetchLocally(_ request: HTTPClientRequest, from server: String)
+    private func fetchWithoutProxy(_ request: HTTPClientRequest, from server: String)
         throws(ObjectStoreError) -> HTTPClientResponse
     {
         var request = request
@@ -201,14 +204,14 @@ struct CredentialsLoader {
 
     // MARK: Parsing
 
-    private static func text(of path: String) throws(ObjectStoreError) -> String {
+    private static func readTrimmedFile(at path: String) throws(ObjectStoreError) -> String {
         do { return try LinuxFileSystem().text(of: path).trimmed } catch {
             throw ObjectStoreError(
                 .missingCredentials, "The AWS credentials cannot be read: \(error).")
         }
     }
 
-    private static func keys(
+    private static func staticCredentials(
         in values: [String: String], _ key: String, _ secret: String, _ token: String
     ) -> IssuedCredentials? {
         guard let key = values[key], let secret = values[secret] else { return nil }
@@ -223,7 +226,8 @@ struct CredentialsLoader {
         let json: JSONValue
         do { json = try JSONValue(parsing: response.body.utf8 ?? "") } catch {
             throw ObjectStoreError(
-                .missingCredentials, "The response with the AWS role's credentials is \(error).", isRetriable: true
+                .missingCredentials, "The response with the AWS role's credentials is \(error).",
+                isRetriable: true
             )
         }
         guard let issued = IssuedCredentials(tokenField: "Token", reading: { json[$0]?.string })

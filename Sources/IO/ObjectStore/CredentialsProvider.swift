@@ -26,7 +26,7 @@ struct CredentialsProvider {
     init(loader: CredentialsLoader) { self.loader = loader }
 
     /// The cached credentials. Reading this property never requests new credentials.
-    var latest: AWSCredentials? { cached?.credentials }
+    var cachedCredentials: AWSCredentials? { cached?.credentials }
 
     /// Returns the credentials, after refreshing them if a refresh is due.
     mutating func credentials() throws(ObjectStoreError) -> AWSCredentials {

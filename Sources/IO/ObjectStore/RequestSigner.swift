@@ -23,7 +23,7 @@ struct RequestSigner {
     ) throws(CryptographyError) {
         // The signature needs ISO 8601 without separators and milliseconds, such as 20130524T000000Z.
         let time = String(now.iso8601.prefix { $0 != "." }.filter { $0 != "-" && $0 != ":" }) + "Z"
-        let bodyHash = Self.hex(try SHA256.hash(request.body ?? .empty))
+        let bodyHash = Self.hexString(try SHA256.hash(request.body ?? .empty))
         request.headers += [
             HTTPHeaderField("host", host), HTTPHeaderField("x-amz-content-sha256", bodyHash),
             HTTPHeaderField("x-amz-date", time),
@@ -39,7 +39,7 @@ struct RequestSigner {
             [request.method, path, query] + headers.map { "\($0.name):\($0.value)" } + [
                 "", names, bodyHash,
             ]
-        let requestHash = Self.hex(
+        let requestHash = Self.hexString(
             try SHA256.hash(SharedBytes(utf8: canonical.joined(separator: "\n"))))
         let scopeParts = [String(time.prefix(8)), region, service, "aws4_request"]
         let scope = scopeParts.joined(separator: "/")
@@ -49,11 +49,12 @@ struct RequestSigner {
             signature = try SHA256.hmac(SharedBytes(utf8: text), key: signature)
         }
         let fields =
-            "Credential=\(credentials.accessKey)/\(scope), SignedHeaders=\(names), Signature=\(Self.hex(signature))"
+            "Credential=\(credentials.accessKey)/\(scope), SignedHeaders=\(names), "
+            + "Signature=\(Self.hexString(signature))"
         request.headers.append(HTTPHeaderField("Authorization", "AWS4-HMAC-SHA256 \(fields)"))
     }
 
-    private static func hex(_ bytes: SharedBytes) -> String {
+    private static func hexString(_ bytes: SharedBytes) -> String {
         bytes.array.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
     }
 }
@@ -61,10 +62,10 @@ struct RequestSigner {
 extension HTTPClientResponse {
     /// The code of an AWS error response, or the empty string. The error's message is never used, because the message
     /// may quote the request with its session token.
-    var errorCode: String { String((element("Code") ?? "").prefix(64)) }
+    var errorCode: String { String((xmlElementText("Code") ?? "").prefix(64)) }
 
     /// Returns the text of the first XML element with this name. AWS's responses do not need a full XML parser.
-    func element(_ name: String) -> String? {
+    func xmlElementText(_ name: String) -> String? {
         let pieces = body.array.split(separator: UInt8(ascii: "<"))
         guard let piece = pieces.first(where: { $0.starts(with: "\(name)>".utf8) }) else {
             return nil

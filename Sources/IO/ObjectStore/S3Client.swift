@@ -69,7 +69,9 @@ package final class S3Client {
             method: "GET", key: "", query: ["list-type": "2", "max-keys": "1"],
             timeout: .seconds(15))
         let response = try perform(operation, tolerating: "AccessDenied")
-        if response.isSuccess, response.element("Name") == nil { throw incomplete(operation) }
+        if response.isSuccess, response.xmlElementText("Name") == nil {
+            throw incompleteResponseError(operation)
+        }
     }
 
     /// Returns the contents of a small object, or nil if it does not exist.
@@ -88,7 +90,7 @@ package final class S3Client {
     package func createUpload(_ key: String) throws(ObjectStoreError) -> String {
         let operation = Operation(
             method: "POST", key: key, query: ["uploads": ""], headers: objectHeaders, body: .empty)
-        return try perform(operation) { $0.element("UploadId") }
+        return try perform(operation) { $0.xmlElementText("UploadId") }
     }
 
     /// Uploads one part of a multipart upload, and returns the part's entity tag. Part numbers start at 1.
@@ -111,19 +113,19 @@ package final class S3Client {
             utf8: "<CompleteMultipartUpload>\(parts.joined())</CompleteMultipartUpload>")
         let operation = Operation(method: "POST", key: key, query: ["uploadId": upload], body: body)
         // S3 sends the status 200 before the upload is complete, so only the response body shows success.
-        _ = try perform(operation) { $0.element("ETag") }
+        _ = try perform(operation) { $0.xmlElementText("ETag") }
     }
 
     /// Aborts a multipart upload, which deletes its parts. This request is sent even if other requests were cancelled.
     package func abortUpload(_ key: String, upload: String) throws(ObjectStoreError) {
         let operation = Operation(
             method: "DELETE", key: key, query: ["uploadId": upload], timeout: .seconds(2))
-        guard let credentials = provider.latest else {
+        guard let credentials = provider.cachedCredentials else {
             preconditionFailure("The credentials that created the upload must still be cached.")
         }
-        let request = try request(for: operation, credentials)
+        let request = try makeSignedRequest(for: operation, credentials)
         let response = try environment.perform(request, to: "S3", via: proxy, isCancellable: false)
-        guard response.isSuccess else { throw failure(of: operation, response) }
+        guard response.isSuccess else { throw handleErrorResponse(to: operation, response) }
     }
 
     /// Performs an operation and returns the value that `read` finds in the response. Throws if the value is missing.
@@ -131,26 +133,28 @@ package final class S3Client {
         throws(ObjectStoreError) -> String
     {
         let response = try perform(operation, tolerating: nil)
-        if response.element("Code") != nil { throw failure(of: operation, response) }
-        guard let value = read(response) else { throw incomplete(operation) }
+        if response.xmlElementText("Code") != nil {
+            throw handleErrorResponse(to: operation, response)
+        }
+        guard let value = read(response) else { throw incompleteResponseError(operation) }
         return value
     }
 
     private func perform(_ operation: Operation, tolerating code: String?) throws(ObjectStoreError)
         -> HTTPClientResponse
     {
-        let request = try request(for: operation, provider.credentials())
+        let request = try makeSignedRequest(for: operation, provider.credentials())
         let route =
             if case .server(let url, _, _) = proxy { " through the proxy \(url)" } else { "" }
         let response = try environment.perform(
             request, to: "S3 at \(signer.host)\(route)", via: proxy)
-        guard response.isSuccess || (code != nil && response.element("Code") == code) else {
-            throw failure(of: operation, response)
+        guard response.isSuccess || (code != nil && response.xmlElementText("Code") == code) else {
+            throw handleErrorResponse(to: operation, response)
         }
         return response
     }
 
-    private func request(for operation: Operation, _ credentials: AWSCredentials)
+    private func makeSignedRequest(for operation: Operation, _ credentials: AWSCredentials)
         throws(ObjectStoreError) -> HTTPClientRequest
     {
         // Split the key's bytes, because Swift treats a slash that is followed by a combining mark as one `Character`.
@@ -176,7 +180,7 @@ package final class S3Client {
     }
 
     /// Returns the error for a response, and discards the cached credentials if the store has rejected them.
-    private func failure(of operation: Operation, _ response: HTTPClientResponse)
+    private func handleErrorResponse(to operation: Operation, _ response: HTTPClientResponse)
         -> ObjectStoreError
     {
         let code = response.errorCode
@@ -200,7 +204,7 @@ package final class S3Client {
         return ObjectStoreError(Self.causes[code] ?? .rejected, message)
     }
 
-    private func incomplete(_ operation: Operation) -> ObjectStoreError {
+    private func incompleteResponseError(_ operation: Operation) -> ObjectStoreError {
         ObjectStoreError(
             .incompleteResponse,
             "The response to \(operation.method) s3://\(bucket)/\(operation.key) is incomplete.",

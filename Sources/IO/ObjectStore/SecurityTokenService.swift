@@ -66,7 +66,7 @@ struct SecurityTokenService {
     private func perform(_ request: HTTPClientRequest, for role: AWSRole) throws(ObjectStoreError)
         -> IssuedCredentials
     {
-        func failure(_ reason: String, isRetriable: Bool) -> ObjectStoreError {
+        func roleNotAssumedError(_ reason: String, isRetriable: Bool) -> ObjectStoreError {
             ObjectStoreError(
                 .roleNotAssumed, "The role \(role.arn) could not be assumed. \(reason)",
                 isRetriable: isRetriable)
@@ -76,16 +76,21 @@ struct SecurityTokenService {
             response = try environment.perform(request, to: "AWS STS", via: .fromEnvironment)
         } catch {
             guard error.cause != .cancelled else { throw error }
-            throw failure(error.message, isRetriable: error.isRetriable)
+            throw roleNotAssumedError(error.message, isRetriable: error.isRetriable)
         }
         guard response.isSuccess else {
-            throw failure(
+            throw roleNotAssumedError(
                 "AWS STS returned HTTP \(response.status) \(response.errorCode).",
                 isRetriable: response.status >= 500 || response.status == 429
                     || Self.retriableCodes.contains(response.errorCode))
         }
-        guard let issued = IssuedCredentials(tokenField: "SessionToken", reading: response.element)
-        else { throw failure("The response of AWS STS has no credentials.", isRetriable: true) }
+        guard
+            let issued = IssuedCredentials(
+                tokenField: "SessionToken", reading: response.xmlElementText)
+        else {
+            throw roleNotAssumedError(
+                "The response of AWS STS has no credentials.", isRetriable: true)
+        }
         return issued
     }
 }

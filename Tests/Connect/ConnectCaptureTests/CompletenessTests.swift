@@ -4,8 +4,8 @@ import Testing
 
 @testable import ConnectCapture
 
-@Suite struct ServerHistoryTests {
-    private let history = ServerHistory(
+@Suite struct TimelineHistoryTests {
+    private let history = TimelineHistory(
         WALIdentity(systemID: "9", timeline: 4),
         historyFile: "1\t0/10\tno recovery target specified\n\n# A comment\n3\t0/64\tbefore 2020\n")
 
@@ -63,18 +63,19 @@ import Testing
     {
         // An event with a time is a BEGIN message, and an event without a time is a keep-alive message.
         let cases:
-            [(confirmed: UInt64, last: UInt64, events: [(UInt64, Int64?)], ReplayCheck.Verdict)] = [
-                (10, 50, [(50, nil), (50, 1), (100, nil)], .passed),
-                (10, 50, [(50, 1), (100, 2)], .passed),
-                (10, 50, [(50, 2)], .failed), (10, 50, [(51, nil)], .failed),
-                (10, 50, [(50, 1), (99, 2)], .failed), (60, 50, [(70, 2)], .failed),
-                (60, 50, [(99, nil), (100, nil)], .passed),
-                (100, 120, [(110, nil), (120, 1)], .passed),
-                (100, 120, [(110, 1)], .failed),
-            ]
+            [(confirmed: UInt64, last: UInt64, events: [(UInt64, Int64?)], WALReplayCheck.Verdict)] =
+                [
+                    (10, 50, [(50, nil), (50, 1), (100, nil)], .passed),
+                    (10, 50, [(50, 1), (100, 2)], .passed),
+                    (10, 50, [(50, 2)], .failed), (10, 50, [(51, nil)], .failed),
+                    (10, 50, [(50, 1), (99, 2)], .failed), (60, 50, [(70, 2)], .failed),
+                    (60, 50, [(99, nil), (100, nil)], .passed),
+                    (100, 120, [(110, nil), (120, 1)], .passed),
+                    (100, 120, [(110, 1)], .failed),
+                ]
         for (confirmed, last, events, expected) in cases {
             var check = try #require(
-                ReplayCheck(
+                WALReplayCheck(
                     offset: LSN(100), last: .init(lsn: LSN(last), time: 1),
                     confirmed: LSN(confirmed)))
             let verdicts = events.map { lsn, time in

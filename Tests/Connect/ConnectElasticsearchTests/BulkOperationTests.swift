@@ -84,7 +84,8 @@ struct BulkOperationTests {
         ]
         for (settings, value, lines) in cases {
             #expect(
-                try operation(settings, record(value: value))?.lines.replacing("\n", with: " ")
+                try operation(settings, record(value: value))?.ndjsonLines.replacing(
+                    "\n", with: " ")
                     == lines)
         }
     }
@@ -192,7 +193,7 @@ struct BulkOperationTests {
             var tracker = VersionConflictTracker()
             _ = tracker.addConflict(conflict, of: same, in: Self.partition)
             #expect(tracker.firstUnexplainedConflict(before: 10, in: Self.partition) == nil)
-            tracker.addWrite(write, at: offset, in: Self.partition)
+            tracker.recordWrite(write, at: offset, in: Self.partition)
             #expect(
                 tracker.firstUnexplainedConflict(before: 11, in: Self.partition)
                     == (isExplained ? nil : conflict))
@@ -231,7 +232,9 @@ struct BulkOperationTests {
             (["external.resource.usage": "INDEX"], ["topic.to.external.resource.mapping"]),
         ]
         for (settings, names) in cases {
-            #expect(ElasticsearchSettings.conflicts(in: try config(settings)).map(\.name) == names)
+            #expect(
+                ElasticsearchSettings.contradictorySettings(in: try config(settings)).map(\.name)
+                    == names)
         }
     }
 }

@@ -18,7 +18,7 @@ struct CloudEventsTests {
             "CloudEventsConverter", properties: settings, isKey: false)
     }
 
-    private func make(_ name: String?, _ fields: KeyValuePairs<String, SchemaAndValue>)
+    private func makeStruct(_ name: String?, _ fields: KeyValuePairs<String, SchemaAndValue>)
         -> SchemaAndValue
     {
         var builder = SchemaBuilder(.struct, name: name)
@@ -28,10 +28,10 @@ struct CloudEventsTests {
 
     private func text(_ text: String) -> SchemaAndValue { SchemaAndValue(.string, .string(text)) }
     private func long(_ number: Int64) -> SchemaAndValue { SchemaAndValue(.int64, .int64(number)) }
-    private var row: SchemaAndValue { make("Value", ["id": long(1)]) }
+    private var row: SchemaAndValue { makeStruct("Value", ["id": long(1)]) }
 
     private func source(_ connector: String = "postgresql") -> SchemaAndValue {
-        make(
+        makeStruct(
             "Source",
             [
                 "connector": text(connector), "name": text("shop"),
@@ -41,9 +41,9 @@ struct CloudEventsTests {
     }
 
     private func change(_ connector: String = "postgresql") -> SchemaAndValue {
-        let transaction = make(
+        let transaction = makeStruct(
             nil, ["id": text("5:7"), "total_order": long(1), "data_collection_order": long(2)])
-        return make(
+        return makeStruct(
             "t.Envelope",
             [
                 "before": .null, "after": row, "source": source(connector),
@@ -91,7 +91,9 @@ struct CloudEventsTests {
     func `the CloudEvents converter returns null for a heartbeat and rejects a flattened row`()
         throws
     {
-        for data in [.null, make("io.debezium.connector.common.Heartbeat", ["ts_ms": long(1)])] {
+        for data in [
+            .null, makeStruct("io.debezium.connector.common.Heartbeat", ["ts_ms": long(1)]),
+        ] {
             #expect(try encode(data, [:]) == nil)
         }
         for data in [row, text("flattened"), change("unknown")] {

@@ -14,7 +14,7 @@ struct TableComparisonTests {
     /// keys that end in 2, and the topic has outdated values for the keys that end in 3.
     private func compareFaultyCopy(
         limits: ComparisonLimits, makeFile: @escaping TemporaryFileFactory
-    ) throws -> (result: TableResult, partCount: Int) {
+    ) throws -> (result: TableComparisonResult, partCount: Int) {
         let comparison = TableComparison(.tableToTopic, limits: limits, makeFile: makeFile)
         let group = try comparison.addToGroup(table: "items", topic: "shop.items").group
         for id: Int64 in 0..<3_000 where id % 10 != 2 {

@@ -103,7 +103,10 @@ import Testing
         }
     }
 
-    @Test func `a column's min and max follow its type's order and are omitted for NaN or long values`() throws {
+    @Test
+    func `a column's min and max follow its type's order and are omitted for NaN or long values`()
+        throws
+    {
         let long = Array(repeating: UInt8(5), count: ColumnStatistics.boundBytesMax + 9)
         let cases: [(type: ParquetScalarType, values: [ParquetValue], bounds: [ParquetValue])] = [
             (.int32, [.int32(256), .int32(-1), .int32(1)], [.int32(-1), .int32(256)]),
@@ -126,7 +129,7 @@ import Testing
             let schema = try schema(.scalar(type))
             var statistics = ColumnStatistics(type: type)
             for value in values {
-                statistics.include(try ParquetRow([value], schema: schema).values[...])
+                statistics.updateBounds(try ParquetRow([value], schema: schema).values[...])
             }
             let expected = try bounds.map { try ParquetRow([$0], schema: schema).values }
             #expect((statistics.bounds.map { [$0.min, $0.max] } ?? []) == expected, "\(type)")
@@ -146,7 +149,9 @@ import Testing
     }
 
     @Test(arguments: ParquetCodec.allCases)
-    func `the Parquet writer flushes row groups to keep its memory use near the limit`(codec: ParquetCodec)
+    func `the Parquet writer flushes row groups to keep its memory use near the limit`(
+        codec: ParquetCodec
+    )
         throws
     {
         let (schema, limit) = (try schema(.scalar(.bytes)), 256 << 10)

@@ -82,7 +82,8 @@ import TextFormats
         #expect(signers == ["key1", "key1", "key2"])
     }
 
-    @Test func `after a failed credentials refresh, uploads succeed until the credentials expire`() {
+    @Test func `after a failed credentials refresh, uploads succeed until the credentials expire`()
+    {
         let client = makeClientWithRole()
         _ = upload(with: client, atSecond: 0)
         aws.stsError = (503, "Unavailable")
@@ -113,7 +114,8 @@ import TextFormats
         }
     }
 
-    @Test func `an AssumeRole request includes the external ID and uses the region in AWS_REGION`() {
+    @Test func `an AssumeRole request includes the external ID and uses the region in AWS_REGION`()
+    {
         let client = makeClient(variables: keys.merging(["AWS_REGION": "us-east-2"]) { $1 }) {
             $0.role = AWSRole(arn: "arn:r", sessionName: "s")
             $0.role?.externalID = "a&b"
@@ -139,14 +141,16 @@ import TextFormats
         #expect(upload(with: client, atSecond: 0).contains("AWS_WEB_IDENTITY_TOKEN_FILE"))
     }
 
-    @Test func `a credentials expiration is parsed with fractional seconds or a time zone offset`() {
+    @Test func `a credentials expiration is parsed with fractional seconds or a time zone offset`()
+    {
         for text in ["01T00:00:07Z", "01T00:00:07.123456Z", "01T02:00:07.5+02:00"] {
             let issued = IssuedCredentials(tokenField: "Token") { _ in "1970-01-" + text }
             #expect(issued?.expiration == Timestamp(7_000), "\(text)")
         }
     }
 
-    @Test func `a setting in the AWS credentials file overrides the same setting in the config file`() {
+    @Test
+    func `a setting in the AWS credentials file overrides the same setting in the config file`() {
         let profiles = AWSProfiles(
             config: "[profile p]\na = 1\nb=x=y\n[q]\na=2\n[default]\r\na=3",
             credentials: "[ p ] # comment\na=4")

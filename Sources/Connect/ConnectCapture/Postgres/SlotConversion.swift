@@ -20,11 +20,11 @@ package final class SlotConversion {
     private let catalog: PostgresCatalog
     /// An LSN after which pgoutput can decode every transaction, because those transactions began after the publication
     /// was created.
-    private var barrier: LSN?
+    private var decodableLSN: LSN?
 
     package var slot: String { settings[PostgresKeys.slot] }
     /// The name of the backup slot, which preserves the position while the original slot is replaced.
-    private var backup: String {
+    private var backupSlot: String {
         // A slot's name has at most 63 characters. The hash keeps the backup names of two long slot names distinct.
         let hash = slot.utf8.reduce(UInt32(0)) { $0 &* 31 &+ UInt32($1) }
         return (slot.count <= 52 ? slot : "\(slot.prefix(40))_\(hash)") + "_converting"
@@ -45,7 +45,7 @@ package final class SlotConversion {
     /// A new instance continues an interrupted conversion.
     package func advance() throws -> Progress {
         guard let original = try ReplicationSlot(slot, catalog: catalog) else {
-            guard try ReplicationSlot(backup, catalog: catalog) != nil else {
+            guard try ReplicationSlot(backupSlot, catalog: catalog) != nil else {
                 throw ConnectError(
                     .failed, "The replication slot \(slot) does not exist.",
                     remedy:
@@ -55,28 +55,28 @@ package final class SlotConversion {
             return try restoreFromBackup()
         }
         try original.checkBelongsToDatabase()
-        if let leftover = try ReplicationSlot(backup, catalog: catalog) {
+        if let leftover = try ReplicationSlot(backupSlot, catalog: catalog) {
             guard leftover.confirmed == original.confirmed else {
                 throw ConnectError(
                     .failed,
-                    "An interrupted conversion has left the slot \(backup) at a different position from \(slot).",
+                    "An interrupted conversion has left the slot \(backupSlot) at a different position from \(slot).",
                     remedy:
-                        "If \(slot) has been created again since then, drop \(slot). Otherwise, drop \(backup). "
+                        "If \(slot) has been created again since then, drop \(slot). Otherwise, drop \(backupSlot). "
                         + "Then run the command again.")
             }
-            try dropSlot(backup)
+            try dropSlot(backupSlot)
         }
         guard original.plugin != "pgoutput" else { return .converted }
-        let barrier = try barrier ?? preparePublication()
-        self.barrier = barrier
-        guard try canDecode(original, upTo: barrier) else { return .waitingForEarlierChanges }
+        let decodableLSN = try decodableLSN ?? preparePublication()
+        self.decodableLSN = decodableLSN
+        guard try canDecode(original, upTo: decodableLSN) else { return .waitingForEarlierChanges }
         guard original.activeProcess == nil else { return .waitingForConnectorToStop }
-        try copySlot(slot, to: backup)
+        try copySlot(slot, to: backupSlot)
         do {
             try dropSlot(slot)
         } catch let error as SQLError where error.kind == .transient {
             // The connector was restarted after the check above, and is using the slot again.
-            try dropSlot(backup)
+            try dropSlot(backupSlot)
             return .waitingForConnectorToStop
         }
         return try restoreFromBackup()
@@ -89,24 +89,25 @@ package final class SlotConversion {
         try setup.preparePublication(isResuming: false)
         // Creating a slot waits for all running transactions, whose changes may be older than the publication.
         let query: SQLStatement =
-            "SELECT lsn FROM pg_create_logical_replication_slot(\(backup), 'pgoutput', true)"
+            "SELECT lsn FROM pg_create_logical_replication_slot(\(backupSlot), 'pgoutput', true)"
         let lsn = try connection.row(query, count: 1)[0].lsn
-        try dropSlot(backup)
+        try dropSlot(backupSlot)
         guard let lsn else { throw PostgresConnection.unexpectedResult }
         return lsn
     }
 
     /// Returns true if pgoutput can decode all changes that the slot has not confirmed.
-    private func canDecode(_ original: ReplicationSlot, upTo barrier: LSN) throws -> Bool {
-        if original.confirmed ?? .zero >= barrier { return true }
+    private func canDecode(_ original: ReplicationSlot, upTo decodableLSN: LSN) throws -> Bool {
+        if original.confirmed ?? .zero >= decodableLSN { return true }
         guard connection.serverVersion < Self.skipsEarlierChangesVersion else { return false }
-        try copySlot(slot, to: backup, isTemporary: true)
+        try copySlot(slot, to: backupSlot, isTemporary: true)
         let publication = SQLProduct.postgres.quoted(settings[PostgresKeys.publication])
         do {
             try connection.execute(
                 """
-                SELECT count(*) FROM pg_logical_slot_peek_binary_changes(\(backup), \(barrier.description)::pg_lsn,
-                    NULL, 'proto_version', '1', 'publication_names', \(publication))
+                SELECT count(*) FROM pg_logical_slot_peek_binary_changes(\(backupSlot),
+                    \(decodableLSN.description)::pg_lsn, NULL,
+                    'proto_version', '1', 'publication_names', \(publication))
                 """)
         } catch {
             // A `where` clause on this typed error crashes the Swift 6.3 compiler.
@@ -114,13 +115,13 @@ package final class SlotConversion {
             // The server drops a temporary slot after an error.
             return false
         }
-        try dropSlot(backup)
+        try dropSlot(backupSlot)
         return true
     }
 
     private func restoreFromBackup() throws -> Progress {
-        try copySlot(backup, to: slot)
-        try dropSlot(backup)
+        try copySlot(backupSlot, to: slot)
+        try dropSlot(backupSlot)
         return .converted
     }
 

@@ -46,10 +46,10 @@ struct TypeAnnotations {
         guard let json = take("length") else { return nil }
         let bounds = try (json.number == nil ? json : JSONValue(fields: ["min": json]))
             .parseNumberMembers(
-                named: ["min", "max"], of: "length", in: 0...TextPattern.costMax,
+                named: ["min", "max"], of: "length", in: 0...RegexPattern.costMax,
                 convert: { $0.int64.map(Int.init) })
         let shortest = bounds["min"] ?? 0
-        let end = bounds["max"] ?? shortest + (json.number == nil ? Self.openLengthSpan : 1)
+        let end = bounds["max"] ?? shortest + (json.number == nil ? Self.defaultLengthSpan : 1)
         guard shortest < end else {
             throw InvalidValue("In the annotation length, min must be less than max.")
         }
@@ -57,5 +57,5 @@ struct TypeAnnotations {
     }
 
     /// The size of the range of generated lengths if the annotation `length` has a `min` but no `max`.
-    private static let openLengthSpan = 16
+    private static let defaultLengthSpan = 16
 }

@@ -22,15 +22,16 @@ extension GeneratorCompiler {
             return try compileInteger(type, &annotations, makeValue: { .int(Int32($0)) })
         case .long: return try compileInteger(type, &annotations, makeValue: AvroValue.long)
         case .float:
-            return try compileFraction(
+            return try compileFloatingPoint(
                 &annotations, limit: Double(Float.greatestFiniteMagnitude),
                 makeValue: { .float(Float($0)) })
         case .double:
-            return try compileFraction(
+            return try compileFloatingPoint(
                 &annotations, limit: .greatestFiniteMagnitude, makeValue: AvroValue.double)
         case .string: return try compileString(&annotations, isUUID: type.logicalType == .uuid)
-        case .bytes: return Self.randomBytes(try annotations.takeLengths() ?? Self.defaultLengths)
-        case .fixed(let size): return Self.randomBytes(size...size)
+        case .bytes:
+            return Self.makeBytesGenerator(try annotations.takeLengths() ?? Self.defaultLengths)
+        case .fixed(let size): return Self.makeBytesGenerator(size...size)
         case .enumeration(let symbols):
             guard !symbols.isEmpty else { throw InvalidValue("The enum has no symbol.") }
             return ValueGenerator { .enumeration($0.random.nextInt(symbols.count)) }
@@ -39,7 +40,7 @@ extension GeneratorCompiler {
         }
     }
 
-    private static func randomBytes(_ lengths: ClosedRange<Int>) -> ValueGenerator {
+    private static func makeBytesGenerator(_ lengths: ClosedRange<Int>) -> ValueGenerator {
         ValueGenerator(size: 1 + lengths.upperBound) { state in
             let count = Int.random(in: lengths, using: &state.random)
             return .bytes((0..<count).map { _ in UInt8(truncatingIfNeeded: state.random.next()) })
@@ -79,7 +80,7 @@ extension GeneratorCompiler {
             }
         let limits = (Int64.min >> (64 - bits))...(Int64.max >> (64 - bits))
         if let json = annotations.take("iteration") {
-            let sequence = try NumberSequence(json, limits: limits, convert: \.int64)
+            let sequence = try IterationSequence(json, limits: limits, convert: \.int64)
             let index = allocateIterationCounter()
             return ValueGenerator {
                 makeValue(sequence.element(at: $0.nextPosition(ofIteration: index)))
@@ -87,12 +88,12 @@ extension GeneratorCompiler {
         }
         let range =
             try annotations.takeRange(in: limits, convert: \.int64)
-            ?? Self.plausibleRange(of: type.logicalType) ?? limits.lowerBound..<limits.upperBound
+            ?? Self.defaultTimeRange(of: type.logicalType) ?? limits.lowerBound..<limits.upperBound
         return ValueGenerator { makeValue(Int64.random(in: range, using: &$0.random)) }
     }
 
     /// Returns the default range of a date or a time. The full range of the integer would be invalid in most sinks.
-    private static func plausibleRange(of type: AvroLogicalType?) -> Range<Int64>? {
+    private static func defaultTimeRange(of type: AvroLogicalType?) -> Range<Int64>? {
         func unitsPerDay(_ unit: AvroLogicalType.Unit) -> Int64 {
             switch unit {
             case .millis: 86_400_000
@@ -111,12 +112,12 @@ extension GeneratorCompiler {
         }
     }
 
-    private mutating func compileFraction(
+    private mutating func compileFloatingPoint(
         _ annotations: inout TypeAnnotations, limit: Double,
         makeValue: @escaping (Double) -> AvroValue
     ) throws(InvalidValue) -> ValueGenerator {
         if let json = annotations.take("iteration") {
-            let sequence = try NumberSequence(json, limits: -limit...limit, convert: \.double)
+            let sequence = try IterationSequence(json, limits: -limit...limit, convert: \.double)
             let index = allocateIterationCounter()
             return ValueGenerator {
                 makeValue(sequence.element(at: $0.nextPosition(ofIteration: index)))

@@ -191,7 +191,7 @@ struct GeneratorCompiler {
         let suffix = try annotations.takeString("suffix") ?? ""
         let affixSize = prefix.utf8.count + suffix.utf8.count
         if let json = annotations.take("iteration") {
-            let sequence = try NumberSequence(json, limits: Int64.min ... .max, convert: \.int64)
+            let sequence = try IterationSequence(json, limits: Int64.min ... .max, convert: \.int64)
             let index = allocateIterationCounter()
             return ValueGenerator(size: affixSize + 20) { state in
                 .string(
@@ -201,7 +201,7 @@ struct GeneratorCompiler {
         }
         let regex = try annotations.takeString("regex") ?? (isUUID ? Self.uuidPattern : nil)
         let lengths = try annotations.takeLengths() ?? (regex == nil ? Self.defaultLengths : nil)
-        let pattern = try TextPatternParser.parse(
+        let pattern = try RegexPatternParser.parse(
             regex ?? "[a-z]*", extraRepetitions: (lengths ?? Self.defaultLengths).upperBound)
         let wanted = lengths ?? pattern.lengths
         guard wanted.overlaps(pattern.lengths) else {

@@ -79,6 +79,6 @@ extension Quickstart {
                 ])),
     ]
 
-    private static let insuredID = SampleType.int(1..<151)
-    private static let employeeID = SampleType.int(1_000..<1_100)
+    private static let insuredID = AnnotatedAvroType.int(1..<151)
+    private static let employeeID = AnnotatedAvroType.int(1_000..<1_100)
 }

@@ -63,12 +63,12 @@ extension Quickstart {
                     "messageId": .matching(#"[1-9]\d\d"#),
                     "deviceVendor": lowercaseWord, "deviceProduct": lowercaseWord,
                     "deviceVersion": .matching(#"[1-4]\.\d"#),
-                    "ts": .counter("long", from: SampleType.firstMillisecond, step: 250),
+                    "ts": .counter("long", from: AnnotatedAvroType.firstMillisecond, step: 250),
                 ])),
     ]
 
-    private static let vehicleID = SampleType.int(1_000..<1_200)
-    private static let lowercaseWord = SampleType.matching("[a-z]{6}")
-    private static let logMessage = SampleType.matching(
+    private static let vehicleID = AnnotatedAvroType.int(1_000..<1_200)
+    private static let lowercaseWord = AnnotatedAvroType.matching("[a-z]{6}")
+    private static let logMessage = AnnotatedAvroType.matching(
         "(connection|job|session) (started|finished|failed)")
 }

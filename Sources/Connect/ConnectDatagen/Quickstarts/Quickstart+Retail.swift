@@ -143,14 +143,15 @@ extension Quickstart {
                 ])),
     ]
 
-    private static let goods = SampleType.oneOf(
+    private static let goods = AnnotatedAvroType.oneOf(
         "backpack", "gloves", "kettle", "lamp", "scarf", "umbrella")
-    private static let pizzeriaID = SampleType.int(1..<11)
+    private static let pizzeriaID = AnnotatedAvroType.int(1..<11)
     /// A product ID from a set of 100 IDs, so that the orders and the clicks can be joined with the products.
-    private static let shoeID = SampleType.matching(#"00000000-0000-4000-8000-0000000001\d\d"#)
-    private static let shoeCustomerID = SampleType.matching(
+    private static let shoeID = AnnotatedAvroType.matching(
+        #"00000000-0000-4000-8000-0000000001\d\d"#)
+    private static let shoeCustomerID = AnnotatedAvroType.matching(
         #"00000000-0000-4000-8000-0000000002\d\d"#)
-    private static let orderLine = SampleType.table(
+    private static let orderLine = AnnotatedAvroType.table(
         "order_line",
         columns: [
             "product_id": "int", "category": "string", "quantity": "int", "unit_price": "double",

@@ -104,10 +104,10 @@ extension Quickstart {
                 ])),
     ]
 
-    private static let regionID = SampleType.matching("Region_[1-9]")
-    private static let userGender = SampleType.oneOf("FEMALE", "MALE", "OTHER")
-    private static let gameID = SampleType.int(1_000..<1_200)
-    private static let playerID = SampleType.int(1_000..<1_100)
+    private static let regionID = AnnotatedAvroType.matching("Region_[1-9]")
+    private static let userGender = AnnotatedAvroType.oneOf("FEMALE", "MALE", "OTHER")
+    private static let gameID = AnnotatedAvroType.int(1_000..<1_200)
+    private static let playerID = AnnotatedAvroType.int(1_000..<1_100)
     private static let contacts: [JSONValue] = [
         ["phone": "2075550101", "city": "Portland", "state": "ME", "zipcode": "04101"],
         ["phone": "5205550102", "city": "Tucson", "state": "AZ", "zipcode": "85701"],

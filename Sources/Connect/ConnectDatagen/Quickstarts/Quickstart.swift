@@ -12,14 +12,14 @@ struct Quickstart: Sendable {
     let schemaText: String
 
     /// - Parameter file: The file name without its extension, if it differs from `name`.
-    init(_ name: String, key keyField: String, file: String? = nil, _ type: SampleType) {
+    init(_ name: String, key keyField: String, file: String? = nil, _ type: AnnotatedAvroType) {
         (self.name, self.keyField, fileName) = (name, keyField, (file ?? name) + ".avro")
         schemaText = type.json.text()
     }
 }
 
 /// An Avro type with its `arg.properties`, from which the schemas of the quickstarts are composed.
-struct SampleType: Sendable {
+struct AnnotatedAvroType: Sendable {
     let json: JSONValue
 
     private init(json: JSONValue) { self.json = json }
@@ -31,7 +31,9 @@ struct SampleType: Sendable {
     /// Returns the type with additional attributes.
     func adding(_ attributes: JSONValue) -> Self { Self(json: json.merging(attributes)) }
 
-    static func record(_ fullName: String, _ fields: KeyValuePairs<String, SampleType>) -> Self {
+    static func record(_ fullName: String, _ fields: KeyValuePairs<String, AnnotatedAvroType>)
+        -> Self
+    {
         let list = fields.map {
             JSONValue(fields: ["name": .string($0.key), "type": $0.value.json])
         }
@@ -52,7 +54,7 @@ struct SampleType: Sendable {
         return Self("record", ["options": options]).adding(["name": fullName, "fields": fields])
     }
 
-    static func array(of element: SampleType, count: Range<Int>) -> Self {
+    static func array(of element: AnnotatedAvroType, count: Range<Int>) -> Self {
         Self("array", ["length": rangeAnnotation(count)]).adding(["items": element.json])
     }
 
@@ -90,7 +92,7 @@ struct SampleType: Sendable {
 }
 
 /// The types that several quickstarts share. All names are invented, and all addresses are reserved for documentation.
-extension SampleType {
+extension AnnotatedAvroType {
     /// 2025-01-01T00:00:00Z in milliseconds since the Unix epoch.
     static let firstMillisecond = 1_735_689_600_000
 

@@ -53,7 +53,8 @@ enum CloudEventsSettings {
         "Whether the record's traceparent header is copied to an attribute of the CloudEvent.")
     static let nameAdjustment = ConfigKey<NameAdjustment>.choice(
         "schema.name.adjustment.mode", default: .avro,
-        "With avro, characters that Avro forbids in a name are replaced with underscores in the event's schema name.")
+        "With avro, characters that Avro forbids in a name are replaced with underscores in the event's schema name."
+    )
     static let schemaName = ConfigKey.string(
         "schema.cloudevents.name",
         "The name of the event's Avro schema, instead of a generated name."

@@ -7,7 +7,7 @@ internal import ConnectAPI
 package final class TableComparison {
     private struct Group {
         /// The group's table names, topic names and counters. `compare` adds its findings to a copy of this value.
-        var result = TableResult()
+        var result = TableComparisonResult()
         var columnNames: [String] = []
         var columnNumbers: [String: Int] = [:]
         var truncations = TruncateEvents()
@@ -97,7 +97,7 @@ package final class TableComparison {
     /// - Parameter onProgress: Receives the number of compared ranges and the number of all ranges. An error that the
     ///   function throws ends the comparison.
     package func compare(onProgress: (_ completed: Int, _ total: Int) throws -> Void) throws
-        -> [TableResult]
+        -> [TableComparisonResult]
     {
         var results = groups.map(\.result)
         for range in 0..<store.rangeCount {
@@ -169,7 +169,7 @@ package final class TableComparison {
     }
 
     private func addFindings(
-        of state: KeyState, key: RowVersion.QualifiedKey, to result: inout TableResult
+        of state: KeyState, key: RowVersion.QualifiedKey, to result: inout TableComparisonResult
     ) {
         guard !state.isDuplicate else { return result.add(.duplicateKey, key: key.key) }
         switch state.history.verdict(truncations: groups[key.group].truncations) {

@@ -28,7 +28,7 @@ final class SinkVerification {
         nullSource = NullReplacementWarnings.Source(sink: session.services.setup)
     }
 
-    func run() throws -> [TableResult] {
+    func run() throws -> [TableComparisonResult] {
         let topics = try subscribedTopics()
         let ranges = try session.scanner.offsetRanges(of: topics)
         try waitUntilCommitted(ranges)

@@ -23,7 +23,7 @@ final class SourceVerification {
         (self.session, self.reader) = (session, reader)
     }
 
-    func run() throws -> [TableResult] {
+    func run() throws -> [TableComparisonResult] {
         if session.options.repairs { try reader.checkSnapshotsCanBeRequested() }
         let tables = try reader.tables()
         if let unknown = session.options.tables.first(where: { name in
@@ -197,7 +197,9 @@ final class SourceVerification {
 
     /// Requests a snapshot of the rows that are missing or different in a topic. A failed request becomes a warning, so
     /// that the user still receives the findings.
-    private func requestingSnapshots(for result: TableResult) throws -> TableResult {
+    private func requestingSnapshots(for result: TableComparisonResult) throws
+        -> TableComparisonResult
+    {
         var result = result
         for (index, rows) in result.repairableRows.sorted(by: { $0.key < $1.key }) {
             do {

@@ -173,12 +173,14 @@ final class VerificationRegistry: Sendable {
         }
     }
 
-    private static func compareTables(in session: VerificationSession) throws -> [TableResult] {
+    private static func compareTables(in session: VerificationSession) throws
+        -> [TableComparisonResult]
+    {
         // If a converter or a transform replaces NULL with a default, it changes table rows and topic records alike.
         // The comparison cannot detect that replacement, so the verification reports the replacement as a warning.
         let nullWarnings = NullReplacementWarnings { [unowned session] in session.addWarning($1) }
         session.pipeline.nullWarnings = nullWarnings
-        var results: [TableResult] = []
+        var results: [TableComparisonResult] = []
         try nullWarnings.recorder.record {
             let connector = try session.services.makeConnector()
             if let source = connector as? any VerifiableSource {

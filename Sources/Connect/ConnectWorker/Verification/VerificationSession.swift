@@ -115,14 +115,16 @@ final class VerificationSession {
         }
     }
 
-    func compareTablesWithTopics() throws -> [TableResult] {
+    func compareTablesWithTopics() throws -> [TableComparisonResult] {
         try comparison.compare {
             try reportProgress("comparing ranges of keys", completed: Int64($0), total: Int64($1))
         }
     }
 
     /// Adds a warning for each topic that differs from its table and whose oldest records Kafka has deleted.
-    func warnOfDeletedRecords(in ranges: TopicScanner.OffsetRanges, results: [TableResult]) {
+    func warnOfDeletedRecords(
+        in ranges: TopicScanner.OffsetRanges, results: [TableComparisonResult]
+    ) {
         let topics = Set(results.filter { $0.outcome == .different }.flatMap(\.topics))
         for (partition, range) in ranges.sorted(by: { $0.key < $1.key })
         where range.lowerBound > .zero && topics.contains(partition.topic.text) {

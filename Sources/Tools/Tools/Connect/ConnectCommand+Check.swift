@@ -13,7 +13,8 @@ extension ConnectCommand {
     private static let folderDepthMax = 32
 
     private static let workerNote = HealthFinding(
-        .note, "worker-defaults", "Some defaults of a Martlet worker differ from a Java worker's defaults.",
+        .note, "worker-defaults",
+        "Some defaults of a Martlet worker differ from a Java worker's defaults.",
         evidence: "it listens only on 127.0.0.1, restarts failed tasks, and has no JMX port",
         remedy: "set listeners, and read 'Differences from Kafka Connect' in docs/connect.md")
     private static let assumedWorkerNote = HealthFinding(
@@ -35,7 +36,7 @@ extension ConnectCommand {
                 results += try await checkCluster(cluster, with: offlineWorker)
                 continue
             }
-            let found = try files(at: operand, depth: 0).compactMap {
+            let found = try configurationFiles(at: operand, depth: 0).compactMap {
                 checkFile($0, with: offlineWorker)
             }
             guard !found.isEmpty else {
@@ -122,7 +123,7 @@ extension ConnectCommand {
 
     /// Returns `path` if it is a file. For a folder, the method returns the configuration files in the folder and its
     /// subfolders, without hidden entries.
-    private func files(at path: String, depth: Int) throws(ToolFailure) -> [String] {
+    private func configurationFiles(at path: String, depth: Int) throws(ToolFailure) -> [String] {
         guard !host.fileSystem.isRegularFile(path) else { return [path] }
         guard depth <= Self.folderDepthMax else {
             throw .failed("\(path) is nested more than \(Self.folderDepthMax) folders deep.")
@@ -135,7 +136,7 @@ extension ConnectCommand {
         for entry in entries.sorted(by: { $0.name < $1.name }) where !entry.name.hasPrefix(".") {
             let child = path + (path.hasSuffix("/") ? "" : "/") + entry.name
             if entry.isDirectory {
-                paths += try files(at: child, depth: depth + 1)
+                paths += try configurationFiles(at: child, depth: depth + 1)
             } else if [".json", ".properties", ".yaml", ".yml"].contains(
                 where: entry.name.hasSuffix),
                 host.fileSystem.isRegularFile(child)

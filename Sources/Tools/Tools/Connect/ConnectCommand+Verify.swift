@@ -65,7 +65,7 @@ private struct VerificationReport {
     var lines: [String] {
         let rows = tables.map { table in
             [
-                Self.names(table["tables"]), Self.names(table["topics"]),
+                Self.joinedNames(table["tables"]), Self.joinedNames(table["topics"]),
                 table["outcome"]?.string ?? "", table["rows"]?.text() ?? "",
             ]
                 + Self.findings.map { table["findings"]?[$0.0]?.text() ?? "" }
@@ -73,7 +73,7 @@ private struct VerificationReport {
         let header = ["TABLE", "TOPIC", "OUTCOME", "ROWS"] + Self.findings.map(\.1)
         let warnings = (response["warnings"]?.array ?? []).map { "\nWarning: \($0.string ?? "")" }
         return (rows.isEmpty ? [] : TextTable.aligned([header] + rows))
-            + tables.flatMap(Self.details) + warnings
+            + tables.flatMap(Self.detailLines) + warnings
             + ["", conclusion]
     }
 
@@ -90,14 +90,14 @@ private struct VerificationReport {
         }
     }
 
-    private static func names(_ list: JSONValue?) -> String {
+    private static func joinedNames(_ list: JSONValue?) -> String {
         (list?.array ?? []).compactMap(\.string).joined(separator: ",")
     }
 
-    private static func details(of table: JSONValue) -> [String] {
+    private static func detailLines(of table: JSONValue) -> [String] {
         var lines = (table["examples"]?.array ?? []).map { example in
             let description = findings.first { $0.0 == example["finding"]?.string }?.2 ?? ""
-            let columns = names(example["columns"])
+            let columns = joinedNames(example["columns"])
             return
                 "\(example["key"]?.string ?? "") \(description)\(columns.isEmpty ? "" : " " + columns)"
         }
@@ -109,6 +109,7 @@ private struct VerificationReport {
         if table["isSnapshotRequested"]?.bool == true {
             lines.append("An incremental snapshot of the missing and different rows was requested.")
         }
-        return lines.isEmpty ? [] : ["", names(table["tables"]) + ":"] + lines.map { "  " + $0 }
+        return lines.isEmpty
+            ? [] : ["", joinedNames(table["tables"]) + ":"] + lines.map { "  " + $0 }
     }
 }

@@ -34,7 +34,7 @@ struct CapturePosition: Equatable {
     /// The number of times that the position has moved back. The LSNs of different generations are not comparable.
     var generation: Int64 = 0
     /// The last transaction that the server has sent, or nil if the offset does not record it.
-    var lastTransaction: LastTransaction?
+    var lastTransaction: LastSentTransaction?
     /// The publication name and the pgoutput options that were in use when the server sent `lastTransaction`.
     var streamOptions = ""
     /// The WAL position of the latest snapshot that has returned rows.
@@ -115,7 +115,7 @@ struct CapturePosition: Equatable {
             separator: " ", maxSplits: 3
         ).map(String.init)
         if fields.count == 4, LSN(text: fields[0]) == commit, let lsn = LSN(text: fields[1]) {
-            lastTransaction = LastTransaction(lsn: lsn, time: Int64(fields[2]))
+            lastTransaction = LastSentTransaction(lsn: lsn, time: Int64(fields[2]))
             streamOptions = fields[3]
         }
         if let text = offset[Self.tablesKey]?.string {

@@ -36,7 +36,7 @@ final class CaptureSession {
     private var message: [UInt8] = []
     private var recentTransactions: [UInt32] = []
     /// The check that the server's WAL is unchanged. The value is nil once the stream has reached the offset.
-    private var replay: ReplayCheck?
+    private var replay: WALReplayCheck?
     /// True if the server was a standby at the last check. Only a standby changes its timeline during a connection.
     private var isStandby = false
     /// The names of the tables and partitions that the current snapshot reads completely.
@@ -90,7 +90,7 @@ final class CaptureSession {
         let coverage = try PublicationCoverage(catalog)
         try PublicationCheck(catalog: catalog, coverage: coverage).updateWarnings()
         guard settings[PostgresKeys.snapshotMode] != .initialOnly else { return }
-        try TableCheck(catalog: catalog, coverage: coverage).run(
+        try SilentRowChangeCheck(catalog: catalog, coverage: coverage).run(
             ledger: &position.tables, truncated: decoder.truncatedTables)
         decoder.truncatedTables = []
         let setup = ReplicationSetup(catalog: catalog)
@@ -98,7 +98,8 @@ final class CaptureSession {
         guard isStandby, stream != nil else { return }
         // The stream continues across the standby's change of timeline, so the position is valid on the new timeline.
         isStandby = try catalog.isStandby()
-        let current = try ServerHistory(on: setup.connectForReplication(cancellation: cancellation))
+        let current = try TimelineHistory(
+            on: setup.connectForReplication(cancellation: cancellation))
         if current.identity.systemID == position.wal?.systemID { position.wal = current.identity }
     }
 
@@ -108,7 +109,9 @@ final class CaptureSession {
         try catalog.connection.executeScript("SET lock_timeout = '1s'")
         do {
             try checkForMissingChanges(position: &position)
-        } catch let error as SQLError where error.sqlState == TableCheck.lockNotAvailableState {
+        } catch let error as SQLError
+            where error.sqlState == SilentRowChangeCheck.lockNotAvailableState
+        {
             context.log.info("completenessCheckPostponed", ["error": error])
         }
         try catalog.connection.executeScript("RESET lock_timeout")
@@ -164,7 +167,7 @@ final class CaptureSession {
         _ stream: PostgresReplicationStream, position: inout CapturePosition,
         waiting limit: Duration
     ) throws -> Step {
-        var verdict: ReplayCheck.Verdict?
+        var verdict: WALReplayCheck.Verdict?
         switch try readReplicationMessage(stream, waiting: limit) {
         case nil: return .idle
         case .keepAlive(let sent, _):
@@ -176,7 +179,7 @@ final class CaptureSession {
             switch try fields.readByte() {
             case "B":
                 verdict = replay?.transactionBegan(
-                    try LastTransaction(lsn: fields.readLSN(), time: fields.readTimestamp()))
+                    try LastSentTransaction(lsn: fields.readLSN(), time: fields.readTimestamp()))
                 if verdict == .passed { try decodeMessage(at: lsn, position: &position) }
             case "M" where lsn > position.commit ?? .zero:
                 // A logical decoding message after the offset is non-transactional, so its LSN ends its WAL record.
@@ -205,7 +208,7 @@ final class CaptureSession {
             context.reportProgress(nil)
             context.requestCommit()
             position.tables.snapshotCompleted(ofTables: repairedTables)
-            TableCheck.updateWarnings(position.tables, to: warnings)
+            SilentRowChangeCheck.updateWarnings(position.tables, to: warnings)
             position.snapshots.removeFirst()
             (self.reader, snapshotTables) = (nil, nil)
             if position.snapshots.isEmpty { snapshotCatalog = nil }

@@ -91,7 +91,7 @@ final class ChangeDecoder {
     ) throws -> UInt32 {
         let commitLSN = try message.readLSN()
         let (time, id) = (try message.readTimestamp(), try message.readUInt32())
-        position.lastTransaction = LastTransaction(lsn: commitLSN, time: time)
+        position.lastTransaction = LastSentTransaction(lsn: commitLSN, time: time)
         transaction = OpenTransaction(
             id: id,
             source: EventSource(
@@ -133,7 +133,7 @@ final class ChangeDecoder {
                 source: EventSource(time: writer.now &* 1_000, lsn: lsn, previousCommit: lsn))
             previousCommit = lsn
             position.commit = lsn
-            position.lastTransaction = LastTransaction(lsn: lsn)
+            position.lastTransaction = LastSentTransaction(lsn: lsn)
             return
         }
         var place = CapturePosition.PartialTransaction(

@@ -218,7 +218,7 @@ struct ReplicationSetup {
         /// The name of the snapshot that a new slot exports. It is valid until the connection is used again.
         var exportedSnapshot: String?
         /// The check that the server's WAL is unchanged, or nil if the stream does not start before the offset.
-        var replay: ReplayCheck?
+        var replay: WALReplayCheck?
     }
 
     /// Checks `position` against the server's history and the replication slot, and creates the slot if it does not
@@ -228,7 +228,7 @@ struct ReplicationSetup {
     func prepareSlot(on replication: PostgresConnection, position: inout CapturePosition) throws
         -> StreamStart
     {
-        let history = try ServerHistory(on: replication)
+        let history = try TimelineHistory(on: replication)
         let state = try ReplicationSlot(slot, catalog: catalog)
         if state?.isLost == false, state?.confirmed == nil {
             throw ConnectError(
@@ -267,10 +267,10 @@ struct ReplicationSetup {
         // Ignore the stored last transaction if the publication or the options have changed, because the server may
         // then send different transactions for the same WAL.
         let known = position.streamOptions == streamOptions ? position.lastTransaction : nil
-        let last = known ?? LastTransaction(lsn: commit)
+        let last = known ?? LastSentTransaction(lsn: commit)
         (position.commit, position.ownsSlotPosition) = (commit, true)
         (position.lastTransaction, position.streamOptions) = (last, streamOptions)
-        return StreamStart(replay: ReplayCheck(offset: commit, last: last, confirmed: confirmed))
+        return StreamStart(replay: WALReplayCheck(offset: commit, last: last, confirmed: confirmed))
     }
 
     private var streamOptions: String {
@@ -353,7 +353,7 @@ struct ReplicationSetup {
         warnings.log.info("replicationSlotCreated", ["slot": slot, "lsn": start])
         position.commit = start
         (position.lastTransaction, position.streamOptions) = (
-            LastTransaction(lsn: start), streamOptions
+            LastSentTransaction(lsn: start), streamOptions
         )
         return row[2].text
     }

@@ -38,7 +38,7 @@ final class SinkTableReader: WrittenTableReader {
                 .failed,
                 "The sink writes rows without a key, so a row cannot be matched with a record.",
                 remedy:
-                    "To verify the sink, set \(settings.settingName(of: SinkSettings.keyMode)) to a value other than none."
+                    "Set \(settings.settingName(of: SinkSettings.keyMode)) to a value other than none."
             )
         }
         (self.settings, self.context) = (settings, context)
@@ -121,7 +121,8 @@ final class SinkTableReader: WrittenTableReader {
         var written =
             tables[plan.table.description] ?? WrittenTable(table: plan.table, keyColumns: key)
         guard Set(written.keyColumns) == Set(key) else {
-            throw ConnectError(.data, "The record's key columns differ from those of earlier records.")
+            throw ConnectError(
+                .data, "The record's key columns differ from those of earlier records.")
         }
         written.otherColumns += plan.columnNames.dropFirst(key.count).filter {
             !written.otherColumns.contains($0)

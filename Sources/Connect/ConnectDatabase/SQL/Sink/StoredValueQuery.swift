@@ -33,7 +33,8 @@ struct StoredValueQuery {
             try connection.product == .postgres
             ? castToColumnTypes(rows) : passThroughTemporaryTable(rows)
         guard stored.map(\.count) == rows.map(\.count) else {
-            throw SQLError(.statement, "The database returned other rows than it received")
+            throw SQLError(
+                .statement, "The database returned an unexpected number of rows or columns")
         }
         return stored
     }

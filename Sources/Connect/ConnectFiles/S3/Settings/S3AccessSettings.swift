@@ -34,7 +34,8 @@ enum S3AccessSettings {
 
     static let accessKey = ConfigKey.string(
         "aws.access.key.id", default: "",
-        "The AWS access key ID. If this setting is empty, the sink uses the AWS credentials of the worker's host.")
+        "The AWS access key ID. If this setting is empty, the sink uses the AWS credentials of the worker's host."
+    )
     static let secretKey = ConfigKey.password(
         "aws.secret.access.key", default: "", "The AWS secret access key for aws.access.key.id.")
     static let provider = ConfigKey.className(

@@ -77,7 +77,7 @@ enum S3Settings {
         "How often a request is retried before the task fails.")
     static let backoff = ConfigKey.milliseconds(
         "s3.retry.backoff.ms", default: 200,
-        "The wait before the first retry. It doubles, up to one minute.")
+        "The delay before the first retry. The delay doubles with each retry, up to one minute.")
 
     static let format: ConfigKey<Format> = classNameSetting(
         "format.class", "The format of the objects.")
@@ -109,7 +109,8 @@ enum S3Settings {
         "The text after each record in ByteArrayFormat, with Java's escapes."
     ).map { text throws(InvalidValue) in try resolveJavaEscapes(text) }
     static let nullBehavior = ConfigKey<NullBehavior>.choice(
-        "behavior.on.null.values", default: .fail, "The handling of tombstones.")
+        "behavior.on.null.values", default: .fail,
+        "Whether a tombstone fails the task or is ignored.")
 
     static let flushSize = ConfigKey.int(
         "flush.size", in: 1...Int(Int32.max),

@@ -11,7 +11,7 @@ struct WALIdentity: Equatable {
 
 /// The server's current timeline and its ancestors, which show whether an offset is valid after a failover
 /// (decision 0185).
-struct ServerHistory {
+struct TimelineHistory {
     let identity: WALIdentity
     /// For each ancestor timeline, the LSN at which the server's history branches off from that timeline.
     let switchPoints: [UInt32: LSN]
@@ -50,7 +50,7 @@ struct ServerHistory {
     }
 }
 
-extension ServerHistory {
+extension TimelineHistory {
     /// Queries the server on a replication connection that is not streaming.
     init(on replication: PostgresConnection) throws {
         let system = try replication.replicationCommand("IDENTIFY_SYSTEM")

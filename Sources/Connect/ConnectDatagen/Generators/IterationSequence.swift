@@ -3,7 +3,7 @@ internal import TextFormats
 
 /// The arithmetic sequence of the annotation `iteration`. The sequence wraps around to `start` when it would reach or
 /// pass `restart`.
-struct NumberSequence<Number: SignedNumeric & Comparable> {
+struct IterationSequence<Number: SignedNumeric & Comparable> {
     let start: Number
     let restart: Number
     let step: Number
@@ -30,13 +30,13 @@ struct NumberSequence<Number: SignedNumeric & Comparable> {
         let isDescending = step < 0 && start >= initial && initial > restart
         guard isAscending || isDescending else {
             throw InvalidValue(
-                "In the annotation iteration, step must lead from start towards restart, and initial must lie in that range."
+                "In the annotation iteration, step must lead from start to restart, and initial must be between them."
             )
         }
     }
 }
 
-extension NumberSequence<Int64> {
+extension IterationSequence<Int64> {
     /// Returns the number that the sequence generates at the zero-based `position`, which must not be negative.
     func element(at position: Int64) -> Int64 {
         let distance = Int128(initial) - Int128(start) + Int128(position) * Int128(step)
@@ -44,7 +44,7 @@ extension NumberSequence<Int64> {
     }
 }
 
-extension NumberSequence<Double> {
+extension IterationSequence<Double> {
     /// Returns the number that the sequence generates at the zero-based `position`, which must not be negative.
     func element(at position: Int64) -> Double {
         let distance = initial - start + Double(position) * step

@@ -3,7 +3,7 @@ internal import SQLClient
 
 /// A check for DDL that has added, changed or removed rows of captured tables without any change event. The check
 /// compares the catalog with the task's `TableLedger`, and reports the differences as warnings.
-struct TableCheck {
+struct SilentRowChangeCheck {
     static let lockNotAvailableState = "55P03"
 
     let catalog: PostgresCatalog

@@ -1,7 +1,7 @@
 internal import SQLClient
 
 /// The last transaction that the server has sent before an offset.
-struct LastTransaction: Equatable {
+struct LastSentTransaction: Equatable {
     /// The LSN of the transaction's commit record. The server has sent no transaction with a later commit record.
     var lsn: LSN
     /// The commit time in microseconds since 1970, or nil if the transaction is unknown and `lsn` is an upper bound.
@@ -13,7 +13,7 @@ struct LastTransaction: Equatable {
 /// A restored disk snapshot keeps its timeline and its slots, and writes new transactions at LSNs that the offset has
 /// already passed. To detect such a restore, the task starts the stream before the offset. The check passes only if the
 /// server sends the same last transaction again, and sends no other transaction before the offset.
-struct ReplayCheck {
+struct WALReplayCheck {
     enum Verdict {
         /// The stream has not reached the offset. The task has already processed the current transaction, if any.
         case replaying
@@ -25,18 +25,18 @@ struct ReplayCheck {
     let start: LSN
     private let offset: LSN
     /// The last transaction before the offset, or nil if the server is not expected to send the transaction again.
-    private var expected: LastTransaction?
+    private var expected: LastSentTransaction?
 
     /// Creates the check. Returns nil if the slot has confirmed all WAL that the task has read, so nothing can be
     /// compared.
-    init?(offset: LSN, last: LastTransaction, confirmed: LSN) {
+    init?(offset: LSN, last: LastSentTransaction, confirmed: LSN) {
         self.offset = offset
         start = max(confirmed, min(last.lsn, offset))
         expected = last.time != nil && last.lsn >= confirmed ? last : nil
         guard start < offset || expected != nil else { return nil }
     }
 
-    mutating func transactionBegan(_ transaction: LastTransaction) -> Verdict {
+    mutating func transactionBegan(_ transaction: LastSentTransaction) -> Verdict {
         guard let expected = expected.take() else {
             return transaction.lsn >= offset ? .passed : .failed
         }

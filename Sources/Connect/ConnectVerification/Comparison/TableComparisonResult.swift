@@ -1,7 +1,7 @@
 package import TextFormats
 
 /// The result of comparing one group of tables and topics. A group usually consists of one table and one topic.
-package struct TableResult {
+package struct TableComparisonResult {
     /// The ways in which a key can fail the comparison. The raw value is the name in the JSON of a result.
     package enum Finding: String, CaseIterable {
         case onlyInTable, onlyInTopic, different
@@ -80,7 +80,7 @@ package enum VerificationOutcome: String {
     case incomplete
 
     /// Combines the outcomes of all tables. A verification that has found no table is incomplete.
-    package init(of results: [TableResult]) {
+    package init(of results: [TableComparisonResult]) {
         let outcomes = results.map(\.outcome)
         self =
             outcomes.contains(.different)

@@ -1,7 +1,7 @@
 internal import ConnectAPI
 
 /// The parser of the annotation `regex`. It accepts literals, character classes, groups, alternatives and quantifiers.
-struct TextPatternParser {
+struct RegexPatternParser {
     private typealias CodePoints = [ClosedRange<UInt32>]
 
     private static let depthMax = 32
@@ -17,7 +17,7 @@ struct TextPatternParser {
     private let extraRepetitions: Int
 
     /// - Parameter extraRepetitions: The limit for `*`, `+` and `{n,}`, in addition to their minimum count.
-    static func parse(_ text: String, extraRepetitions: Int) throws(InvalidValue) -> TextPattern {
+    static func parse(_ text: String, extraRepetitions: Int) throws(InvalidValue) -> RegexPattern {
         var parser = Self(
             input: Array(text.unicodeScalars)[...], extraRepetitions: extraRepetitions)
         let pattern = try parser.parseAlternatives(depth: 0)
@@ -29,9 +29,10 @@ struct TextPatternParser {
         InvalidValue("The regex \(predicate).")
     }
 
-    private static func makePattern(_ kind: TextPattern.Kind) throws(InvalidValue) -> TextPattern {
-        let pattern = TextPattern(kind)
-        guard pattern.cost <= TextPattern.costMax else {
+    private static func makePattern(_ kind: RegexPattern.Kind) throws(InvalidValue) -> RegexPattern
+    {
+        let pattern = RegexPattern(kind)
+        guard pattern.cost <= RegexPattern.costMax else {
             throw regexError("can match strings that are too long")
         }
         return pattern
@@ -44,13 +45,13 @@ struct TextPatternParser {
         return true
     }
 
-    private mutating func parseAlternatives(depth: Int) throws(InvalidValue) -> TextPattern {
+    private mutating func parseAlternatives(depth: Int) throws(InvalidValue) -> RegexPattern {
         guard depth <= Self.depthMax else {
             throw Self.regexError("has more than \(Self.depthMax) nested groups")
         }
-        var branches: [TextPattern] = []
+        var branches: [RegexPattern] = []
         repeat {
-            var parts: [TextPattern] = []
+            var parts: [RegexPattern] = []
             while let next = input.first, next != "|", next != ")" {
                 input.removeFirst()
                 parts.append(try parseQuantifier(of: try parseAtom(next, depth: depth)))
@@ -61,7 +62,7 @@ struct TextPatternParser {
     }
 
     private mutating func parseAtom(_ first: Unicode.Scalar, depth: Int) throws(InvalidValue)
-        -> TextPattern
+        -> RegexPattern
     {
         switch first {
         case "(":
@@ -71,18 +72,19 @@ struct TextPatternParser {
             let group = try parseAlternatives(depth: depth + 1)
             guard consume(")") else { throw Self.regexError("has an unmatched '('") }
             return group
-        case "[": return TextPattern(.characters(try parseCharacterClass()))
-        case ".": return TextPattern(.characters([Self.printableASCII]))
-        case "\\": return TextPattern(.characters(try parseEscape()))
+        case "[": return RegexPattern(.characters(try parseCharacterClass()))
+        case ".": return RegexPattern(.characters([Self.printableASCII]))
+        case "\\": return RegexPattern(.characters(try parseEscape()))
         case "*", "+", "?", "{": throw Self.regexError("has nothing to repeat before '\(first)'")
         // An anchor matches the empty string. A dollar sign before other text is a literal, as in `$[0-9]+`.
-        case "^": return TextPattern(.sequence([]))
-        case "$" where input.isEmpty: return TextPattern(.sequence([]))
-        default: return TextPattern(.characters([first.value...first.value]))
+        case "^": return RegexPattern(.sequence([]))
+        case "$" where input.isEmpty: return RegexPattern(.sequence([]))
+        default: return RegexPattern(.characters([first.value...first.value]))
         }
     }
 
-    private mutating func parseQuantifier(of atom: TextPattern) throws(InvalidValue) -> TextPattern
+    private mutating func parseQuantifier(of atom: RegexPattern) throws(InvalidValue)
+        -> RegexPattern
     {
         let bounds: (lowest: Int?, highest: Int?)
         if consume("?") {

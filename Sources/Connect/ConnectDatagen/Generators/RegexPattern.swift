@@ -1,13 +1,13 @@
 internal import Model
 
 /// A regular expression from which random matching strings are generated. Lengths count Unicode scalars.
-struct TextPattern {
+struct RegexPattern {
     enum Kind {
         /// One character from one of the ranges of code points.
         case characters([ClosedRange<UInt32>])
-        case sequence([TextPattern])
-        case alternatives([TextPattern])
-        indirect case repetition(TextPattern, counts: ClosedRange<Int>)
+        case sequence([RegexPattern])
+        case alternatives([RegexPattern])
+        indirect case repetition(RegexPattern, counts: ClosedRange<Int>)
     }
 
     /// The limit on `cost`. The parser rejects a more expensive pattern, so that the lengths cannot overflow.
@@ -76,7 +76,7 @@ struct TextPattern {
     /// Appends a matching string for each part. Each string's length is chosen so that the remaining parts can still
     /// bring the total length into `wanted`.
     private static func appendMatch(
-        _ parts: some Collection<TextPattern>, to text: inout String.UnicodeScalarView,
+        _ parts: some Collection<RegexPattern>, to text: inout String.UnicodeScalarView,
         lengths wanted: ClosedRange<Int>, using random: inout PRNG
     ) -> Int {
         var shortestRest = parts.reduce(0) { $0 + $1.lengths.lowerBound }
