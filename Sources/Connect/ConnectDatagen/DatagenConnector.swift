@@ -30,8 +30,7 @@ final class DatagenConnector: SourceConnector {
         }
     }
 
-    /// Returns the task configurations. Each includes `task.id`, which Confluent's task needs if it runs on a Java
-    /// worker.
+    /// Adds `task.id` to each task's configuration, because Confluent's task needs that setting on a Java worker.
     func taskConfigs(maxTasks: Int) -> [[String: String]] {
         (0..<maxTasks).map { config.properties.merging([DatagenOffset.taskID: String($0)]) { $1 } }
     }

@@ -41,7 +41,6 @@ struct DatagenOffset {
 
 /// The task of the Datagen source. After its last record, the task remains RUNNING and reports its completion.
 final class DatagenTask: SourceTask {
-    /// The longest time for which `poll` blocks.
     private static let pollTimeMax = Duration.milliseconds(500)
     private static let recordsPerPollMax = 256
 
@@ -52,10 +51,8 @@ final class DatagenTask: SourceTask {
     private let partition: SourcePartition
     private let generation: Int64
     private var generator: RecordGenerator
-    /// The random number generator for the delays. The data has its own generator, so `max.interval` does not affect
-    /// it.
+    /// A separate random number generator for the delays, so that `max.interval` does not affect the generated data.
     private var delayRandom: PRNG
-    /// The uptime at which the next record is due.
     private var nextRecordTime: Duration
 
     init(_ config: Config, context: any SourceTaskContext) throws(ConnectError) {

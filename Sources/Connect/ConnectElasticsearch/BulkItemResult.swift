@@ -10,7 +10,6 @@ enum BulkItemResult: Hashable {
     /// The operation has failed for a reason other than its document, such as an overloaded node or a closed index.
     case failed(ConnectError)
 
-    /// The error types with which the server rejects a single document.
     private static let malformedErrorTypes = [
         "mapper_parsing_exception", "document_parsing_exception", "illegal_argument_exception",
         "strict_dynamic_mapping_exception", "action_request_validation_exception",

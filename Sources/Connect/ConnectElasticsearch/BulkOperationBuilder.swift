@@ -7,8 +7,7 @@ struct BulkOperation: Hashable {
         case index, create, update, delete
     }
 
-    /// The external version of a document, which is the record's offset or the value of a header. The server uses the
-    /// version to discard outdated writes.
+    /// The document version with which the server detects outdated writes: the record's offset or a header's value.
     enum Version: Hashable {
         case offset(Int64)
         case header(Int64)
@@ -19,7 +18,6 @@ struct BulkOperation: Hashable {
     let target: String
     /// The document ID, or nil if the server generates the ID.
     let id: String?
-    /// True if `id` is the record's key.
     let hasKeyAsID: Bool
     let version: Version?
     /// The document, or nil for a deletion.
@@ -61,7 +59,6 @@ struct RecordRejection: Error, Hashable {
     }
 
     let kind: Kind
-    /// The explanation for the user, which consists of complete sentences.
     let cause: String
 
     init(_ kind: Kind, _ cause: String) { (self.kind, self.cause) = (kind, cause) }

@@ -11,7 +11,6 @@ internal import TextFormats
 struct ElasticsearchClient {
     private typealias Keys = ElasticsearchSettings
 
-    /// The state of an index, a data stream or an alias.
     enum IndexMappingState {
         case missing, withoutMapping, withMapping
     }
@@ -42,7 +41,6 @@ struct ElasticsearchClient {
         urls = Array(all[first...] + all[..<first])
     }
 
-    /// Returns a request with the credentials, the timeouts and the TLS settings.
     static func requestTemplate(_ config: Config) throws(ConfigProblem) -> HTTPClientRequest {
         var request = HTTPClientRequest(url: "")
         request.connectTimeout = config[Keys.connectTimeout]

@@ -6,7 +6,6 @@ internal import TextFormats
 final class ElasticsearchSinkTask: SinkTask {
     private typealias Keys = ElasticsearchSettings
 
-    /// Consecutive records, and the bulk request that writes them.
     private struct BulkRequestBatch {
         /// The result of converting each record: a bulk operation, nil for an ignored tombstone, or a rejection.
         var conversions: [Result<BulkOperation?, RecordRejection>] = []
@@ -34,7 +33,6 @@ final class ElasticsearchSinkTask: SinkTask {
     /// The latest known end offset of each partition that has had a version conflict.
     private var endOffsets: [SinkPartition: Int64] = [:]
     private var skippedCount = 0
-    /// The warnings in the task's status, by their kind.
     private var warnings: [String: String] = [:]
 
     init(_ config: Config, context: any SinkTaskContext) throws(ConnectError) {

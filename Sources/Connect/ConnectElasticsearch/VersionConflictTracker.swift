@@ -1,7 +1,6 @@
 internal import ConnectAPI
 
-/// A tracker that decides whether a version conflict means data loss, for documents whose version is the record's
-/// offset (decision 0219).
+/// A tracker that detects data loss in version conflicts, if document versions are record offsets (decision 0219).
 ///
 /// A conflict is harmless if the task is sending records again, because the stored document then came from a later
 /// record of the same partition. The stored version is that record's offset, so the tracker expects a record for the
@@ -40,7 +39,6 @@ struct VersionConflictTracker {
         return true
     }
 
-    /// Records that the task has sent the operation of the record at `offset`.
     mutating func recordWrite(
         _ operation: BulkOperation, at offset: Int64, in partition: SinkPartition
     ) {
@@ -61,8 +59,7 @@ struct VersionConflictTracker {
         }
     }
 
-    /// Returns the offset of the partition's first record with an unresolved conflict, or nil if there is no such
-    /// record.
+    /// Returns the offset of the partition's first record with an unresolved conflict, if there is such a record.
     func firstOpenConflictOffset(in partition: SinkPartition) -> Int64? {
         expected[partition]?.values.min()
     }

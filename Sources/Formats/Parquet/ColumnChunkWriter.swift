@@ -17,19 +17,16 @@ struct ColumnChunkWriter {
     /// The target size of a page in bytes. Once the page's plain-encoded values reach this size, the next row starts a
     /// new page. Confluent's S3 sink uses the same page size.
     private static let pageBytes = 64 << 10
-    /// The number of values and nulls after which the next row starts a new page. This second limit is needed because
-    /// nulls do not count towards `pageBytes`.
+    /// The number of entries after which the next row starts a new page. Unlike `pageBytes`, this limit counts nulls.
     private static let pageEntries = 20_000
 
     private let column: ColumnDescriptor
     private let codec: ParquetCodec
     private var statistics: ColumnStatistics
     private var dictionary = ColumnDictionary()
-    /// True while the page that is being written can still use dictionary encoding.
     private var isDictionaryActive: Bool
     private var hasDictionaryPages = false
 
-    /// The completed data pages with their headers, and their total size.
     private var pages: [[UInt8]] = []
     private var pagesSize = 0
     /// The size that the completed pages and their headers have without compression.
@@ -91,8 +88,7 @@ struct ColumnChunkWriter {
         }
     }
 
-    /// Appends the encoded column chunk to `output`. The chunk must not be empty, and the writer must not be used
-    /// again.
+    /// Appends the encoded column chunk, which must not be empty, to `output`. The writer cannot be used afterwards.
     ///
     /// - Parameter offset: The position of the chunk in the file.
     /// - Returns: The `ColumnChunk` struct of the footer, and the chunk's size without compression.
@@ -157,7 +153,6 @@ struct ColumnChunkWriter {
         body.bytes(encoded)
     }
 
-    /// Writes the values of the open page, and returns their encoding.
     private mutating func writeValues(to body: inout ByteWriter) -> Encoding {
         if isDictionaryActive {
             let bitWidth = max(HybridEncoding.bitWidth(for: max(dictionary.count - 1, 0)), 1)

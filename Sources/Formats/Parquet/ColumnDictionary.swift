@@ -18,7 +18,6 @@ struct ColumnDictionary {
 
     var count: Int { valueEnds.count }
 
-    /// The allocated memory in bytes.
     var memorySize: Int { page.capacity + 4 * (valueEnds.capacity + slots.capacity) }
 
     /// Returns the index of a plain-encoded value, and adds the value if it is new. Returns nil if the dictionary is

@@ -14,7 +14,6 @@ struct ColumnStatistics {
 
     init(type: ParquetScalarType) { self.type = type }
 
-    /// The allocated memory in bytes.
     var memorySize: Int { extremes.map { $0.min.capacity + $0.max.capacity } ?? 0 }
 
     /// The minimum and maximum in plain encoding, without a length prefix. The value is nil if the chunk has only

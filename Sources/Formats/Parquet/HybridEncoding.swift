@@ -16,8 +16,7 @@ enum HybridEncoding {
         while index < values.count {
             var runEnd = index + 1
             while runEnd < values.count, values[runEnd] == values[index] { runEnd += 1 }
-            // Only the final bit-packed group may have fewer than eight values, so a run must start at a group
-            // boundary.
+            // A run must start at a group boundary, because only the final bit-packed group may be incomplete.
             guard runEnd - index >= groupSize else {
                 index = min(index + groupSize, values.count)
                 continue

@@ -45,8 +45,7 @@ struct ColumnDescriptor: Sendable {
 
 /// An element of the schema tree as a file stores it, which includes the repeated groups within lists and maps.
 struct SchemaNode: Sendable {
-    /// Whether a field is required, optional or repeated. The raw values match `FieldRepetitionType` in
-    /// `parquet.thrift`.
+    /// How often a field can occur in its parent. The raw values match `FieldRepetitionType` in `parquet.thrift`.
     enum Repetition: Int, Sendable {
         case required, optional, repeated
     }

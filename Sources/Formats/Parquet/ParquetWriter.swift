@@ -20,10 +20,8 @@ package struct ParquetWriter {
     private let codec: ParquetCodec
     private let rowGroupBytes: Int
     private let metadata: [(key: String, value: String)]
-    /// The columns of the open row group.
     private var chunks: [ColumnChunkWriter]
     private var (openRowCount, totalRowCount) = (0, 0)
-    /// The number of bytes that the writer has emitted.
     private var fileSize = 0
     /// The encoded `RowGroup` struct of each completed row group, and the total size of these structs.
     private var rowGroups: [ThriftValue] = []

@@ -1,5 +1,4 @@
-// This file encodes the schema for the footer of a Parquet file. The field IDs are those of `parquet.thrift` in the
-// Parquet specification.
+// This file encodes the schema for a Parquet file's footer. The numbers are the field IDs in `parquet.thrift`.
 
 extension SchemaNode {
     /// The logical type of a field in both of Parquet's notations. `converted` is the deprecated `ConvertedType`

@@ -10,7 +10,6 @@ enum ThriftValue {
     case list([ThriftValue])
     /// The fields of a struct by ascending ID. A nil field is omitted.
     case fields(KeyValuePairs<Int, ThriftValue?>)
-    /// A struct that is already encoded.
     case encodedStruct([UInt8])
 
     static var emptyStruct: Self { .fields([:]) }

@@ -47,7 +47,6 @@ package enum CredentialsSource: CaseIterable, Sendable, CustomStringConvertible 
 /// Credentials together with the time at which their issuer stops accepting them.
 struct IssuedCredentials {
     let credentials: AWSCredentials
-    /// The expiration, or nil if the source does not state an expiration.
     var expiration: Timestamp?
 }
 
@@ -62,8 +61,7 @@ extension IssuedCredentials {
         credentials = AWSCredentials(
             accessKey: key, secretKey: secret, sessionToken: field(tokenField))
         expiration = field("Expiration").flatMap { text in
-            // `expirationFormat` cannot parse fractional seconds or the zone Z, so remove the fraction and replace the
-            // Z.
+            // Remove fractional seconds and replace the zone Z, because `expirationFormat` cannot parse them.
             let rest = text.dropFirst("1970-01-01T00:00:00".count)
             let zone = rest.drop { $0 == "." || $0.isNumber }
             let normalized = text.dropLast(rest.count) + (zone == "Z" ? "+00:00" : zone)

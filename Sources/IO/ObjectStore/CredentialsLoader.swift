@@ -9,7 +9,6 @@ internal import TextFormats
 struct CredentialsLoader {
     /// The maximum number of profiles that refer to each other through `source_profile`.
     private static let profileChainMax = 8
-    /// The values of a profile's `credential_source`.
     private static let namedSources: [String: CredentialsSource] = [
         "Environment": .environmentVariables, "EcsContainer": .container,
         "Ec2InstanceMetadata": .instance,

@@ -25,10 +25,8 @@ struct CredentialsProvider {
 
     init(loader: CredentialsLoader) { self.loader = loader }
 
-    /// The cached credentials. Reading this property never requests new credentials.
     var cachedCredentials: AWSCredentials? { cached?.credentials }
 
-    /// Returns the credentials, after refreshing them if a refresh is due.
     mutating func credentials() throws(ObjectStoreError) -> AWSCredentials {
         let environment = loader.environment
         if let cached, environment.uptime < cached.refreshTime { return cached.credentials }

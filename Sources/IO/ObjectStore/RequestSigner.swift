@@ -9,7 +9,6 @@ struct RequestSigner {
     /// The name of the AWS service, such as `s3` or `sts`.
     let service: String
     let region: String
-    /// The value of the Host header.
     let host: String
 
     /// Adds the headers that authenticate `request`. The signature covers all its headers and its body.

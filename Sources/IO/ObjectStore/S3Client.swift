@@ -33,7 +33,6 @@ package final class S3Client {
     private let scheme: String
     /// The path of the bucket, without a trailing slash.
     private let basePath: String
-    /// The headers of requests that create an object.
     private let objectHeaders: [HTTPHeaderField]
     private var provider: CredentialsProvider
 

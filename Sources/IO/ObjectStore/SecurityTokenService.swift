@@ -5,8 +5,8 @@ internal import Ports
 
 /// A client of the AWS Security Token Service (STS), which issues the temporary credentials of a role.
 struct SecurityTokenService {
-    /// The STS error codes for which a retry may succeed. An expired web identity token is retriable, because the
-    /// platform regularly replaces the token file.
+    /// The STS error codes for which a retry may succeed. An expired token is retriable because token files are
+    /// rotated.
     private static let retriableCodes = [
         "Throttling", "ThrottlingException", "IDPCommunicationError", "InvalidIdentityToken",
         "ExpiredToken", "ExpiredTokenException",

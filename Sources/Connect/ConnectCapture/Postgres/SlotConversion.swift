@@ -18,8 +18,7 @@ package final class SlotConversion {
 
     private let settings: PostgresSettings
     private let catalog: PostgresCatalog
-    /// An LSN after which pgoutput can decode every transaction, because those transactions began after the publication
-    /// was created.
+    /// The LSN after which all transactions are newer than the publication, so that pgoutput can decode them.
     private var decodableLSN: LSN?
 
     package var slot: String { settings[PostgresKeys.slot] }

@@ -8,7 +8,6 @@ extension GeneratorCompiler {
     private static let decimalDigitsMax = 18
     private static let decimalScaleMax = 100
 
-    /// Returns the generator for a type that contains no other types.
     mutating func compileScalar(_ type: AvroType, _ annotations: inout TypeAnnotations)
         throws(InvalidValue) -> ValueGenerator
     {

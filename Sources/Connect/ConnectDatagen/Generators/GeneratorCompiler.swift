@@ -88,7 +88,6 @@ struct GeneratorCompiler {
         if warnings.count < Self.ignoredAnnotationsMax { warnings.append(warning) }
     }
 
-    /// Returns a generator for the annotation `options`.
     private static func compileOptions(
         from options: JSONValue, decode: (JSONValue) throws(PayloadError) -> AvroValue
     ) throws(InvalidValue) -> ValueGenerator {

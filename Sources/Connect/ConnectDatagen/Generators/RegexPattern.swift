@@ -14,7 +14,6 @@ struct RegexPattern {
     static let costMax = 1_000_000
 
     let kind: Kind
-    /// The lengths of the shortest and the longest matching string.
     let lengths: ClosedRange<Int>
     /// An upper bound on the number of steps that generating one string takes.
     let cost: Int

@@ -1,5 +1,4 @@
 extension Quickstart {
-    /// The quickstarts about finance, insurance and payroll.
     static let businessQuickstarts: [Quickstart] = [
         Quickstart(
             "stock_trades", key: "symbol", file: "stock_trades_schema",

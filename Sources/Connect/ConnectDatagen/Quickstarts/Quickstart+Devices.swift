@@ -1,5 +1,4 @@
 extension Quickstart {
-    /// The quickstarts about vehicles, network devices and their logs.
     static let deviceQuickstarts: [Quickstart] = [
         Quickstart(
             "fleet_mgmt_description", key: "vehicle_id",

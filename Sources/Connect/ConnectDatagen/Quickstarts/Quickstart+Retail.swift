@@ -1,5 +1,4 @@
 extension Quickstart {
-    /// The quickstarts about shops, their products and their orders.
     static let retailQuickstarts: [Quickstart] = [
         Quickstart(
             "orders", key: "orderid", file: "orders_schema",

@@ -1,7 +1,6 @@
 internal import TextFormats
 
 extension Quickstart {
-    /// The quickstarts about the visitors of a web site and the players of a game.
     static let webQuickstarts: [Quickstart] = [
         Quickstart(
             "users", key: "userid", file: "users_schema",

@@ -28,7 +28,6 @@ struct AnnotatedAvroType: Sendable {
         json = JSONValue(fields: ["type": .string(type), "arg.properties": annotations])
     }
 
-    /// Returns the type with additional attributes.
     func adding(_ attributes: JSONValue) -> Self { Self(json: json.merging(attributes)) }
 
     static func record(_ fullName: String, _ fields: KeyValuePairs<String, AnnotatedAvroType>)
@@ -58,7 +57,6 @@ struct AnnotatedAvroType: Sendable {
         Self("array", ["length": rangeAnnotation(count)]).adding(["items": element.json])
     }
 
-    /// Returns a map of strings whose values are chosen from `options`.
     static func map(options: [JSONValue]) -> Self {
         Self("map", ["options": options]).adding(["values": "string"])
     }
@@ -113,7 +111,6 @@ extension AnnotatedAvroType {
     /// A day in 2025.
     static let date = int(20_089..<20_454).adding(["logicalType": "date"])
     static let randomTimestamp = epochMilliseconds.adding(["logicalType": "timestamp-millis"])
-    /// A timestamp that advances by one minute with each record.
     static let risingTimestamp = counter("long", from: firstMillisecond, step: 60_000).adding([
         "logicalType": "timestamp-millis"
     ])

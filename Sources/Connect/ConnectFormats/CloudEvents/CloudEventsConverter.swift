@@ -198,8 +198,7 @@ final class CloudEventsConverter: Converter {
         }.joined(separator: ".")
     }
 
-    /// Returns a struct of `fields`. The schema in `latest` is reused if it matches the fields, and is replaced
-    /// otherwise.
+    /// Returns a struct of `fields`. The cached schema `latest` is reused if it matches, and is replaced otherwise.
     private func makeStruct(_ fields: [Attribute], name: String?, reusing latest: inout Schema?)
         throws(ConnectError) -> SchemaAndValue
     {

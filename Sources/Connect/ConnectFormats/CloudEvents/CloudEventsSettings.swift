@@ -10,7 +10,6 @@ enum CloudEventsSettings {
         case avro, none
     }
 
-    /// The parsed value of `metadata.source`.
     struct MetadataSource {
         /// Whether `source`, `op` and `transaction` are headers, as they are after the outbox event router.
         let isInHeaders: Bool

@@ -22,7 +22,6 @@ package struct TableComparisonResult {
     package internal(set) var tables: [String] = []
     package internal(set) var topics: [String] = []
     var rowCount: Int64 = 0
-    /// The number of rows and records that could not be compared.
     var skippedCount: Int64 = 0
     /// The reason why the first row or record was skipped, or why the whole table was skipped.
     var skipCause: String?

@@ -8,8 +8,7 @@ package enum ChangeEventContents {
     /// An increment that is large enough to change a timestamp of any unit, even if a transform keeps only the date.
     private static let largeIncrement: Int64 = 100_000_000_000_001
 
-    /// Returns the write, deletion or truncation that a change event represents. Returns nil if the record has no key
-    /// and is not a truncate event.
+    /// Returns the write, deletion or truncation that a change event represents, or nil if a required key is missing.
     package static func rowEffect(of record: ConnectRecord, isPlaceholder: (Value) -> Bool)
         -> RowEffect?
     {

@@ -38,8 +38,7 @@ package protocol CapturedTableReader: AnyObject {
     /// Returns true if a value is the placeholder for a value that an update did not change.
     func isPlaceholder(_ value: Value) -> Bool
 
-    /// Remembers the current position of the database's change log for `isMarkReached`. That position is later than
-    /// every change that `readRows` has seen.
+    /// Remembers the change log's current position, which is later than every change that `readRows` has seen.
     func markLogPosition() throws(ConnectError)
 
     /// Returns true if the connector's stored offsets have reached the marked position, and no snapshot is running.
@@ -52,8 +51,7 @@ package protocol CapturedTableReader: AnyObject {
     func requestSnapshot(of table: String, rows: RowSelection) throws(ConnectError)
 }
 
-/// A set of rows of one table that uses a bounded amount of memory. For a large set, only the first row and the last
-/// row are available.
+/// A set of rows of one table. To limit its memory, a large set provides only its first row and its last row.
 package struct RowSelection {
     private static let locatorsMax = 100
 

@@ -3,8 +3,7 @@ internal import TextFormats
 
 /// The identity of a row, as a text such as `id=7, region="north"`. Reports show this text.
 package struct RowKey: Hashable, Comparable, CustomStringConvertible {
-    /// The maximum length of a key's text in bytes. A longer text is truncated, and a hash of the whole text is
-    /// appended.
+    /// The number of bytes after which a key's text is truncated and a hash of the whole text is appended.
     private static let bytesMax = 256
 
     let bytes: [UInt8]

@@ -67,7 +67,6 @@ final class SinkVerification {
             .filter { try !$0.isInternal && pattern.matches($0.name.text) }.map(\.name.text)
     }
 
-    /// Waits until the sink has committed every record in `ranges`.
     private func waitUntilCommitted(_ ranges: TopicScanner.OffsetRanges) throws {
         func committedOffsets() throws -> [TopicPartition: Offset] {
             let group = session.services.setup.clients.groupID

@@ -5,8 +5,7 @@ internal import ConnectVerification
 internal import Model
 internal import Records
 
-/// A blocking reader that fetches the committed records in given offset ranges for a verification. The reader does not
-/// join a consumer group.
+/// A blocking reader that fetches the committed records in given offset ranges without joining a consumer group.
 final class TopicScanner {
     typealias OffsetRanges = [TopicPartition: Range<Offset>]
 

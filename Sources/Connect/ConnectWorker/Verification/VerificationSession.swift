@@ -15,8 +15,7 @@ struct VerificationOptions: Equatable {
     func selects(_ table: String) -> Bool { tables.isEmpty || tables.contains(table) }
 }
 
-/// The clients, converters and helper methods that both a source verification and a sink verification use. Only one
-/// thread may use a session.
+/// The clients, converters and methods that source and sink verifications share. A session is not thread-safe.
 final class VerificationSession {
     private static let warningsMax = 20
     private static let offsetPollInterval = Duration.milliseconds(500)
@@ -62,7 +61,6 @@ final class VerificationSession {
         onProgress(TaskProgress(activity: activity, completed: completed, total: total))
     }
 
-    /// Passes the records in `ranges` to `receive`, and publishes the progress.
     func readTopics(_ ranges: TopicScanner.OffsetRanges, receive: ([ConsumerRecord]) throws -> Void)
         throws
     {

@@ -147,8 +147,7 @@ extension ConnectCommand {
         return paths
     }
 
-    /// Checks the connector that a file configures, or returns nil if the file configures no connector. If the
-    /// connector has no name, the report uses the file's name.
+    /// Checks the connector in a file, or returns nil if there is none. An unnamed connector gets the file's name.
     private func checkFile(_ path: String, with offlineWorker: OfflineWorker)
         -> ConnectorCompatibility?
     {

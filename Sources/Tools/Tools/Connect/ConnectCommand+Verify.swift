@@ -42,8 +42,8 @@ extension ConnectCommand {
 
 /// The text form of a completed verification, as `GET /connectors/NAME/verification` returns it.
 private struct VerificationReport {
-    /// Each kind of difference, with its name in the JSON response, its heading in the summary table, and the phrase
-    /// that describes an example row.
+    /// Each kind of difference, with its JSON name, its heading in the summary table, and its phrase for an example
+    /// row.
     private static let findings = [
         ("onlyInTable", "ONLY-IN-TABLE", "is only in the table"),
         ("onlyInTopic", "ONLY-IN-TOPIC", "is only in the topic"),

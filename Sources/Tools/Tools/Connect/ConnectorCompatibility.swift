@@ -88,8 +88,7 @@ struct ConnectorCompatibility {
             .0 ?? .runs
     }
 
-    /// Returns a warning for each manual step that is needed before Martlet can take over a connector from a Java
-    /// worker, even if the connector's settings are valid.
+    /// Returns a warning for each manual step that moving a valid connector from a Java worker to Martlet requires.
     private static func takeoverSteps(of name: String, settings: [String: String])
         -> [HealthFinding]
     {

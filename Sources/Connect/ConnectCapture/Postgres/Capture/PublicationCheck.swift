@@ -39,8 +39,7 @@ struct PublicationCoverage {
             && (published.contains(table.name) || streamedRoots.contains(table.rootID))
     }
 
-    /// The captured tables that are missing from the publication. A partitioned table counts as published if the
-    /// publication streams a captured partition of that table.
+    /// The captured tables that the publication omits. A partitioned table is not listed if a partition is streamed.
     var unpublished: [PostgresCatalog.Table] {
         let viaPartitions = Set(captured.filter { $0.isPartition && isStreamed($0) }.map(\.rootID))
         return captured.filter {

@@ -70,8 +70,7 @@ struct TableLedger: Equatable {
         updateStoredJSON()
     }
 
-    /// Records the current state of the captured tables, and marks each table whose change of state means that events
-    /// may be missing.
+    /// Records the current state of the captured tables, and marks the tables that may now lack events.
     ///
     /// - Parameter probe: tests a condition on the named table, or returns nil if the table is locked. The next
     ///   update repeats the comparison for a locked table.

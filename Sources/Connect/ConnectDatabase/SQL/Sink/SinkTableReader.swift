@@ -5,7 +5,6 @@ internal import SQLClient
 /// A reader that gives the verification access to the tables that a SQL sink writes. The reader converts records to
 /// rows with the same `WritePlan` that the sink uses.
 final class SinkTableReader: WrittenTableReader {
-    /// A table, and the columns that the records have written so far.
     private struct WrittenTable {
         let table: SQLTable
         let keyColumns: [String]
@@ -112,8 +111,7 @@ final class SinkTableReader: WrittenTableReader {
         }
     }
 
-    /// Records which columns `plan` writes, and appends an empty batch for the plan. Returns the index of the new
-    /// batch.
+    /// Records which columns `plan` writes, appends an empty batch for the plan, and returns the batch's index.
     private func startBatch(
         of plan: WritePlan, in batches: inout [(plan: WritePlan, rows: [PendingRow])]
     ) throws(ConnectError) -> Int {

@@ -25,9 +25,8 @@ struct StoredValueQuery {
         }
     }
 
-    /// Returns the rows' values as the table would store them. All rows must have the same number of values. The values
-    /// of a row belong to the leading columns of the plan. Throws an error of the kind `data` if a column cannot store
-    /// its value.
+    /// Returns the rows' values as the table would store them. Every row must have values for the same leading columns
+    /// of the plan. Throws an error of the kind `data` if a column cannot store its value.
     func storedValues(of rows: [[SQLValue]]) throws -> [[SQLValue]] {
         let stored =
             try connection.product == .postgres

@@ -120,7 +120,6 @@ enum S3AccessSettings {
         }
     }
 
-    /// Sets the credentials, the role and the proxy of `store`.
     static func applyAccessSettings(_ config: Config, to store: inout S3Configuration) {
         if !config[accessKey].isEmpty {
             store.credentials = AWSCredentials(

@@ -6,8 +6,7 @@ internal import SchemaFormats
 /// Parquet's Java library, and covers the logical types that Connect has.
 struct AvroParquetMapping {
     private let avro: AvroSchema
-    /// The number of columns that have been mapped, which is checked against a limit. A schema that reuses named
-    /// records can expand to exponentially many columns.
+    /// The number of columns mapped so far. A schema that reuses named records can expand to exponentially many.
     private var columnCount = 0
 
     init(_ avro: AvroSchema) { self.avro = avro }
@@ -28,8 +27,7 @@ struct AvroParquetMapping {
     private mutating func parquetType(of id: AvroTypeID, depth: Int) throws(ParquetError)
         -> ParquetType
     {
-        // This limit is approximate, because a nullable union adds a nesting level in Avro but not in Parquet.
-        // `ParquetSchema` checks the exact depth.
+        // A nullable union adds a level only in Avro, so this limit is loose. `ParquetSchema` checks the exact depth.
         guard depth <= 2 * ParquetSchema.depthMax else { throw .tooDeep }
         var children: [ParquetField] = []
         switch avro.kind(of: id) {

@@ -6,8 +6,7 @@ internal import SchemaFormats
 /// The conversion of Connect values to Parquet rows. As in Confluent's sink, a value is first converted to Avro, so the
 /// columns have the same names and types in both sinks (decision 0215).
 final class ParquetRecordEncoder {
-    /// The Connect, Avro and Parquet forms of a file's schema. The Connect schema is never optional, because a file has
-    /// no null rows.
+    /// A file's schema in Connect, Avro and Parquet form. The Connect schema is required, because rows cannot be null.
     private struct FileSchemas {
         let connect: Schema
         let avro: AvroSchema
@@ -29,7 +28,6 @@ final class ParquetRecordEncoder {
         self.rowGroupBytes = rowGroupBytes
     }
 
-    /// Returns the writer of a new file for values that have `schema`.
     func makeWriter(for schema: Schema?) throws(ConnectError) -> ParquetWriter {
         let schemas = try schemas(for: schema)
         // Parquet's Java library uses these two entries to read the file as Avro records.
