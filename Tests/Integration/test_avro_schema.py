@@ -98,7 +98,7 @@ class Text(AvroCase):
             '{"type":"int","a":1,"b":{"x":2,"y":1}}',
         )
 
-    def test_the_canonical_avro_text_names_referenced_types_instead_of_inlining_them(self):
+    def test_the_canonical_avro_text_refers_to_a_referenced_type_by_name_instead_of_inlining_the_type(self):
         references = {
             "a.E": json.dumps(enum("A", namespace="a")),
             "b.R": json.dumps(record(("e", "a.E"), namespace="b")),
@@ -128,7 +128,7 @@ class Text(AvroCase):
         ]:
             self.assertIn(cause, self.call("parse", parsed(given)).get("schemaError", ""), given)
 
-    def test_an_already_registered_avro_schema_is_parsed_even_if_a_default_is_invalid(self):
+    def test_an_avro_schema_that_is_already_registered_can_be_parsed_even_if_a_field_default_is_invalid(self):
         stored = parsed(record(("a", "string", {"default": None})), is_new=False)
         self.assertIn('"default":null', self.call("parse", stored)["canonical"])
         self.assertEqual(self.compare(parsed(record()), stored), [])
@@ -136,7 +136,7 @@ class Text(AvroCase):
 
 
 class Compatibility(AvroCase):
-    def test_an_avro_incompatibility_names_the_field_and_has_an_example_record_and_a_fix(self):
+    def test_an_avro_incompatibility_report_includes_the_field_name_an_example_record_and_a_fix(self):
         def nested(*fields):
             return record(("id", "long"), ("lines", {"type": "array", "items": ["null", record(*fields, name="Line")]}))
 
@@ -158,7 +158,7 @@ class Compatibility(AvroCase):
         self.assertEqual((found["kind"], found["path"]), ("READER_FIELD_MISSING_DEFAULT_VALUE", "/fields/0"))
         self.assertRegex(found["suggestion"], r'"default": 1.*"aliases": \["old"\]')
 
-    def test_changing_an_avro_decimal_scale_or_time_unit_warns_that_records_would_be_misread(self):
+    def test_changing_an_avro_decimal_scale_or_time_unit_causes_a_warning_that_records_would_be_misread(self):
         millis, micros = ({"type": "long", "logicalType": f"timestamp-{unit}"} for unit in ("millis", "micros"))
         for old, new, kind in [
             (decimal(2), decimal(3), "DECIMAL_SCALE_CHANGED"),
@@ -212,11 +212,11 @@ class Differential(AvroCase):
                 self.assertTrue(ours == theirs or has_promotion_first(reader), (seed, ours, theirs))
         self.assertGreater(min(verdicts.count(True), verdicts.count(False)), len(verdicts) // 5)
 
-    def test_avro_resolution_prefers_the_union_branch_with_the_writers_type_to_a_promoted_type(self):
+    def test_an_avro_int_is_resolved_to_the_int_branch_of_a_union_even_if_a_double_branch_comes_first(self):
         resolved = Scenarios(self).call("resolve", schema='["double", "int"]', writer='"int"', payload=long(5))
         self.assertEqual(resolved, long(1) + long(5))
 
-    def test_fastavro_reads_the_container_files_written_with_every_codec(self):
+    def test_fastavro_can_read_our_avro_container_files_with_every_compression_codec(self):
         scenarios, definition = Scenarios(self), record(("n", "long"), ("text", "string"))
         rows = [{"n": number, "text": "row " * 200} for number in range(200)]
         payloads = [write(definition, row) for row in rows]
@@ -226,7 +226,7 @@ class Differential(AvroCase):
             self.assertEqual(len(list(fastavro.block_reader(io.BytesIO(ours)))), 3)
             self.assertEqual(len(ours) < 50_000, codec != "null")
 
-    def test_the_avro_decoder_accepts_the_special_encodings_that_other_serializers_write(self):
+    def test_the_avro_decoder_accepts_array_blocks_with_negative_counts_and_bytes_without_a_length_prefix(self):
         blocks = long(-2) + long(2) + long(1) + long(2) + long(1) + long(3) + long(0)
         self.assertEqual(self.decode(parsed({"type": "array", "items": "int"}), blocks)["value"], "[1,2,3]")
         self.assertEqual(self.decode(parsed('"bytes"'), b"ab")["value"], '"ab"')
@@ -344,7 +344,7 @@ class HostileInput(AvroCase):
             self.assertIsNone(self.read_error(payload, definition, definition))
             self.assertIn("nested", self.decode(parsed(definition), b"\2" * 100_000)["payloadError"])
 
-    def test_avro_schemas_with_huge_expansions_are_parsed_and_compared_with_bounded_work(self):
+    def test_parsing_and_comparing_avro_schemas_takes_bounded_work_even_if_their_types_expand_exponentially(self):
         def chain(length, leaf, fields, **attributes):
             links = [record(("leaf", leaf, {"default": 0}), name="T0")] + [
                 record(*((name, f"T{level - 1}", attributes) for name in fields), name=f"T{level}")

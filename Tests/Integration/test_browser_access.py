@@ -36,7 +36,7 @@ class Login(BrowserTestCase):
         self.browser.fill({"SASL mechanism": "PLAIN", "User name": user, "Password": password or PASSWORDS[user]})
         self.browser.click("Log in")
 
-    def test_a_linked_topic_page_shows_its_data_only_while_the_user_is_logged_in(self):
+    def test_a_link_to_a_topic_page_shows_the_topics_data_only_while_the_user_is_logged_in(self):
         browser = self.browser
         self.open(self.cluster, "topics", "secret")
         self.log_in("ann", "wrong")
@@ -64,7 +64,7 @@ class Login(BrowserTestCase):
         self.browser.driver.execute_cdp_cmd("Network.clearBrowserCookies", {})
         self.browser.shows("Your session has ended")
 
-    def test_a_user_sees_and_changes_only_what_the_acls_allow(self):
+    def test_a_console_user_can_see_and_change_only_the_resources_that_the_acls_allow(self):
         browser = self.browser
         self.open(self.cluster)
         self.log_in("bob")
@@ -153,7 +153,7 @@ class Services(BrowserTestCase):
         browser.go("schemas", "secret-value")
         browser.shows("You do not have permission")
 
-    def test_changing_a_connector_needs_the_alter_permission(self):
+    def test_changing_a_connector_in_the_console_requires_the_alter_permission(self):
         grant = ["--allow-principal", "User:bob", "--operation", "Describe", "--operation", "DescribeConfigs"]
         self.cluster.tool("acls", "--add", *grant, "--cluster")
         self.addCleanup(self.cluster.tool, "acls", "--remove", "--force", *grant, "--cluster")
@@ -195,7 +195,7 @@ class CertificateLogin(BrowserTestCase):
         browser.click("Log in")
         browser.shows("CN=admin", ".account")
 
-    def test_the_login_page_gives_the_remedy_if_the_key_would_be_sent_unencrypted(self):
+    def test_the_login_page_explains_what_to_do_if_a_private_key_would_be_sent_unencrypted(self):
         cluster = self.enterContext(Cluster(1))
         encrypt(cluster)
         cluster.nodes[1].write_config(http_listener=f"0.0.0.0:{cluster.http_port(1)}")

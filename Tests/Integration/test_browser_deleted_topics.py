@@ -76,7 +76,7 @@ class DeletedTopics(BrowserTestCase):
         browser.submit("Remove protection")
         self.admin.post("topics/delete", name="ledger", confirm="ledger")
 
-    def test_undeleting_under_another_name_requires_the_permission_to_read_the_deleted_topic(self):
+    def test_undeleting_a_topic_under_another_name_requires_the_permission_to_read_the_deleted_topic(self):
         self.create_and_delete("salaries")
         bob = ConsoleClient(self.cluster.http_port(1)).log_in("bob", PASSWORDS["bob"])
 

@@ -38,7 +38,7 @@ class Failover(BrowserTestCase):
         canvas = self.browser.element(f"article[aria-label='Broker {number}'] canvas")
         return self.browser.script(HAS_COLOR, canvas, color)
 
-    def test_the_partition_map_follows_the_failover_and_recovery_of_a_killed_broker(self):
+    def test_the_partition_map_shows_the_failover_and_the_recovery_when_a_broker_is_killed(self):
         browser = self.browser
         self.create_topic("orders", "1:2:3,2:3:1,3:1:2")
         self.open(self.cluster)
@@ -125,7 +125,7 @@ class Failover(BrowserTestCase):
         self.browser.until("the offline tile", lambda: self.has_tile(3, "bad-fill"))
         self.browser.row("partitions", {"Topic": "single", "Status": "Offline"})
 
-    def test_a_partition_below_min_isr_is_shown_before_other_under_replicated_partitions(self):
+    def test_a_partition_below_min_isr_is_listed_above_other_under_replicated_partitions(self):
         for name, assignment in ("available", "1:2:3"), ("blocked", "1:3"):
             self.tool(
                 "topics",
@@ -162,7 +162,7 @@ class Failover(BrowserTestCase):
         browser.shows("No replicas are moving")
         self.assertRegex(self.tool("topics", "--describe", "--topic", "moving"), r"Replicas: 1,2\s")
 
-    def test_the_console_shows_the_progress_of_the_balancers_operations(self):
+    def test_the_console_shows_the_progress_of_an_operation_that_the_balancer_is_running(self):
         browser = self.browser
         self.create_topic("large", "3")
         produce(self.cluster, "large", [{"value": bytes(500_000)}] * 40)

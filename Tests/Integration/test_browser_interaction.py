@@ -44,7 +44,7 @@ class Interaction(BrowserTestCase):
                 return
         self.fail(f"The Tab key does not reach {name!r}.")
 
-    def test_a_topic_is_created_with_the_keyboard_alone(self):
+    def test_a_user_can_create_a_topic_in_the_console_with_only_the_keyboard(self):
         browser = self.browser
         self.open(self.cluster)
         browser.shows("Broker 1")
@@ -78,7 +78,7 @@ class Interaction(BrowserTestCase):
         for page in self.every_page():
             self.assertEqual(browser.script(OUTSIDE_WINDOW), [], page)
 
-    def test_each_keyboard_shortcut_activates_its_dialog_or_field(self):
+    def test_each_keyboard_shortcut_of_the_console_opens_its_dialog_or_focuses_its_field(self):
         browser = self.browser
         self.open(self.cluster, "topics")
         browser.row("topics", {"Name": "alpha"})
@@ -125,7 +125,7 @@ class Interaction(BrowserTestCase):
             self.assertGreater(len(names), self.browser.count(".sidebar nav a"))
             self.assertNotIn("", names, page)
 
-    def test_an_automatic_page_refresh_preserves_the_users_input_and_position(self):
+    def test_an_automatic_page_refresh_preserves_the_users_input_focus_and_scroll_position(self):
         browser = self.browser
         for number in range(1, 25):
             self.cluster.create_topic(f"row-{number:02}")
@@ -147,7 +147,7 @@ class Interaction(BrowserTestCase):
         browser.press("a")
         self.assertEqual(browser.find("Name", "input").get_property("value"), "half")
 
-    def test_a_hidden_tab_stops_polling_until_it_is_visible_again(self):
+    def test_the_console_stops_polling_while_its_browser_tab_is_hidden(self):
         browser = self.browser
         self.open(self.cluster)
         browser.shows("Broker 1")

@@ -24,7 +24,7 @@ class SingleNodeCase(BrowserTestCase):
 
 
 class Smoke(SingleNodeCase):
-    def test_a_record_produced_in_the_browser_to_a_new_topic_can_be_read_back(self):
+    def test_a_record_that_is_produced_to_a_new_topic_in_the_console_can_be_read_back(self):
         browser = self.browser
         self.open(self.cluster)
         browser.shows("Healthy", ".page-title")
@@ -39,7 +39,7 @@ class Smoke(SingleNodeCase):
 
 
 class Topics(SingleNodeCase):
-    def test_the_topic_pages_manage_a_topic_from_creation_to_deletion(self):
+    def test_a_user_can_create_change_and_delete_a_topic_on_the_topic_pages(self):
         browser = self.browser
         self.open(self.cluster, "topics")
         browser.click("Create topic")
@@ -66,7 +66,7 @@ class Topics(SingleNodeCase):
         browser.shows("Topics", "h1")
         self.assertNotIn("t", self.tool("topics", "--list").split())
 
-    def test_a_rejected_form_stays_open_with_its_input_and_the_error_message(self):
+    def test_a_form_keeps_its_input_and_shows_the_error_message_when_the_server_rejects_it(self):
         browser = self.browser
         self.open(self.cluster, "topics")
         browser.click("Create topic")
@@ -141,7 +141,7 @@ class Records(SingleNodeCase):
         browser.fill({"Value": "square\n"})
         browser.shows("searched 5", ".record-status")
 
-    def test_a_record_search_can_match_the_key_a_header_or_the_value(self):
+    def test_the_record_browser_can_search_for_records_by_key_by_header_or_by_value(self):
         self.open(self.cluster, "topics", "numbers", tab="records")
         for field, text, offsets in ("Key", "key-42", [42]), ("Header", "mod=17", [117, 17]), ("Value", "9801", [99]):
             self.browser.fill({"Key": "", "Header": "", "Value": ""})
@@ -250,7 +250,7 @@ class HostileContent(SingleNodeCase):
         self.browser.element(".record").click()
         self.browser.shows("Only the first 64 KiB are shown")
 
-    def test_groups_with_markup_or_url_syntax_in_their_names_are_linked_and_shown_as_text(self):
+    def test_a_group_name_that_contains_html_or_url_syntax_is_shown_as_text_with_a_working_link(self):
         self.cluster.create_topic("names")
         names = [self.MARKUP, "..", "a/b?tab=c#d%zz&e+f", "__proto__"]
         commit(self.cluster, names, "names", [0])
@@ -341,7 +341,7 @@ class Administration(SingleNodeCase):
         browser.fill({"Transactions": "Committed only"})
         browser.shows("No records")
 
-    def test_the_users_page_manages_a_scram_user_from_creation_to_deletion(self):
+    def test_a_user_can_create_change_and_delete_a_scram_user_on_the_users_page(self):
         browser = self.browser
         self.open(self.cluster, "users")
         browser.click("Add user")
@@ -353,7 +353,7 @@ class Administration(SingleNodeCase):
         browser.submit("Delete credential", {"Type carol to confirm": "carol"})
         browser.shows("No users")
 
-    def test_the_quotas_page_manages_a_client_quota_from_creation_to_deletion(self):
+    def test_a_user_can_create_change_and_delete_a_client_quota_on_the_quotas_page(self):
         browser = self.browser
         self.open(self.cluster, "quotas")
         browser.click("Add quota")
@@ -375,7 +375,7 @@ class Administration(SingleNodeCase):
         self.browser.fill({"Filter settings": "process.roles"})
         self.browser.shows_column("settings", "Value", ["broker,controller"])
 
-    def test_pages_of_unused_features_explain_how_to_enable_them(self):
+    def test_the_console_page_of_a_feature_that_is_not_in_use_explains_how_to_enable_the_feature(self):
         self.open(self.cluster)
         for page, text in (
             ("acls", "authorizer.class.name"),

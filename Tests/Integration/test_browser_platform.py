@@ -82,7 +82,7 @@ class Platform(BrowserTestCase):
         browser.go("timeline", kind="rebalance")
         browser.shows("words rebalanced to 1 member", ".events")
 
-    def test_the_group_pages_support_a_share_group_from_its_first_member_to_its_deletion(self):
+    def test_the_console_shows_a_share_group_from_the_time_its_first_member_joins_until_it_is_deleted(self):
         browser, common = self.browser, ["--bootstrap-server", self.cluster.bootstrap]
         self.cluster.create_topic("jobs")
         produce(self.cluster, "jobs", [{"value": "x"}] * 3)

@@ -48,7 +48,7 @@ class Disconnects(ChildProcessTest):
             )
             previous = current
 
-    def test_the_registry_stops_comparing_schemas(self):
+    def test_the_registry_stops_comparing_schemas_when_the_client_disconnects(self):
         def schema(version):
             return json.dumps({"type": "integer", "title": f"v{version}", "enum": list(range(5_000))})
 
@@ -60,7 +60,7 @@ class Disconnects(ChildProcessTest):
         path = "/compatibility/subjects/s/versions?verbose=true"
         self.assert_disconnecting_stops_the_work(self.node.child(), registry_port(1), path, body, clients=30)
 
-    def test_the_console_stops_searching_records(self):
+    def test_the_console_stops_searching_records_when_the_client_disconnects(self):
         prefix = b"\0" + self.registry.register("t-value", NULLS).to_bytes(4, "big")
         self.cluster.create_topic("t")
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap})
@@ -70,7 +70,7 @@ class Disconnects(ChildProcessTest):
         path = "/api/records/export?topic=t&from=earliest&value=absent"
         self.assert_disconnecting_stops_the_work(self.node.child(), self.console.port, path, clients=2)
 
-    def test_connect_stops_decoding_the_record_of_a_dry_run(self):
+    def test_connect_stops_decoding_the_record_of_a_dry_run_when_the_client_disconnects(self):
         item = "boolean"
         for depth in range(7):
             item = {"type": "record", "name": f"R{depth}", "fields": [{"name": "f", "type": item}]}

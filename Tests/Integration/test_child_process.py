@@ -147,7 +147,7 @@ class Faults(ChildProcessTest):
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
             eventually(lambda: list(pool.map(browse, range(8))) and self.restarts("memory"), "the memory limit")
 
-    def test_no_kafka_client_notices_when_the_child_is_killed_frozen_or_out_of_memory(self):
+    def test_kafka_clients_are_unaffected_when_the_child_process_is_killed_frozen_or_out_of_memory(self):
         self.start(child_process_memory_max_bytes=20 * MIB)
         self.cluster.create_topic("checked", confluent_value_schema_validation="true")
         with Traffic(self, "checked", self.register("checked-value", "Checked")):
@@ -172,7 +172,7 @@ class Faults(ChildProcessTest):
             self.assertEqual(self.registry.ok("GET", "/subjects"), ["checked-value", "large-value"])
         self.assertIsNone(self.node.process.poll())
 
-    def test_pages_searches_and_exports_of_large_records_fit_into_a_child_with_32_mib(self):
+    def test_a_child_process_limited_to_32_mib_can_browse_search_and_export_large_records(self):
         self.start(child_process_memory_max_bytes=32 * MIB)
         item = {"type": "record", "name": "R", "fields": [{"name": "n" * 1_000, "type": "null"}]}
         schema = self.registry.register("expanding-value", json.dumps({"type": "array", "items": item}))
@@ -204,7 +204,7 @@ class Faults(ChildProcessTest):
         self.assertTrue(self.console.get("records", topic="escaped", limit=500)["records"])
         self.assertIn("was skipped", self.console.get("records", topic="compressed")["warnings"][0])
 
-    def test_a_crash_loop_backs_off_and_clients_receive_503_in_the_meantime(self):
+    def test_a_child_process_that_keeps_crashing_is_restarted_with_backoff_while_clients_receive_503(self):
         self.start()
         self.running_child()
 
@@ -221,7 +221,7 @@ class Faults(ChildProcessTest):
         self.running_child()
         self.assertEqual(self.registry.ok("GET", "/subjects"), [])
 
-    def test_a_connection_that_a_killed_child_has_not_received_is_served_by_the_next_child(self):
+    def test_a_pending_connection_is_served_by_the_new_child_process_after_the_old_child_process_is_killed(self):
         self.start()
         child = self.running_child()
         os.kill(child, signal.SIGSTOP)
@@ -231,7 +231,7 @@ class Faults(ChildProcessTest):
         os.kill(child, signal.SIGKILL)
         self.assertEqual(connection.getresponse().status, 200)
 
-    def test_schema_id_validation_follows_registrations_and_deletions_after_a_restart_of_the_child(self):
+    def test_schema_id_validation_sees_new_and_deleted_schemas_after_the_child_process_restarts(self):
         self.start()
         self.cluster.create_topic("checked", confluent_value_schema_validation="true")
         first = self.register("checked-value", "First")
@@ -244,7 +244,7 @@ class Faults(ChildProcessTest):
         eventually(lambda: self.produce("checked", first) == KafkaError.INVALID_RECORD, "the deletion")
         self.assertIsNone(self.produce("checked", self.register("checked-value", "Second")))
 
-    def test_the_node_itself_responds_to_https_requests_while_the_child_is_frozen(self):
+    def test_the_node_itself_responds_to_https_requests_while_the_child_process_is_frozen(self):
         self.prepare()
         certificates = Certificates(os.path.join(self.cluster.directory, "console"))
         self.node.write_config(
@@ -258,7 +258,7 @@ class Faults(ChildProcessTest):
 
 
 class Lifecycle(ChildProcessTest):
-    def test_the_child_starts_on_first_use_and_inherits_no_files_or_secrets(self):
+    def test_the_child_process_starts_on_first_use_and_inherits_no_files_or_secrets(self):
         self.start(delegation_token_secret_key=SECRET)
         self.cluster.create_topic("t")
         self.assert_probes_work()
@@ -277,7 +277,7 @@ class Lifecycle(ChildProcessTest):
                 files.add(os.readlink(f"{process}/fd/{descriptor}"))
         self.assertEqual({path for path in files if path.startswith(self.cluster.directory)}, {self.node.log})
 
-    def test_the_node_reports_the_metrics_of_the_child_and_sets_its_log_levels(self):
+    def test_the_node_reports_the_metrics_of_the_child_process_and_sets_its_log_levels(self):
         self.start()
         self.registry.ok("GET", "/subjects")
         eventually(lambda: self.metric('martlet_schema_registry_responses_total{status="200"}') == 1, "the counter")
@@ -316,7 +316,7 @@ class Lifecycle(ChildProcessTest):
         )
         self.assertNotIn("malformed", self.node.tail(1_000))
 
-    def test_a_frozen_child_ends_with_its_killed_parent_and_the_node_restarts_at_once(self):
+    def test_killing_a_node_also_ends_its_frozen_child_process_so_that_the_node_can_restart_at_once(self):
         self.start()
         self.register("s", "S")
         child = self.running_child()
@@ -327,7 +327,7 @@ class Lifecycle(ChildProcessTest):
         self.node.wait_ready(120)
         self.assertEqual(self.registry.ok("GET", "/subjects"), ["s"])
 
-    def test_a_controlled_shutdown_ends_the_child_without_a_restart_even_if_the_child_is_frozen(self):
+    def test_a_controlled_shutdown_ends_a_frozen_child_process_and_does_not_restart_it(self):
         self.start()
         for is_frozen in False, True:
             self.register("s", "S")
@@ -342,7 +342,7 @@ class Lifecycle(ChildProcessTest):
             self.node.start()
             self.node.wait_ready(120)
 
-    def test_the_child_starts_after_the_binary_was_replaced_on_disk(self):
+    def test_the_child_process_can_start_after_the_binary_was_replaced_on_disk(self):
         self.prepare()
         self.node.binary = os.path.join(self.cluster.directory, "martlet")
         shutil.copy(BINARY, self.node.binary)
@@ -351,7 +351,7 @@ class Lifecycle(ChildProcessTest):
         shutil.copy("/bin/false", self.node.binary)
         self.assertEqual(self.console.send("GET", "/")[0], 200)
 
-    def test_a_node_with_process_id_1_restarts_its_child_and_leaves_no_zombie(self):
+    def test_a_node_that_runs_as_pid_1_restarts_its_child_process_and_leaves_no_zombie_process(self):
         prefix = ["unshare", "--pid", "--kill-child", "--mount-proc"]
         if subprocess.run([*prefix, "true"], capture_output=True).returncode != 0:
             self.skipTest("needs permission to create a PID namespace")

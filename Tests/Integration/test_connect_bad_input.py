@@ -92,7 +92,7 @@ class BadInput(SinkTestCase):
             self.sink(**transforms(("TimestampRouter", {"topic.format": "${topic}" * 200}))), "at most 1000 bytes"
         )
 
-    def test_a_topic_pattern_that_backtracks_does_not_stall_other_connectors(self):
+    def test_a_topic_regex_with_catastrophic_backtracking_does_not_stall_other_connectors(self):
         self.produce("w" * 100, ["unused"])
         self.produce("match-1", ["one"])
         self.create("backtracking", self.sink(topics="", **{"topics.regex": r"(\w+\.?)*\d"}))
@@ -123,7 +123,7 @@ class BadInput(SinkTestCase):
         self.assertIn("connector.tasks.limit", self.failure("many"))
         self.assertEqual(self.worker.request("GET", "/connectors/many/tasks")[1], [])
 
-    def test_connector_names_with_special_characters_identify_separate_connectors(self):
+    def test_connectors_whose_names_contain_special_characters_are_not_confused_with_each_other(self):
         names = ["a", "a-0", "a b", "a/b", "a%2Fb", "a?b#c", "..", "x:connector-y", "\u00e9"]
         for name in names:
             self.addCleanup(self.worker.delete, quote(name, safe=""))
@@ -136,7 +136,7 @@ class BadInput(SinkTestCase):
         self.assertEqual(self.worker.request("PUT", path + "/config", self.sink())[0], 409)
         self.assertEqual(self.worker.request("DELETE", path)[0], 404)
 
-    def test_a_config_provider_value_is_masked_even_if_it_is_trimmed_or_part_of_a_setting(self):
+    def test_a_secret_from_a_config_provider_is_masked_even_if_it_is_trimmed_or_is_only_part_of_a_setting(self):
         append(f"{self.directory}/secret", ["hunter2("])
         variable = f"${{directory:{self.directory}:secret}}"
         for patterns in variable, f"a,{variable}":
@@ -218,7 +218,7 @@ class CorruptInternalTopics(WorkerTestCase):
     def make_worker(cls):
         return distributed_worker(cls.cluster, cls.directory, cls.cluster.port_base + 60, "g")
 
-    def test_connectors_start_after_malformed_records_in_all_internal_topics(self):
+    def test_connectors_still_start_if_every_internal_topic_contains_malformed_records(self):
         source = {"connector.class": "FileStreamSource", "file": f"{self.directory}/in", "topic": "in", **STRINGS}
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
         for topic, key, last in [
@@ -240,7 +240,7 @@ class CorruptInternalTopics(WorkerTestCase):
         )
         self.assertEqual(status, 400, body)
 
-    def test_a_sink_whose_consumer_group_is_the_worker_group_is_rejected(self):
+    def test_a_sink_connector_is_rejected_if_its_consumer_group_has_the_group_id_of_the_workers(self):
         sink = {"connector.class": "FileStreamSink", "topics": "t", "consumer.override.group.id": "g"}
         self.assertIn(
             "is the group of the workers", self.worker.request("PUT", "/connectors/s/config", sink)[1]["message"]

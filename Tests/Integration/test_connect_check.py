@@ -48,7 +48,7 @@ class Folders(unittest.TestCase):
         required = {"bootstrap.servers": "127.0.0.1:1", "offset.storage.file.filename": f"{self.folder}/offsets"}
         return self.write("worker.properties", required | {k.replace("_", "."): v for k, v in settings.items()})
 
-    def test_connect_check_rates_each_connector_file_in_a_folder_by_its_most_severe_problem(self):
+    def test_the_connect_check_command_rates_each_connector_file_in_a_folder_by_its_most_severe_problem(self):
         self.write("a.properties", {"name": "runs", **DATAGEN})
         self.write("sub/b.json", {"name": "ignored", "config": {**SEARCH, "linger.ms": 5}})
         self.write("slot.json", POSTGRES)
@@ -75,7 +75,7 @@ class Folders(unittest.TestCase):
             run("connect", "check", self.folder, check=False).stdout,
         )
 
-    def test_connect_check_resolves_variables_only_with_the_config_providers_in_the_worker_properties(self):
+    def test_the_connect_check_command_uses_only_the_config_providers_that_the_worker_properties_list(self):
         secrets = self.write("secrets.properties", {"count": "3"})
         connector = self.write("a.json", {**DATAGEN, "iterations": f"${{file:{secrets}:count}}"})
         self.assertEqual(check(connector), (2, {"a.json": ["unchecked", "not-checked"]}))
@@ -84,7 +84,7 @@ class Folders(unittest.TestCase):
         self.assertEqual(check(connector, "--worker-config", worker), (0, {"a.json": ["runs"]}))
         self.assertFalse(os.path.exists(f"{self.folder}/offsets"))
 
-    def test_connect_check_fails_if_the_worker_properties_file_is_invalid(self):
+    def test_the_connect_check_command_fails_if_the_worker_properties_file_is_invalid(self):
         connector = self.write("a.json", DATAGEN)
         worker = self.worker_file(value_converter="com.example.Converter")
         self.assertEqual(check(connector, "--worker-config", worker), (3, {"a.json": ["missing", "missing-plugin"]}))
@@ -93,7 +93,7 @@ class Folders(unittest.TestCase):
         self.assertEqual(done.returncode, 3)
         self.assertIn("would refuse to start", done.stdout)
 
-    def test_connect_check_fails_if_it_finds_no_connector_configuration(self):
+    def test_the_connect_check_command_fails_if_it_finds_no_connector_configuration(self):
         other_server = Endpoint(lambda _: (200, {}, b"{}"))
         self.addCleanup(other_server.stop)
         for operand, cause in (self.folder, "contains no connector"), (other_server.url, "list of connectors"):
@@ -103,7 +103,7 @@ class Folders(unittest.TestCase):
 
 
 class RunningWorker(WorkerTestCase):
-    def test_connect_check_reads_the_connectors_of_a_running_worker_from_its_rest_url(self):
+    def test_the_connect_check_command_reads_the_connectors_of_a_running_worker_from_its_rest_url(self):
         self.create("first", DATAGEN)
         self.create("second", {**DATAGEN, "max.intervall": "5"})
         expected = 2, {"first": ["runs"], "second": ["differs", "ignored-setting"]}

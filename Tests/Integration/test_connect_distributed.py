@@ -145,7 +145,7 @@ class DistributedWorkerTests(unittest.TestCase):
         self.assertEqual(workers[1].request("DELETE", "/connectors/once/offsets")[0], 200)
         self.assertEqual(workers[0].offset("once"), {})
 
-    def test_a_source_that_was_suspended_past_its_session_writes_no_records_or_offsets(self):
+    def test_a_source_task_writes_no_records_or_offsets_after_its_frozen_worker_has_lost_its_group_session(self):
         workers = self.start_workers(2, session_timeout_ms=6000, **{"task.shutdown.graceful.timeout.ms": 1})
         path, values = f"{self.directory}/t.in", lambda: [record.value() for record in self.reader.read("t")]
         append(path, ["one"])
@@ -188,7 +188,7 @@ class DistributedWorkerTests(unittest.TestCase):
             self.wait_for(["one"], lambda: lines_of(f"{self.directory}/{kind}.out"))
         self.assertEqual([worker.terminate() for worker in self.workers], [0] * 3)
 
-    def test_a_worker_starts_if_its_properties_list_an_unavailable_config_provider(self):
+    def test_a_worker_starts_even_if_its_properties_list_an_unavailable_config_provider(self):
         [worker] = self.start_workers(
             1,
             config_providers="secrets,env",
@@ -247,7 +247,7 @@ class DistributedWorkerTests(unittest.TestCase):
         statuses = json.loads(run(*tool, "--user", "ann:secret", "list", "--json").stdout)["connectors"]
         self.assertEqual(len({status["workerId"] for status in statuses}), 2)
 
-    def test_internal_requests_need_a_signature_even_with_the_eager_or_compatible_protocol(self):
+    def test_requests_between_workers_need_a_signature_even_with_the_eager_or_compatible_rebalance_protocol(self):
         for number, protocol in enumerate(["compatible", "eager"]):
             worker = distributed_worker(
                 self.cluster, self.directory, self.cluster.port_base + 60 + number, "g", connect_protocol=protocol
@@ -263,7 +263,7 @@ class DistributedWorkerTests(unittest.TestCase):
         self.assertIn(f'rebalance_metrics_leader_name{{leader_name="{self.workers[0].url}/"}} 1', metrics)
         self.assertRegex(metrics, r"rebalance_metrics_time_since_last_rebalance_ms \d+")
 
-    def test_a_worker_without_automatic_topic_creation_starts_after_a_command_creates_its_internal_topics(self):
+    def test_a_worker_with_topic_creation_disabled_starts_after_the_cli_has_created_its_internal_topics(self):
         worker = distributed_worker(
             self.cluster,
             self.directory,
@@ -299,7 +299,7 @@ class DistributedWorkerTests(unittest.TestCase):
             ),
         )
 
-    def test_a_worker_does_not_start_with_wrongly_configured_internal_topics(self):
+    def test_a_worker_refuses_to_start_if_its_internal_topics_are_misconfigured(self):
         worker = distributed_worker(
             self.cluster,
             self.directory,

@@ -160,7 +160,7 @@ class StandaloneWorkerTests(WorkerTestCase):
         self.wait_for(6000, lambda: len(lines_of(self.path("pipe.out"))))
         self.assertEqual(lines_of(self.path("pipe.out")), lines)
 
-    def test_the_rest_api_manages_a_connector_from_creation_to_deletion(self):
+    def test_a_connector_can_be_created_changed_and_deleted_through_the_rest_api(self):
         name, path = "a/b c", "/connectors/a%2Fb%20c"
         request = {"name": name, "config": self.source("crud", extra="x"), "initial_state": "STOPPED"}
         self.assertEqual(self.expect(201, "POST", "/connectors", request)["type"], "source")
@@ -324,7 +324,7 @@ class StandaloneWorkerTests(WorkerTestCase):
         self.expect(202, "PUT", "/connectors/routed/topics/reset")
         self.assertEqual(self.expect(200, "GET", "/connectors/routed/topics"), {"routed": {"topics": []}})
 
-    def test_config_provider_variables_stay_in_the_task_config_and_are_resolved_at_each_task_start(self):
+    def test_config_provider_variables_are_stored_unresolved_and_are_resolved_each_time_a_task_starts(self):
         secrets = self.path("secrets")
         variable = f"${{file:{secrets}:topic}}"
         append(secrets, ["topic=hunter2"])
@@ -401,7 +401,7 @@ class StandaloneWorkerTests(WorkerTestCase):
             [get("/admin/loggers")[0], get("/admin/loggers", base=f"http://127.0.0.1:{port + 1}")[0]], [404, 200]
         )
 
-    def test_a_standalone_worker_starts_the_connector_in_its_arguments_unless_its_offsets_file_is_corrupt(self):
+    def test_a_standalone_worker_starts_a_connector_from_the_command_line_unless_the_offsets_file_is_corrupt(self):
         directory = self.path("files")
         os.mkdir(directory)
         worker = StandaloneWorker(

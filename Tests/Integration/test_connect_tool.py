@@ -51,7 +51,7 @@ class ConnectTool(WorkerTestCase):
     def values(self, topic):
         return [record.value().decode() for record in self.reader.read(topic)]
 
-    def test_the_connect_command_manages_a_connector_from_creation_to_deletion(self):
+    def test_a_connector_can_be_created_changed_and_deleted_with_the_connect_command(self):
         name, lines = "a b/c", self.write("lines", "one\ntwo\n")
         settings = {"name": name, "connector.class": "FileStreamSource", "file": lines, "topic": "lines", **STRINGS}
         properties = self.write("a.properties", "".join(f"{key}={value}\n" for key, value in settings.items()))
@@ -108,7 +108,7 @@ class ConnectTool(WorkerTestCase):
         self.assertEqual((done.stdout, done.stderr), ("misspelled: created\n", f"misspelled: Warning: {warning}\n"))
         self.connect("delete", "misspelled")
 
-    def test_an_offset_reset_waits_until_the_sinks_consumer_group_is_empty(self):
+    def test_resetting_the_offsets_of_a_sink_connector_waits_until_its_consumer_group_is_empty(self):
         self.produce("lingering", ["1"])
         consumer = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": "connect-lingering"})
         consumer.subscribe(["lingering"])

@@ -65,7 +65,7 @@ class CapturedTables(VerificationTestCase):
     def repaired_keys(self):
         return [event["after"]["id"] for event in self.events() if event["source"]["snapshot"] == "incremental"]
 
-    def test_verify_reports_no_difference_between_a_table_and_its_copy_during_concurrent_writes(self):
+    def test_connect_verify_finds_no_difference_between_a_table_and_its_copy_during_concurrent_writes(self):
         self.prepare_pipeline("busy", rows=300, incremental_snapshot_chunk_size=20)
         self.start_streaming()
         self.start_sink()
@@ -75,7 +75,7 @@ class CapturedTables(VerificationTestCase):
             writer.wait_for_rounds()
             self.assertGreater(self.assert_findings({}, name=name)["rows"], 200)
 
-    def test_verify_reports_and_repairs_only_the_rows_that_changed_without_a_change_event(self):
+    def test_connect_verify_reports_and_repairs_only_the_rows_that_changed_without_a_change_event(self):
         self.prepare_repairable("gaps", rows=200)
         self.change_without_events("""UPDATE items SET version = 5 WHERE id IN (51, 200); INSERT INTO items VALUES (0);
             DELETE FROM items WHERE id = 7""")
@@ -89,7 +89,7 @@ class CapturedTables(VerificationTestCase):
         self.produce('{"id":7}', None)
         self.assert_findings({})
 
-    def test_verify_repairs_many_differing_rows_with_a_snapshot_of_their_whole_key_range(self):
+    def test_connect_verify_repairs_a_whole_key_range_with_one_snapshot_if_many_rows_differ(self):
         self.prepare_repairable("range", rows=400)
         self.change_without_events("UPDATE items SET version = 1 WHERE id BETWEEN 100 AND 320 AND id % 2 = 0")
         (table,) = self.verify("--repair")["tables"]
@@ -97,7 +97,7 @@ class CapturedTables(VerificationTestCase):
         self.assert_findings({})
         self.assertEqual(self.repaired_keys(), list(range(100, 321)))
 
-    def test_verify_compares_flattened_records_without_the_metadata_that_transforms_add(self):
+    def test_connect_verify_ignores_the_metadata_that_transforms_add_to_flattened_records(self):
         self.prepare(
             "flat",
             TYPED,
@@ -118,7 +118,7 @@ class CapturedTables(VerificationTestCase):
         self.sql("ALTER TABLE items ADD filled int DEFAULT 1; UPDATE items SET flag = false WHERE id > 2")
         self.assert_findings({"id=2": "different filled"})
 
-    def test_verify_accounts_for_toast_placeholders_and_truncate_events_in_a_source_and_a_sink(self):
+    def test_connect_verify_does_not_report_toast_placeholders_or_truncate_events_as_differences(self):
         self.prepare_pipeline("large", LARGE, rows=3, skipped_operations="none")
         self.start_streaming()
         self.start_sink(truncate_enabled="true")
@@ -129,13 +129,13 @@ class CapturedTables(VerificationTestCase):
         self.target("UPDATE items SET body = 'short' WHERE id = 4")
         self.assert_findings({'id="4"': "different body"}, name="large-sink")
 
-    def test_verify_reports_the_deleted_keys_of_a_table_that_was_emptied_without_change_events(self):
+    def test_connect_verify_reports_the_deleted_keys_if_a_table_was_emptied_without_change_events(self):
         self.prepare("emptied", rows=2)
         self.start_streaming()
         self.sql("TRUNCATE items")
         self.assert_findings({"id=1": "onlyInTopic", "id=2": "onlyInTopic"})
 
-    def test_verify_reports_an_incomplete_result_for_a_table_without_a_key_or_an_undecodable_record(self):
+    def test_connect_verify_reports_an_incomplete_result_if_a_table_has_no_key_or_a_record_is_undecodable(self):
         self.prepare("partial", ITEMS + "CREATE TABLE notes (line text); INSERT INTO notes VALUES ('a');", rows=1)
         self.start_streaming()
         result = self.verify()
@@ -147,13 +147,13 @@ class CapturedTables(VerificationTestCase):
         self.produce('{"id":1}', "not JSON")
         self.assert_fails("The record at offset 1 of partial.public.items-0 cannot be", "--table", "public.items")
 
-    def test_verify_warns_if_a_converter_replaces_null_in_both_the_table_rows_and_the_topic_records(self):
+    def test_connect_verify_warns_if_the_converter_replaces_null_values_with_column_defaults(self):
         self.prepare("masked", "CREATE TABLE items (id int PRIMARY KEY, rank int DEFAULT 7);")
         self.start_streaming()
         self.sql("INSERT INTO items VALUES (1, NULL)")
         self.assertIn("replaced NULL in the field 'rank'", self.verify()["warnings"][0])
 
-    def test_verify_warns_that_rows_may_be_missing_from_the_topic_because_kafka_has_deleted_old_records(self):
+    def test_connect_verify_warns_that_rows_may_be_missing_from_the_topic_if_kafka_has_deleted_old_records(self):
         self.prepare("expired", rows=3)
         self.start_streaming()
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
@@ -162,7 +162,7 @@ class CapturedTables(VerificationTestCase):
         self.assert_findings({"id=1": "onlyInTable"})
         self.assertIn("Kafka has deleted the oldest records", self.verify()["warnings"][0])
 
-    def test_verify_fails_for_a_stopped_connector_instead_of_reporting_its_lag_as_differences(self):
+    def test_connect_verify_fails_for_a_stopped_connector_instead_of_reporting_its_lag_as_differences(self):
         self.prepare("lagging", rows=1)
         self.start_streaming()
         self.stop_connector()
@@ -170,7 +170,7 @@ class CapturedTables(VerificationTestCase):
         self.sql("INSERT INTO items VALUES (2)")
         self.assert_fails("it is paused or stopped")
 
-    def test_verify_rejects_an_unknown_table_an_unsupported_connector_and_an_impossible_repair(self):
+    def test_connect_verify_fails_if_the_table_is_unknown_or_the_connector_or_repair_is_not_supported(self):
         self.prepare_pipeline("refused", rows=1)
         self.start_streaming()
         self.start_sink()
@@ -181,7 +181,7 @@ class CapturedTables(VerificationTestCase):
         self.assert_fails("cannot be verified", name="file")
         self.assert_fails("not found", name="missing")
 
-    def test_an_interrupted_command_cancels_a_verification_that_waits_for_a_lock(self):
+    def test_interrupting_connect_verify_cancels_a_verification_that_is_waiting_for_a_table_lock(self):
         self.prepare("locked", rows=1)
         self.start_streaming()
         holder = subprocess.Popen(self.postgres.client("locked"), stdin=subprocess.PIPE, text=True)
@@ -215,13 +215,13 @@ class WrittenTables(VerificationTestCase):
         expected = {1: "onlyInTopic", 4: "onlyInTable", 10: "different amount note"}
         self.assert_findings({f"id={quote}{key}{quote}": text for key, text in expected.items()}, name=sink)
 
-    def test_verify_reports_only_real_differences_in_postgresql_columns_that_round_their_values(self):
+    def test_connect_verify_reports_no_false_differences_for_postgresql_columns_that_round_their_values(self):
         target = """CREATE TABLE items (id bigint PRIMARY KEY, amount numeric(8, 2), ratio real, at timestamp(0),
             zoned timestamptz, day date, doc jsonb, data bytea, flag boolean, note char(20), own int DEFAULT 3)"""
         self.prepare_pipeline("rounded", TYPED, rows=4, target=target)
         self.check_sink(self.target, None)
 
-    def test_verify_reports_only_real_differences_in_a_mariadb_table(self):
+    def test_connect_verify_reports_no_false_differences_for_a_mariadb_table(self):
         mariadb = MariaDB(self.cluster.port_base + 51)
         self.addCleanup(mariadb.stop)
         mariadb.sql("""CREATE TABLE items (id bigint PRIMARY KEY, amount decimal(8, 2), ratio float, at datetime,
@@ -229,12 +229,12 @@ class WrittenTables(VerificationTestCase):
         self.prepare_pipeline("maria", TYPED, rows=4)
         self.check_sink(mariadb.sql, mariadb.jdbc_settings())
 
-    def test_verify_reports_only_real_differences_in_a_sqlite_table(self):
+    def test_connect_verify_reports_no_false_differences_for_a_sqlite_table(self):
         sqlite = SQLite(self.directory)
         self.prepare_pipeline("lite", TYPED, rows=4)
         self.check_sink(sqlite.sql, {"connection.user": None, **sqlite.jdbc_settings()}, quote="")
 
-    def test_verify_reports_a_record_that_the_sink_has_skipped_until_a_later_record_replaces_it(self):
+    def test_connect_verify_reports_a_record_that_the_sink_skipped_until_a_later_record_replaces_it(self):
         self.prepare_pipeline("skipped", rows=2, target="CREATE TABLE items (id int PRIMARY KEY, version smallint)")
         self.start_streaming()
         self.start_sink(errors_tolerance="all", errors_log_enable="true")
@@ -254,7 +254,7 @@ class WorkerCluster(VerificationTestCase):
         port = cls.cluster.port_base + 60 + number
         return distributed_worker(cls.cluster, cls.directory, port, "verify", exactly_once_source_support="enabled")
 
-    def test_verify_finds_differences_in_a_partitioned_exactly_once_avro_pipeline_through_any_worker(self):
+    def test_connect_verify_finds_the_differences_in_an_exactly_once_pipeline_that_uses_avro(self):
         start_registry(type(self), self.cluster)
         follower = self.make_worker(1)
         self.addCleanup(follower.kill)

@@ -77,7 +77,7 @@ class LagLookUps(SingleNodeCase):
             if line.startswith("kafka_network_requestmetrics_requests_total{") and '"Fetch"' in line
         )
 
-    def test_every_group_gets_its_lag_in_seconds_although_timestamp_fetches_are_rate_limited(self):
+    def test_the_console_reports_the_lag_in_seconds_of_every_group_although_its_fetches_are_rate_limited(self):
         groups, partitions = 120, 8
         self.fill("behind", groups * partitions, partitions)
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
@@ -127,7 +127,7 @@ class Records(SingleNodeCase):
         [found] = pages[-1]["records"]
         self.assertEqual((found["offset"], found["value"]["size"], found["value"]["truncated"]), (199, 100_003, True))
 
-    def test_following_a_topic_returns_new_records_as_text_json_or_base64(self):
+    def test_the_console_api_returns_new_records_as_text_json_or_base64_when_a_client_follows_a_topic(self):
         self.console.create_topic("live")
         cursor = self.console.get("records", topic="live", **{"from": "end"})["cursor"]
         self.console.post(
@@ -144,7 +144,7 @@ class Records(SingleNodeCase):
         self.assertEqual(record["headers"], [{"name": "<b>", "value": None}])
         self.assertEqual(code(self.console.try_post("records/produce", topic="mistyped", value="x")), "not_found")
 
-    def test_the_api_returns_an_integer_as_a_string_if_javascript_would_round_it(self):
+    def test_the_console_api_returns_an_integer_as_a_string_if_javascript_would_round_it(self):
         self.console.create_topic("future", configs={"message.timestamp.after.max.ms": str(2**63 - 1)})
         producer = self.producer()
         producer.produce("future", "x", timestamp=2**53 + 1)
@@ -156,7 +156,7 @@ class Records(SingleNodeCase):
         self.fill("nested", 1, value=lambda _: nested)
         self.assertTrue(self.console.get("records", topic="nested")["records"][0]["value"]["json"] == nested)
 
-    def test_the_record_browser_skips_a_record_with_too_many_headers_and_warns(self):
+    def test_the_record_browser_skips_a_record_with_a_warning_if_the_record_has_too_many_headers(self):
         self.fill("headers", 1)
         producer = self.producer()
         producer.produce("headers", "many", headers=[("h", None)] * 10_001)
@@ -165,7 +165,7 @@ class Records(SingleNodeCase):
         self.assertEqual((values(page), page["done"]), (["0"], True))
         self.assertIn("10001 headers", page["warnings"][0])
 
-    def test_an_export_contains_whole_records_with_spreadsheet_formulas_escaped(self):
+    def test_a_record_export_contains_untruncated_records_and_escapes_spreadsheet_formulas(self):
         texts = ["=1+1", 'a,"b"\r\nc', "x" * 70_000, ' @a;"=b\n+c-d']
         self.fill("exported", 4, value=texts.__getitem__)
         target = "/api/records/export?topic=exported&from=earliest&format="
@@ -175,7 +175,7 @@ class Records(SingleNodeCase):
         rows = csv.DictReader(io.StringIO(self.console.send("GET", target + "csv")[1].decode(), newline=""))
         self.assertEqual([row["value"] for row in rows], ["'=1+1", *texts[1:3], " '@a;\"'=b\n'+c-d"])
 
-    def test_aborting_a_transaction_through_the_api_hides_its_records_from_committed_reads(self):
+    def test_a_transaction_that_is_aborted_through_the_console_api_is_hidden_from_read_committed_consumers(self):
         self.fill("ledger", 1)
         producer = self.producer(**{"transactional.id": "stuck", "log_level": 0})
         producer.init_transactions(90)
@@ -193,7 +193,7 @@ class Records(SingleNodeCase):
 
 
 class Resources(SingleNodeCase):
-    def test_the_api_manages_a_topic_from_creation_to_deletion(self):
+    def test_a_topic_can_be_created_changed_and_deleted_through_the_console_api(self):
         console = self.console
         console.create_topic("orders", 2, configs={"retention.ms": "60000"})
         self.assertEqual(code(console.try_post("topics/create", name="orders")), "conflict")
@@ -245,7 +245,7 @@ class Resources(SingleNodeCase):
         console.post("groups/delete", id=group, confirm=group)
         self.assertEqual(code(console.try_get("group", id=group)), "not_found")
 
-    def test_the_api_rejects_an_offset_reset_while_the_group_has_members(self):
+    def test_the_console_api_rejects_an_offset_reset_while_the_group_has_members(self):
         self.fill("read", 2, partitions=2)
         for protocol in "classic", "consumer":
             consumer = Consumer(
@@ -272,7 +272,7 @@ class Resources(SingleNodeCase):
         self.assertEqual(event["kind"], "rebalance")
         self.assertIn("join", event["cause"])
 
-    def test_assigned_partitions_that_do_not_exist_are_not_listed_as_offsets(self):
+    def test_the_console_omits_nonexistent_partitions_from_a_groups_offsets_even_if_they_are_assigned(self):
         self.fill("forged", 1)
         self.commit("forged", "forged", [0])
         client = self.enterContext(RawClient(self.cluster.port(1), timeout=90))
@@ -314,7 +314,7 @@ class Resources(SingleNodeCase):
         self.assertIn("node.id", [config["name"] for config in console.get("broker", id=1)["configs"]])
         self.assertEqual(code(console.try_get("connectors")), "not_configured")
 
-    def test_the_cluster_endpoint_omits_the_topic_list_if_the_clients_copy_is_up_to_date(self):
+    def test_the_cluster_endpoint_omits_the_topic_list_if_the_client_already_has_the_current_list(self):
         self.console.create_topic("mapped")
         full = self.console.get("cluster")
         self.assertIn({"name": "mapped", "internal": False, "partitions": [[1, 0, [1], [1]]]}, full["topics"])
@@ -384,7 +384,7 @@ class Services(SingleNodeCase):
         with urllib.request.urlopen(request, timeout=90) as response:
             return json.load(response)["id"]
 
-    def test_the_api_presents_records_of_every_schema_type_as_json(self):
+    def test_the_console_api_decodes_records_of_every_schema_type_to_json(self):
         for kind, text, payload in [
             ("AVRO", '{"type":"record","name":"R","fields":[{"name":"n","type":"int"}]}', b"\x54"),
             ("PROTOBUF", 'syntax = "proto3"; message R { int32 n = 1; }', b"\x00\x08\x2a"),
@@ -406,7 +406,7 @@ class Services(SingleNodeCase):
             mismatch = self.console.try_post("records/produce", topic=kind, value='{"n": "x"}', valueEncoding="schema")
             self.assertEqual(code(mismatch), "invalid_request")
 
-    def test_the_schema_route_returns_the_differences_from_the_previous_version(self):
+    def test_the_schema_endpoint_of_the_console_returns_the_differences_from_the_previous_schema_version(self):
         for symbols in ["A", "C"], ["A", "B", "C"]:
             self.register("history", "AVRO", json.dumps({"type": "enum", "name": "E", "symbols": symbols}))
         self.assertIn("history", self.console.get("schemas")["subjects"])
@@ -416,7 +416,7 @@ class Services(SingleNodeCase):
         self.assertIsNone(self.console.get("schema", subject="history", version=1)["diff"])
         self.assertEqual(code(self.console.try_get("schema", subject="missing")), "not_found")
 
-    def test_the_api_manages_a_connector_without_revealing_its_secrets(self):
+    def test_the_console_api_does_not_reveal_the_secrets_of_a_connector_that_it_manages(self):
         directory = self.enterContext(tempfile.TemporaryDirectory())
         worker = StandaloneWorker(self.cluster, directory, PORT_BASE + 60, file_connector_directories=directory)
         self.addCleanup(worker.kill)
@@ -568,7 +568,7 @@ class Failover(unittest.TestCase):
         }
         self.assertLessEqual({"The follower caught up with the leader.", f"Broker {victim} is shutting down."}, causes)
 
-    def test_the_cluster_route_keeps_responding_during_broker_and_quorum_outages(self):
+    def test_the_cluster_endpoint_of_the_console_keeps_responding_during_broker_and_quorum_outages(self):
         cluster = self.enterContext(Cluster(3)).start(120)
         cluster.create_topic("t", 3)
         console = ConsoleClient(cluster.http_port(1))

@@ -110,7 +110,7 @@ class Limits(unittest.TestCase):
         self.assertEqual(status, 200)
         return body, self.console.headers["X-Export-Complete"] == "true"
 
-    def test_memory_stays_bounded_when_small_records_decode_to_large_values(self):
+    def test_the_console_uses_bounded_memory_when_small_records_decode_to_large_values(self):
         item = {"type": "record", "name": "R", "fields": [{"name": "n" * 1_000, "type": "null"}]}
         prefix = self.register("names-value", "AVRO", json.dumps({"type": "array", "items": item}))
         # Each record has at most 9 bytes, but decodes to 3 MB or 50 MB.
@@ -126,7 +126,7 @@ class Limits(unittest.TestCase):
                 "too large", self.console.get("records", topic="names", limit=1)["records"][0]["value"]["schemaError"]
             )
 
-    def test_memory_stays_bounded_when_one_record_decodes_to_millions_of_values(self):
+    def test_the_console_uses_bounded_memory_when_one_record_decodes_to_millions_of_values(self):
         fields = "".join(f"int32 f{number} = {number};" for number in range(1, 100))
         for topic, kind, schema, payload in [
             ("nested", "JSON", "{}", b"[" + b"0," * 10 * MIB + b"0]"),
@@ -141,7 +141,7 @@ class Limits(unittest.TestCase):
             with self.subTest(kind), self.bounded_memory():
                 self.assertTrue(self.console.get("records", topic=topic)["records"][0]["value"]["schemaError"])
 
-    def test_a_record_export_uses_bounded_memory_when_escaping_expands_compressed_records(self):
+    def test_a_record_export_uses_bounded_memory_even_if_decompression_and_escaping_enlarge_the_records(self):
         self.fill("escaped", [b"\1" * 30 * MIB, b'"' * 7 * MIB] * 4)
         for query in {"format": "csv"}, {"from": "newest"}:
             with self.subTest(query), self.bounded_memory():
@@ -152,7 +152,7 @@ class Limits(unittest.TestCase):
         with self.bounded_memory(200):
             self.assertEqual(self.export("empty")[0].count(b"\n"), 100_000)
 
-    def test_stalled_requests_do_not_block_the_requests_of_other_users(self):
+    def test_stalled_console_requests_of_one_user_do_not_block_the_requests_of_other_users(self):
         post = b"POST /api/login HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n" % (2 * MIB)
         for size in [2 * MIB - 1] * 8 + [1] * 8:
             self.connect(post + bytes(size))
@@ -174,7 +174,7 @@ class Limits(unittest.TestCase):
                 response = self.connect(f"GET {line} HTTP/1.1\r\n{header}\r\n\r\n".encode()).recv(12)
                 self.assertEqual(response, b"HTTP/1.1 400")
 
-    def test_no_request_to_any_route_crashes_the_node_or_disturbs_a_producer(self):
+    def test_no_console_api_request_crashes_the_node_or_disturbs_a_producer(self):
         directory = os.path.join(ROOT, "Sources", "Console", "WebConsole", "Routes")
         source = ""
         for name in sorted(os.listdir(directory)):

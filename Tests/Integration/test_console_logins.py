@@ -70,7 +70,7 @@ class ClientCertificates(unittest.TestCase):
             self.assertEqual(code(ConsoleClient(self.port).try_post("login", **body)), "login_failed", name)
         self.assertEqual(self.log_in("ann").session()["user"], "ann")
 
-    def test_a_private_key_is_accepted_from_other_machines_only_over_https(self):
+    def test_the_console_accepts_a_private_key_from_a_remote_browser_only_over_https(self):
         self.start()
         node = self.cluster.nodes[1]
 
@@ -109,7 +109,7 @@ class Sessions(unittest.TestCase):
     def with_token(self, user, life=600):
         return ConsoleClient(self.port).log_in(None, self.cluster.tokens.token(user, life), mechanism="OAUTHBEARER")
 
-    def test_a_session_ends_when_its_password_changes_or_its_user_is_deleted(self):
+    def test_a_console_session_ends_when_the_users_password_changes_or_the_user_is_deleted(self):
         changed, deleted = self.set_password("eve", "old"), self.set_password("mallory", "old")
         for session in changed, deleted:
             session.get("topics")
@@ -119,11 +119,11 @@ class Sessions(unittest.TestCase):
             eventually(lambda: code(session.try_get("topics")) == "login_required", "the session to end", timeout=90)
         current.get("topics")
 
-    def test_the_console_keeps_connections_for_only_a_few_credentials_of_each_user(self):
+    def test_a_users_fifth_login_with_different_credentials_ends_the_users_oldest_console_session(self):
         sessions = [self.with_token("many", 600 + 10 * number) for number in range(5)]
         self.assertEqual([code(session.try_get("topics")) for session in sessions], ["login_required"] + ["ok"] * 4)
 
-    def test_a_client_behind_the_same_proxy_cannot_lock_out_a_known_browser_or_another_user(self):
+    def test_failed_logins_from_behind_a_shared_proxy_do_not_lock_out_a_known_browser_or_another_user(self):
         def client():
             return ConsoleClient(self.port, source="127.0.0.7")
 
@@ -141,14 +141,14 @@ class Sessions(unittest.TestCase):
             code(client().try_post("login", {"Cookie": cookies[1]}, username="ann", password="ann-secret")), "ok"
         )
 
-    def test_a_login_never_adopts_a_session_id_that_the_browser_presents(self):
+    def test_a_login_creates_a_new_session_id_even_if_the_browser_sends_an_existing_session_id(self):
         browser = ConsoleClient(self.port)
         browser.cookie = planted = f"martlet_session_{self.port}=planted"
         browser.log_in(*NODE)
         browser.cookie = planted
         self.assertEqual(code(browser.try_get("topics")), "login_required")
 
-    def test_unused_or_long_parameters_do_not_disguise_an_action_in_the_audit_log(self):
+    def test_the_audit_log_shows_the_real_action_even_if_the_request_has_unused_or_very_long_parameters(self):
         filler = "\U0001f600" * 600
         acl = {
             "principal": "User:x",

@@ -54,7 +54,7 @@ class Pages(BrowserTestCase):
         self.browser.fill({"Key decoder": "Integer"})
         self.browser.shows_column("records", "Key", ["42"])
 
-    def test_a_committed_offset_is_decoded_from_the_offsets_topic(self):
+    def test_the_record_browser_decodes_an_offset_commit_record_from_the_offsets_topic(self):
         self.console.create_topic("consumed")
         commit(self.cluster, ["billing"], "consumed", [7])
         page = self.console.wait(
@@ -115,7 +115,7 @@ class Pages(BrowserTestCase):
         browser.submit("Register")
         browser.shows('"note"', ".line.added")
 
-    def test_the_partition_map_does_not_shorten_a_topic_name_that_fits(self):
+    def test_the_partition_map_shows_a_topic_name_in_full_if_there_is_enough_space(self):
         self.open(self.cluster)
         self.browser.element("canvas.tiles")
         fits = self.browser.driver.execute_async_script("""
@@ -127,7 +127,7 @@ class Pages(BrowserTestCase):
 
 
 class LagHistory(unittest.TestCase):
-    def test_the_lag_is_unknown_while_a_partition_of_the_group_is_offline(self):
+    def test_the_console_shows_a_groups_lag_as_unknown_while_one_of_its_partitions_is_offline(self):
         with Cluster(3, offsets_topic_num_partitions=1) as cluster:
             cluster.start(120)
             console = ConsoleClient(cluster.http_port(1))
@@ -183,7 +183,7 @@ class Permissions(unittest.TestCase):
             ConsoleClient(cls.cluster.http_port(1)).log_in(user, PASSWORDS[user]) for user in ("ann", "bob")
         )
 
-    def test_resending_a_record_needs_the_read_acl_on_the_source_topic_and_write_on_the_target(self):
+    def test_resending_a_record_requires_read_access_to_the_source_topic_and_write_access_to_the_target(self):
         for user in self.writer, self.reader:
             self.assertEqual(code(user.try_post("records/resend", topic="shared", partition=0, offset=0)), "forbidden")
 
@@ -198,7 +198,7 @@ class Permissions(unittest.TestCase):
                 code(user.try_post("schemas/register", subject=subject, schema='"int"')), expected, subject
             )
 
-    def test_a_compatibility_check_reveals_no_schema_of_a_hidden_topic(self):
+    def test_a_compatibility_check_does_not_reveal_the_schema_of_a_topic_that_the_user_may_not_describe(self):
         hidden = [{"name": "Order", "subject": "secret-value", "version": 1}]
         for request, expected in [
             ({"subject": "shared-value"}, "ok"),

@@ -140,7 +140,7 @@ class WithoutAuthentication(unittest.TestCase):
                 time.sleep(0.002)
             self.assertIn(b"200 OK", slow.recv(100))
 
-    def test_the_health_probe_endpoint_parses_http_requests_that_arrive_in_parts(self):
+    def test_the_health_endpoint_parses_an_http_request_that_arrives_in_several_parts(self):
         for parts, status in [
             ([b"GET /ready?a=b HTTP/1.1\r\nHost: h\r\n\r", b"\n"], 200),
             ([b"HEAD /live HTTP/1.0\n", b"\n"], 200),
@@ -155,7 +155,7 @@ class WithoutAuthentication(unittest.TestCase):
                     time.sleep(0.02)
                 self.assertEqual(connection.recv(12), b"HTTP/1.1 %d" % status, parts[0])
 
-    def test_an_incomplete_request_whose_client_has_closed_the_socket_does_not_wait_for_the_timeout(self):
+    def test_the_server_closes_a_connection_at_once_if_the_client_disconnects_in_the_middle_of_a_request(self):
         for request in b"GET /ready HTTP/1.1\r\nHo", b"GET /api/session HTTP/1.1\r\nHo":
             # The socket's timeout is shorter than the server's request timeout of 30 seconds.
             with socket.create_connection(("127.0.0.1", self.port), 20) as connection:
@@ -165,7 +165,7 @@ class WithoutAuthentication(unittest.TestCase):
                 connection.shutdown(socket.SHUT_WR)
                 self.assertEqual(connection.recv(12), b"")
 
-    def test_malformed_slow_and_huge_requests_affect_neither_kafka_clients_nor_probes(self):
+    def test_malformed_slow_or_huge_http_requests_do_not_affect_kafka_clients_or_health_probes(self):
         node, failures, is_done = self.cluster.nodes[1], [], threading.Event()
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "retries": 0, "error_cb": failures.append})
 
@@ -351,7 +351,7 @@ class WithAuthentication(unittest.TestCase):
             for route, body, expected in CHANGES:
                 self.assertEqual(code(visitor.try_post(route, **body, confirm=expected)), "login_required", route)
 
-    def test_a_user_sees_no_resource_name_that_the_acls_hide_even_if_another_user_has_loaded_it(self):
+    def test_the_console_hides_unauthorized_resource_names_even_if_they_were_cached_for_another_user(self):
         routes = "cluster", "timeline", "topics", "groups"
         for route in routes:
             self.admin.wait(route, lambda found: "secret" in json.dumps(found))
@@ -376,7 +376,7 @@ class WithAuthentication(unittest.TestCase):
         ]:
             self.assertEqual(code(ann.try_get(route, **query)), "forbidden", route)
 
-    def test_a_visible_group_reveals_no_more_about_a_hidden_topic_than_kafka_tools_do(self):
+    def test_a_group_page_reveals_no_more_about_an_unauthorized_topic_than_the_kafka_tools_do(self):
         consumer = Consumer(
             {"bootstrap.servers": self.internal, "group.id": "visible", "auto.offset.reset": "earliest"}
         )
@@ -406,7 +406,7 @@ class WithAuthentication(unittest.TestCase):
         self.admin.post("acls/delete", **self.acl("bob", "READ", "shared"))
         eventually(lambda: code(bob.try_get("records", topic="shared")) == "forbidden", "the revocation")
 
-    def test_a_cached_resource_name_is_hidden_once_the_acl_that_allowed_it_is_removed(self):
+    def test_the_console_hides_a_cached_resource_name_once_the_acl_that_allowed_access_is_removed(self):
         self.admin.create_topic("revoked")
         bob = self.user("bob", mechanism="PLAIN")
         self.admin.post("acls/create", **self.acl("bob", "DESCRIBE", "revoked"))
@@ -451,7 +451,7 @@ class WithAuthentication(unittest.TestCase):
         self.assertLessEqual(int(attacker.headers["Retry-After"]), 60)
         self.user("ann")
 
-    def test_a_user_who_exceeds_the_session_limit_evicts_only_their_own_sessions(self):
+    def test_a_user_who_exceeds_the_session_limit_does_not_evict_the_sessions_of_other_users(self):
         sessions = [self.user("bob", mechanism="PLAIN") for _ in range(7)]
         self.assertEqual([code(session.try_get("topics")) for session in sessions[::6]], ["login_required", "ok"])
         self.admin.get("topics")

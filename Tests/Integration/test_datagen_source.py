@@ -22,7 +22,7 @@ class DatagenSource(SinkTestCase):
         self.worker.wait(name, lambda: self.worker.offset(name).get("current.iteration") == count, "the last record")
         return self.reader.read(name)
 
-    def test_a_restarted_datagen_task_continues_its_seeded_sequence_and_stays_running_after_the_last_record(self):
+    def test_a_restarted_datagen_task_continues_its_seeded_record_sequence_where_it_stopped(self):
         settings = {"quickstart": "ORDERS", "random_seed": 5}
         whole = self.generate("whole", 6, max_interval=0, **settings)
         self.generate("resumed", 3, max_interval=5, **settings)

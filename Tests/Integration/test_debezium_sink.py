@@ -56,7 +56,7 @@ class SinkTestCase(CaptureTestCase):
 
 
 class ChangeEvents(SinkTestCase):
-    def test_sink_keeps_an_automatically_created_table_equal_to_the_source_table(self):
+    def test_debezium_sink_creates_the_target_table_and_keeps_it_equal_to_the_source_table(self):
         self.prepare_pipeline(
             "typed",
             rows=4,
@@ -80,7 +80,7 @@ class ChangeEvents(SinkTestCase):
             self.sql(columns.format("lower(attname)", "items")),
         )
 
-    def test_sink_stores_infinite_dates_and_timestamps_in_every_time_precision_mode(self):
+    def test_debezium_sink_stores_infinite_dates_and_timestamps_in_every_time_precision_mode(self):
         table = "CREATE TABLE items (id int PRIMARY KEY, day date, at timestamp, ms timestamp(3), times timestamp[]);"
         rows = """INSERT INTO items VALUES (1, 'infinity', 'infinity', 'infinity', '{infinity,2020-01-01}'),
             (2, '-infinity', '-infinity', '-infinity', '{-infinity}');"""
@@ -91,7 +91,7 @@ class ChangeEvents(SinkTestCase):
                 self.start_sink()
                 self.assert_copied()
 
-    def test_sink_applies_each_change_event_to_the_table_named_in_its_source_field(self):
+    def test_debezium_sink_applies_each_change_event_to_the_table_named_in_the_events_source_field(self):
         table = 'CREATE TABLE "Other" ("Id" int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, version int);'
         self.prepare_pipeline(
             "named",
@@ -115,7 +115,7 @@ class ChangeEvents(SinkTestCase):
         self.assert_target("SELECT * FROM items", [["2", "2"]])
         self.assert_copied('SELECT * FROM "Other"')
 
-    def test_sink_warns_when_it_ignores_delete_and_truncate_events_by_default(self):
+    def test_debezium_sink_warns_when_it_ignores_delete_and_truncate_events_by_default(self):
         self.prepare_pipeline("ignoring", rows=2, skipped_operations="none")
         self.start_streaming()
         self.start_sink(delete_enabled=None)
@@ -123,7 +123,7 @@ class ChangeEvents(SinkTestCase):
         self.assert_target("SELECT id FROM items ORDER BY id", [["1"], ["2"], ["3"]])
         self.wait_for_status("delete.enabled=true", "truncate.enabled=true", name="ignoring-sink")
 
-    def test_each_plug_in_warns_when_it_replaces_null_with_a_default_unless_configured_explicitly(self):
+    def test_transforms_and_converters_warn_when_they_replace_null_with_a_default_value_implicitly(self):
         setup = "CREATE TABLE items (id int PRIMARY KEY, rank int DEFAULT 7);"
         self.prepare_pipeline(
             "nulls",
@@ -145,14 +145,14 @@ class ChangeEvents(SinkTestCase):
         self.wait_for_status("The worker's value converter has replaced NULL", name="nulls-sink")
         self.assertNotIn("warnings", self.status())
 
-    def test_sink_warns_that_it_cannot_apply_a_tombstone_if_the_key_comes_from_the_value(self):
+    def test_debezium_sink_warns_that_it_cannot_apply_a_tombstone_if_the_primary_key_mode_is_record_value(self):
         self.prepare_pipeline("flattened", rows=2, transforms="t", transforms_t_type="ExtractNewRecordState")
         self.start_streaming()
         self.start_sink(primary_key_mode="record_value", primary_key_fields="id")
         self.sql("DELETE FROM items WHERE id = 1")
         self.wait_for_status("primary.key.mode=record_key", name="flattened-sink")
 
-    def test_sink_writes_the_temporal_values_of_flattened_events_to_mariadb(self):
+    def test_debezium_sink_writes_the_dates_and_times_of_flattened_change_events_to_mariadb(self):
         mariadb = MariaDB(self.cluster.port_base + 51)
         self.addCleanup(mariadb.stop)
         self.prepare_pipeline(
@@ -178,7 +178,7 @@ class ChangeEvents(SinkTestCase):
         )
         self.assert_target("SELECT * FROM instants", run=mariadb.sql, expected=[["2", "2020-02-29 01:00:00"]])
 
-    def test_sink_status_names_each_missing_privilege_until_the_privilege_is_granted(self):
+    def test_debezium_sink_reports_each_missing_privilege_in_its_status_until_the_privilege_is_granted(self):
         self.prepare_pipeline("denied", rows=1, target="CREATE ROLE writer LOGIN PASSWORD 'pw-1'")
         self.start_streaming()
         self.start_sink(connection_username="writer", connection_password="pw-1", insert_mode="insert")
@@ -190,7 +190,7 @@ class ChangeEvents(SinkTestCase):
         self.target("GRANT INSERT ON items TO writer")
         self.assert_copied()
 
-    def test_validation_reports_an_unsupported_value_under_the_name_of_its_setting(self):
+    def test_debezium_sink_validation_reports_an_unsupported_value_as_an_error_of_that_setting(self):
         self.prepare_pipeline("rejecting")
         confluent = {"connector.class": "JdbcSink", **self.postgres.jdbc_settings(), "topics": "t"}
         for config, name, value in (
@@ -219,7 +219,7 @@ class UnchangedValues(SinkTestCase):
         self.assert_copied("SELECT id, version, md5(body) FROM items ORDER BY id")
         self.assertNotIn("warnings", self.status("rekey-sink"))
 
-    def test_toast_values_of_any_type_survive_two_key_changes_in_one_transaction(self):
+    def test_the_target_table_keeps_toast_values_when_the_primary_key_changes_twice_in_one_transaction(self):
         table = """CREATE EXTENSION hstore;
             CREATE TABLE items (id int PRIMARY KEY, members uuid[], hosts inet[], tags hstore, docs jsonb[]);"""
         self.prepare_pipeline("twice", setup=table, target=table)
@@ -232,7 +232,7 @@ class UnchangedValues(SinkTestCase):
             INSERT INTO items (id) VALUES (4)""")
         self.assert_copied("SELECT id, md5(items::text) FROM items ORDER BY id")
 
-    def test_an_update_keeps_unchanged_toast_values_whose_types_cannot_hold_the_placeholder(self):
+    def test_an_update_does_not_overwrite_unchanged_toast_arrays_in_the_target_table(self):
         self.prepare_pipeline(
             "floats",
             rows=1,
@@ -250,7 +250,7 @@ class UnchangedValues(SinkTestCase):
             "SELECT version, body, cardinality(vector), length(blobs[1]) FROM items", [["1", "xxxx", "2000", "9000"]]
         )
 
-    def test_column_truncation_does_not_shorten_the_toast_placeholder(self):
+    def test_column_truncation_does_not_shorten_the_placeholder_for_an_unchanged_toast_value(self):
         self.prepare("renamed", setup=LARGE, rows=1, column_truncate_to_4_chars="public.items.body")
         self.start_streaming()
         self.sql("BEGIN; UPDATE items SET version = 1; ALTER TABLE items RENAME body TO content; COMMIT")
@@ -258,7 +258,7 @@ class UnchangedValues(SinkTestCase):
         self.wait(lambda: self.events()[-1]["op"] == "u", "the update")
         self.assertEqual(self.events()[-1]["after"]["body"], PLACEHOLDER)
 
-    def test_sink_reports_a_toast_placeholder_for_a_row_that_the_target_table_lacks(self):
+    def test_debezium_sink_reports_an_update_with_an_unavailable_toast_value_if_the_target_row_is_missing(self):
         self.prepare_pipeline("absent", target="CREATE TABLE items (id int PRIMARY KEY, body jsonb NOT NULL)")
         key = [{"field": "id", "type": "int32"}]
         row = [*key, {"field": "body", "type": "string", "name": "io.debezium.data.Json"}]

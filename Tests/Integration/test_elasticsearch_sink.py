@@ -44,7 +44,7 @@ class ElasticsearchSink(SinkTestCase):
         headers = {name: value for name, value in request.headers.items() if name.startswith("Content-")}
         return exchange(self.server.port, request.command, request.path, request.body, headers)
 
-    def test_each_elasticsearch_document_matches_its_latest_record_despite_lost_responses_and_rejected_writes(self):
+    def test_each_elasticsearch_document_matches_its_latest_record_even_if_writes_fail_or_responses_are_lost(self):
         faults = []
 
         def respond(request):
@@ -76,7 +76,7 @@ class ElasticsearchSink(SinkTestCase):
                 self.assertEqual((self.server.documents(method), faults), (expected, []))
                 self.assertEqual(self.worker.warnings(method), "")
 
-    def test_no_offset_is_committed_before_the_server_has_acknowledged_the_record(self):
+    def test_the_elasticsearch_sink_commits_no_offset_before_the_server_has_acknowledged_the_record(self):
         is_blocked = threading.Event()
         is_blocked.set()
         proxy = self.endpoint(
@@ -92,7 +92,7 @@ class ElasticsearchSink(SinkTestCase):
         self.assertEqual(self.server.documents("outage"), {"outage+0+0": {"n": 1}})
         self.assertEqual({request.headers["Authorization"] for request in proxy.requests}, {"Basic dTpw"})
 
-    def test_the_sink_task_fails_on_a_conflict_with_a_document_version_from_another_writer(self):
+    def test_the_elasticsearch_sink_fails_if_a_document_version_conflicts_with_another_writers_version(self):
         # The version 1 is the offset of another key's record, and the version 99 is beyond the end of the partition.
         for version in 1, 99:
             with self.subTest(version):
@@ -103,7 +103,7 @@ class ElasticsearchSink(SinkTestCase):
                 self.assertIn(f"discarded the record at offset 0 of {name}-0", self.failure(name))
                 self.assertEqual(self.worker.offset(name).get("kafka_offset", 0), 0)
 
-    def test_a_malformed_document_fails_the_task_until_the_settings_send_it_to_the_dead_letter_topic(self):
+    def test_a_malformed_document_fails_the_elasticsearch_sink_unless_it_is_configured_to_skip_the_document(self):
         self.produce_keyed("malformed", [("a", {"n": 1}), ("b", {"n": "private"}), (None, {"n": 3}), ("d", {"n": 4})])
         self.sink("malformed")
         failure = self.failure("malformed")
@@ -134,7 +134,7 @@ class ElasticsearchSink(SinkTestCase):
         self.assertEqual(types, {"count": "short", "at": "date", "tags": "text", "labels": "object"})
         self.assertEqual(self.server.documents("mapped"), {"a": payload})
 
-    def test_a_data_stream_keeps_the_first_record_of_a_key_and_the_sink_warns_about_the_discarded_duplicate(self):
+    def test_the_elasticsearch_sink_warns_when_a_data_stream_discards_a_record_with_a_duplicate_key(self):
         self.server.request("PUT", "/_index_template/logs", {"index_patterns": ["logs-app-*"], "data_stream": {}})
         self.produce("events", [{"n": 1}, {"n": 2}], key="a", timestamps=[1_700_000_000_000] * 2)
         self.sink("events", data_stream_type="logs", data_stream_dataset="app")
@@ -142,7 +142,7 @@ class ElasticsearchSink(SinkTestCase):
         self.assertEqual(self.server.documents("logs-app-events"), {"a": {"n": 1, "@timestamp": 1_700_000_000_000}})
         eventually(lambda: "offset 1 of events-0" in self.worker.warnings("events"), "a warning")
 
-    def test_records_reach_an_https_url_only_if_the_trust_store_accepts_its_certificate(self):
+    def test_the_elasticsearch_sink_writes_over_https_only_if_it_trusts_the_servers_certificate(self):
         certificates = Certificates(os.path.join(self.directory, "certificates"))
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(certificates.make("search"))
@@ -161,7 +161,7 @@ class ElasticsearchSink(SinkTestCase):
         eventually(lambda: self.worker.offset("tls").get("kafka_offset") == 1, "the commit")
         self.assertEqual(self.server.documents("tls"), {"a": {"n": 1}})
 
-    def test_the_sink_writes_to_a_configured_index_alias_only_after_the_user_has_created_the_alias(self):
+    def test_the_elasticsearch_sink_writes_to_an_index_alias_only_after_the_user_has_created_the_alias(self):
         self.produce("aliased", [{"n": 1}], key="a")
         self.sink(
             "aliased", external_resource_usage="ALIAS_INDEX", topic_to_external_resource_mapping="aliased:current"

@@ -93,7 +93,7 @@ class CrossSite(unittest.TestCase):
                 self.assertEqual(status, 403, (port, headers))
                 self.assertIn("allowed.hosts", json.loads(text)["message"])
 
-    def test_the_host_header_may_be_a_service_host_name_or_a_configured_host_name(self):
+    def test_a_request_is_accepted_if_its_host_header_is_a_service_name_or_a_configured_host_name(self):
         for port, path in self.loopback + self.public:
             for host in "schema-registry", "connect.kafka.svc", "connect.kafka.svc.cluster.local", "own.example":
                 self.assertEqual(send(port, "GET", path, Host=f"{host}:{port}", **BROWSER)[0], 200, (port, host))
@@ -182,7 +182,7 @@ class WithAuthentication(unittest.TestCase):
             lambda: read_log(self.node).count("registryLoginFailed user=bob peer=127.0.0.3") == 10, "the log lines"
         )
 
-    def test_the_audit_log_has_the_changes_and_the_denied_requests_of_the_registry(self):
+    def test_the_audit_log_records_schema_registrations_and_denied_registry_requests(self):
         self.ann.register("ann-audited-value", '"int"')
         self.ann.ok("POST", "/subjects/ann-audited-value", {"schema": '"int"'})
         self.ann.error("GET", "/subjects/not-audited-value/versions")
@@ -195,7 +195,7 @@ class WithAuthentication(unittest.TestCase):
             ],
         )
 
-    def test_only_the_metrics_listener_serves_metrics_with_topic_group_and_user_names(self):
+    def test_metrics_that_contain_topic_group_or_user_names_are_served_only_on_the_metrics_listener(self):
         self.cluster.tool(
             "configs",
             "--alter",
@@ -234,7 +234,7 @@ class WithAuthentication(unittest.TestCase):
             self.assertIn("metrics.listener", page.splitlines()[0])
         self.assertEqual([send(self.metrics_port, "GET", path)[0] for path in ("/ready", "/api/session")], [200, 404])
 
-    def test_no_response_log_line_or_metric_of_the_node_contains_a_password(self):
+    def test_a_password_never_appears_in_the_responses_logs_or_metrics_of_a_node(self):
         self.cluster.tool(
             "configs",
             "--alter",
@@ -273,7 +273,7 @@ class WithAuthentication(unittest.TestCase):
         ]
         self.assertEqual([secret for secret in secrets for text in [*texts, read_log(self.node)] if secret in text], [])
 
-    def test_a_schema_context_is_hidden_unless_the_user_may_describe_one_of_its_subjects(self):
+    def test_a_schema_context_is_listed_only_if_the_user_may_describe_one_of_its_subjects(self):
         self.admin.register(":.merger:s", '"int"')
         self.ann.register(":.ann:s", '"int"')
         self.assertEqual(
@@ -307,7 +307,7 @@ class WithAuthentication(unittest.TestCase):
         ]:
             self.assertEqual(self.ann.error(*request), 40301, request)
 
-    def test_the_referrers_and_the_guid_of_a_hidden_schema_are_not_revealed(self):
+    def test_the_registry_hides_the_id_and_guid_of_a_schema_from_a_user_who_may_not_describe_its_subject(self):
         self.ann.register("ann-shared-value", record_schema("Shared"))
         hidden = self.admin.ok(
             "POST", "/subjects/hidden-value/versions", self.refer("Hidden", "ann-shared-value", "Shared")
@@ -316,7 +316,7 @@ class WithAuthentication(unittest.TestCase):
         self.assertEqual((self.ann.ok("GET", path), self.admin.ok("GET", path)), ([], [hidden["id"]]))
         self.assertEqual(self.ann.error("GET", f"/schemas/guids/{hidden['guid']}"), 40403)
 
-    def test_an_alias_does_not_give_access_to_another_users_subject(self):
+    def test_a_subject_alias_does_not_give_access_to_the_subject_of_another_user(self):
         self.admin.register("victim-value", '"int"')
         self.assertEqual(self.ann.error("PUT", "/config/ann-alias-value", {"alias": "victim-value"}), 40301)
         self.ann.ok("PUT", "/config/ann-alias-value", {"alias": "ann-other-value"})
@@ -391,7 +391,7 @@ class ConnectWithSecrets(unittest.TestCase):
         plugin = config["connector.class"]
         return self.request("PUT", f"/connector-plugins/{plugin}/config/validate", {"name": "x", **config})[1]
 
-    def test_a_secret_from_a_config_provider_appears_in_no_response_log_line_or_metric(self):
+    def test_a_secret_from_a_config_provider_never_appears_in_responses_logs_or_metrics(self):
         self.request("PUT", "/admin/loggers/root", {"level": "DEBUG"})
         variables = [f"${{env:{name}}}" for name in self.SECRETS]
         plugins = json.loads(self.request("GET", "/connector-plugins?connectorsOnly=false")[1])

@@ -42,7 +42,7 @@ class HTTPSink(SinkTestCase):
         self.assertEqual(batches, [[0, 1], [2, 3], [2, 3], [2, 3], [4], [4]])
         self.assertEqual(endpoint.requests[0].headers["Content-Type"], "application/json")
 
-    def test_http_sink_builds_its_requests_as_configured(self):
+    def test_the_http_sink_sends_requests_with_the_configured_method_url_headers_and_batch_format(self):
         endpoint = self.endpoint(lambda _: OK)
         self.produce("framing", ["a", "b", None], key="x/y z")
         self.sink(
@@ -67,7 +67,7 @@ class HTTPSink(SinkTestCase):
         headers = endpoint.requests[0].headers
         self.assertEqual([headers[name] for name in ("X-A", "X-B", "Authorization")], ["1:2", "3", "Basic dTpw"])
 
-    def test_the_error_settings_decide_whether_a_rejected_record_fails_the_task_or_is_skipped(self):
+    def test_a_record_that_the_http_endpoint_rejects_fails_the_task_unless_errors_are_logged_or_tolerated(self):
         url = self.endpoint(lambda request: (422, {}, b"") if request.body == b"bad" else OK).url
         self.produce("rejected", ["good", "bad", "good"])
         self.sink("strict", url, topics="rejected")
@@ -79,7 +79,7 @@ class HTTPSink(SinkTestCase):
         self.assertEqual([record.value() for record in self.reader.read("dead")], [b"bad"])
         self.assertIn("recordsSkipped", self.worker.log())
 
-    def test_http_errors_that_no_record_caused_fail_the_task_despite_a_dead_letter_topic(self):
+    def test_a_connection_or_authentication_error_fails_the_http_sink_even_if_it_has_a_dead_letter_topic(self):
         self.produce("unavailable", ["a"])
         for name, response, text in (("closed", None, "2 retries"), ("denied", (401, {}, b""), "credentials")):
             self.sink(
@@ -104,7 +104,7 @@ class HTTPSink(SinkTestCase):
         self.assertEqual(self.worker.terminate(), 0)
         self.worker.start()
 
-    def test_an_accepted_request_is_not_repeated_if_the_response_body_is_huge_endless_or_stalled(self):
+    def test_the_http_sink_does_not_repeat_an_accepted_request_if_the_response_body_is_huge_or_never_ends(self):
         release = threading.Event()
         self.addCleanup(release.set)
 
@@ -126,14 +126,14 @@ class HTTPSink(SinkTestCase):
         self.produce("bodies", ["headers"])
         self.assertIn("exceeds the limit", self.failure("bodies"))
 
-    def test_a_slow_endpoint_does_not_make_the_task_lose_its_partitions(self):
+    def test_the_http_sink_keeps_its_partitions_while_its_endpoint_is_slow(self):
         endpoint = self.endpoint(lambda _: time.sleep(0.25) or OK)
         self.produce("slow", map(str, range(40)))
         self.sink("slow", endpoint.url, consumer_override_max_poll_interval_ms=7000)
         self.wait_for_commit("slow", 40)
         self.assertEqual([int(request.body) for request in endpoint.requests], list(range(40)))
 
-    def test_the_sink_honours_a_retry_after_header_that_is_a_date_or_exceeds_the_backoff_limit(self):
+    def test_the_http_sink_honours_a_retry_after_header_that_is_a_date_or_exceeds_the_backoff_limit(self):
         self.produce("throttled", ["a"])
         for name, value, delay in (
             ("seconds", "120", "120000"),
@@ -148,7 +148,7 @@ class HTTPSink(SinkTestCase):
             )
             eventually(lambda: re.search(rf"sinkRetry.* delayMs={delay} ", self.worker.log()), self.worker.log)
 
-    def test_a_redirect_fails_the_task_and_its_target_receives_nothing(self):
+    def test_the_http_sink_fails_instead_of_following_a_redirect(self):
         other = self.endpoint(lambda _: OK)
         self.produce("redirected", ["a"])
         self.sink(
@@ -180,7 +180,7 @@ class HTTPSink(SinkTestCase):
         )
         self.assertEqual([len(record.key()) for record in self.reader.read("dead-keys")], [0, 2, 500_000])
 
-    def test_fetch_limits_of_zero_do_not_stall_the_task(self):
+    def test_a_sink_task_still_consumes_records_if_its_fetch_size_limits_are_zero(self):
         self.produce("zero", ["a", "b"])
         self.sink(
             "zero",
@@ -190,7 +190,7 @@ class HTTPSink(SinkTestCase):
         )
         self.wait_for_commit("zero", 2)
 
-    def test_records_that_kafka_deleted_before_the_task_consumed_them_are_reported(self):
+    def test_a_sink_task_reports_records_that_kafka_deleted_before_the_task_consumed_them(self):
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
         self.produce("expired", ["a"])
         self.sink("expired", self.endpoint(lambda _: OK).url)
@@ -208,7 +208,7 @@ class HTTPSink(SinkTestCase):
         self.assertRegex(self.worker.log(), "sinkOffsetReset .*partition=expired-0 expected=[12] actual=4")
         self.assertRegex(self.worker.warnings("expired"), "Offsets [12] to 3 of expired-0 were skipped")
 
-    def test_sink_warns_about_records_deleted_while_it_was_stopped_and_clears_the_warning_at_its_next_stop(self):
+    def test_a_sink_warns_if_records_were_deleted_from_its_topic_while_it_was_stopped(self):
         def set_state(action, task_count):
             self.worker.request("PUT", f"/connectors/gap/{action}")
             eventually(
@@ -237,7 +237,7 @@ class HTTPSink(SinkTestCase):
         set_state("resume", 1)
         self.assertEqual(self.worker.warnings("gap"), "")
 
-    def test_validation_and_the_status_name_each_setting_that_has_no_effect(self):
+    def test_a_setting_that_has_no_effect_is_reported_by_validation_and_in_the_connector_status(self):
         effective = {
             "https.ssl.endpoint.identification.algorithm": "https",
             "consumer.override.max.poll.records": "9",
@@ -274,7 +274,7 @@ class HTTPSink(SinkTestCase):
         self.create("audit", config)
         self.worker.wait("audit", lambda: self.worker.warnings("audit") == "\n".join(warnings.values()), "warnings")
 
-    def test_a_recreated_topic_is_consumed_from_its_start_although_it_has_grown_past_the_tasks_offset(self):
+    def test_a_sink_reads_a_recreated_topic_from_the_start_even_if_the_topic_has_grown_past_the_old_offset(self):
         admin, endpoint = AdminClient({"bootstrap.servers": self.cluster.bootstrap}), self.endpoint(lambda _: OK)
         self.produce("recreated", ["a", "b"])
         self.sink("recreated", endpoint.url)
@@ -350,7 +350,7 @@ class FileConnectors(SinkTestCase):
         self.append("rotated", b"b\nc\n")
         self.worker.wait("rotated", lambda: "was replaced" in self.worker.warnings("rotated"), "the second warning")
 
-    def test_file_source_fails_if_it_cannot_read_the_next_line_at_its_offset(self):
+    def test_the_file_source_fails_if_it_cannot_read_the_next_line_at_its_stored_offset(self):
         self.append("truncated", b"one\n")
         self.create("truncated", self.source("truncated"))
         self.wait_for_position("truncated", 4)
@@ -372,7 +372,7 @@ class FileConnectors(SinkTestCase):
                 {"connector.class": "FileStreamSink", "file": path, "topics": "t"}, "file.connector.directories"
             )
 
-    def test_a_symbolic_link_that_is_created_after_validation_is_not_followed(self):
+    def test_the_file_connectors_do_not_follow_a_symbolic_link_that_was_created_after_validation(self):
         self.create("late", self.source("late"))
         os.symlink(self.worker.config, f"{self.files}/late")
         self.assertIn("file.connector.directories", self.failure("late"))

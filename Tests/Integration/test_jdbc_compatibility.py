@@ -21,7 +21,7 @@ class RecordedScenarios(SQLConnectorFixture):
     def connection(self, driver):
         return jdbc_cases.connection(self.database, driver)
 
-    def test_source_produces_the_schemas_values_and_offsets_of_confluents_connector(self):
+    def test_sql_source_produces_the_same_schemas_values_and_offsets_as_confluents_jdbc_connector(self):
         for driver in self.DRIVERS:
             for case, (table, settings) in jdbc_cases.SOURCES[driver].items():
                 with self.subTest(driver=driver, case=case):
@@ -43,7 +43,7 @@ class RecordedScenarios(SQLConnectorFixture):
             )
         self.worker.delete(name)
 
-    def test_sink_stores_the_dates_and_times_that_confluents_connector_stores(self):
+    def test_sql_sink_stores_the_same_dates_and_times_as_confluents_jdbc_connector(self):
         driver = self.DRIVERS[0]
         for case, (values, settings) in jdbc_cases.SINKS[driver].items():
             with self.subTest(case):
@@ -54,7 +54,7 @@ class RecordedScenarios(SQLConnectorFixture):
                 self.assert_rows(f"SELECT * FROM {case} ORDER BY id", RECORDED["sink"][f"{driver}-{case}"])
         self.wait_for_status("west", "one day earlier", "date.timezone=UTC")
 
-    def test_source_runs_its_queries_at_the_configured_isolation_level(self):
+    def test_sql_source_runs_its_queries_at_the_configured_isolation_level(self):
         self.source(
             "isolated",
             mode="bulk",
@@ -66,12 +66,12 @@ class RecordedScenarios(SQLConnectorFixture):
             "isolated", lambda: "serializable" in str(self.reader.payloads("isolated")).lower(), "the isolation level"
         )
 
-    def test_source_makes_a_not_null_column_optional_if_an_outer_join_yields_null(self):
+    def test_sql_source_makes_a_field_optional_if_an_outer_join_returns_null_for_a_non_nullable_column(self):
         query = "SELECT b.id FROM events a LEFT JOIN events b ON b.id = a.id + 1 ORDER BY a.id"
         self.source("joined", mode="bulk", query=query, topic_prefix="from-joined", poll_interval_ms=600_000)
         self.assert_ids("joined", [2, None])
 
-    def test_source_warns_if_its_offset_is_above_the_highest_id_of_a_recreated_table(self):
+    def test_sql_source_warns_if_its_offset_is_above_the_highest_id_of_a_recreated_table(self):
         self.database.sql("CREATE TABLE refilled (id int NOT NULL); INSERT INTO refilled VALUES (9)")
         self.source("refilled", table_whitelist="refilled,absent", table_poll_interval_ms=200, **BY_ID)
         self.assert_ids("refilled", [9])
@@ -103,7 +103,7 @@ class WithPostgreSQLBehindPgBouncer(RecordedScenarios, WorkerTestCase):
     def connection(self, driver):
         return {"connection.url": self.url}
 
-    def test_sink_applies_its_search_path_and_settings_in_every_transaction(self):
+    def test_sql_sink_applies_its_search_path_and_session_settings_in_every_transaction(self):
         self.database.sql("""CREATE SCHEMA other; CREATE TABLE other.pooled
             (id int, tags text[], durability text DEFAULT current_setting('synchronous_commit'))""")
         fields = [
@@ -117,7 +117,7 @@ class WithPostgreSQLBehindPgBouncer(RecordedScenarios, WorkerTestCase):
         self.database.sql("INSERT INTO other.pooled (id) VALUES (2)")
         self.assert_rows("SELECT added FROM other.pooled WHERE id = 2", [[SPECIAL_TEXT]])
 
-    def test_validation_reports_a_password_that_the_pooler_rejects(self):
+    def test_validation_reports_an_error_if_the_connection_pooler_rejects_the_password(self):
         config = {"connector.class": "JdbcSink", "topics": "t", "connection.url": f"{self.url}?user=martlet&password=x"}
         self.assertIn("Check the user name", self.worker.request("PUT", "/connectors/x/config", config)[1]["message"])
 
@@ -132,7 +132,7 @@ class WithPostgreSQLBehindPgBouncer(RecordedScenarios, WorkerTestCase):
         self.assertEqual(int.from_bytes(base64.b64decode(row.pop("plain"))), 15 * 10**126)
         self.assertEqual(row, {"cost": -1234.5, "list": "{1}", "clock": 23 * 3_600_000})
 
-    def test_source_status_names_a_missing_privilege_hidden_rows_omitted_columns_and_ignored_settings(self):
+    def test_sql_source_reports_in_its_status_why_it_cannot_read_some_rows_or_columns(self):
         self.database.sql("""CREATE ROLE reader LOGIN PASSWORD 'pw-1'; CREATE TABLE guarded (id int NOT NULL, a int[]);
             ALTER TABLE guarded ENABLE ROW LEVEL SECURITY""")
         url = self.database.jdbc_settings()["connection.url"] + "?user=reader&password=pw-1&prepareThreshold=0"
@@ -141,14 +141,14 @@ class WithPostgreSQLBehindPgBouncer(RecordedScenarios, WorkerTestCase):
         self.database.sql("GRANT SELECT ON guarded TO reader")
         self.wait_for_status("guarded", "BYPASSRLS", "omit the columns a,", "poll.linger.ms", "preparethreshold")
 
-    def test_source_fails_after_the_configured_number_of_queries_or_connection_attempts(self):
+    def test_sql_source_fails_when_it_has_used_up_the_configured_query_or_connection_attempts(self):
         cancelled = "SELECT pg_cancel_backend(pg_backend_pid()), pg_sleep(60)"
         self.source("queries", mode="bulk", query=cancelled, query_retry_attempts=2)
         self.source("logins", mode="bulk", connection_url="jdbc:postgresql://127.0.0.1:1/d", connection_attempts=2)
         self.wait_for_status("queries", "failed 2 times (query.retry.attempts)")
         self.wait_for_status("logins", "in 2 attempts (connection.attempts)")
 
-    def test_sink_converts_json_to_hstore_and_sends_invalid_extension_values_to_the_dead_letter_topic(self):
+    def test_sql_sink_sends_values_that_are_invalid_for_an_extension_type_to_the_dead_letter_topic(self):
         self.database.sql("""CREATE EXTENSION hstore; CREATE EXTENSION ltree;
             CREATE TABLE tagged (id int, tags hstore, path ltree)""")
         fields = [*KEY, field("tags", "string"), field("path", "string")]
@@ -158,18 +158,18 @@ class WithPostgreSQLBehindPgBouncer(RecordedScenarios, WorkerTestCase):
         self.assert_rows("SELECT id, tags FROM tagged ORDER BY id", [[1, '"a"=>"1", "b"=>NULL'], [3, '"c"=>"d"']])
         eventually(lambda: len(self.reader.read("untagged")) == 2, "the dead letters")
 
-    def test_sink_warns_if_it_replaces_null_with_a_default_or_updates_no_row(self):
+    def test_sql_sink_warns_if_it_replaces_null_with_a_default_or_if_an_update_matches_no_row(self):
         self.database.sql("CREATE TABLE defaulted (id int, name text)")
         self.produce("defaulted", (None, struct([*KEY, field("name", "string", default="x")], 1, None)))
         self.sink("defaulted", insert_mode="update", pk_mode="record_value", pk_fields="id")
         self.wait_for_status("defaulted", "value.converter.replace.null.with.default", "insert.mode=upsert")
 
-    def test_sql_sink_refuses_to_write_to_a_table_whose_type_the_table_types_setting_excludes(self):
+    def test_sql_sink_refuses_to_write_to_a_table_whose_type_is_not_listed_in_the_table_types_setting(self):
         self.produce("events", (None, struct(KEY, 1)))
         self.sink("events", table_types="VIEW")
         self.wait_for_status("events", "is not in table.types")
 
-    def test_sink_omits_the_databases_message_about_a_record_if_trim_sensitive_log_is_set(self):
+    def test_sql_sink_omits_the_database_error_text_if_sensitive_log_trimming_is_enabled(self):
         self.database.sql("CREATE TABLE private (id int, name int)")
         self.produce("private", (None, struct(ROW, 1, "card-4111")))
         self.sink("private", trim_sensitive_log=True)
@@ -191,7 +191,7 @@ class WithMariaDBAndUnusualDefaults(RecordedScenarios, WorkerTestCase):
         run = cls.database.sql
         cls.database.sql = lambda statements: run(f"SET autocommit = 1, sql_select_limit = 99; {statements}")
 
-    def test_sql_source_reads_a_row_timestamped_in_the_servers_local_time_zone_without_delay(self):
+    def test_sql_source_reads_a_new_row_without_delay_if_its_timestamp_is_in_the_servers_local_time_zone(self):
         self.database.sql(
             "CREATE TABLE fresh (id int, at datetime NOT NULL); INSERT INTO fresh VALUES (1, '1960-01-01')"
         )
@@ -200,13 +200,13 @@ class WithMariaDBAndUnusualDefaults(RecordedScenarios, WorkerTestCase):
         self.database.sql("SET time_zone = DEFAULT; INSERT INTO fresh VALUES (2, NOW())")
         self.assert_ids("fresh", [1, 2])
 
-    def test_source_query_runs_with_the_servers_sql_mode_and_the_urls_session_variables(self):
+    def test_sql_source_runs_its_query_with_the_servers_sql_mode_and_the_session_variables_of_the_jdbc_url(self):
         url = self.database.jdbc_settings()["connection.url"] + "?sessionVariables=div_precision_increment=7"
         query = r"SELECT length('\n') + @@div_precision_increment AS id"
         self.source("mode", mode="bulk", query=query, connection_url=url, topic_prefix="from-mode")
         self.assertEqual(self.worker.wait("mode", lambda: self.reader.payloads("from-mode"), "a row")[0], {"id": 9})
 
-    def test_sink_rejects_null_for_a_not_null_column_of_a_table_without_transactions(self):
+    def test_sql_sink_rejects_null_for_a_non_nullable_column_even_if_the_table_is_not_transactional(self):
         self.database.sql("CREATE TABLE plain (id int PRIMARY KEY, name text NOT NULL) ENGINE = MyISAM")
         self.produce("plain", (None, struct(ROW, 1, SPECIAL_TEXT)), (None, struct(ROW, 2, None)))
         upsert = {"insert_mode": "upsert", "pk_mode": "record_value", "pk_fields": "id"}
@@ -214,13 +214,13 @@ class WithMariaDBAndUnusualDefaults(RecordedScenarios, WorkerTestCase):
         eventually(lambda: self.reader.read("nulls"), "the dead letter")
         self.assert_rows("SELECT * FROM plain", [[1, SPECIAL_TEXT]])
 
-    def test_sink_stores_an_empty_string_although_the_sql_mode_treats_it_as_null(self):
+    def test_sql_sink_stores_an_empty_string_even_if_the_servers_sql_mode_treats_empty_strings_as_null(self):
         self.database.sql("CREATE TABLE blank (id int, name text)")
         self.produce("blank", (None, struct(ROW, 1, "")))
         self.sink("blank")
         self.assert_rows("SELECT id, length(name) FROM blank", [[1, 0]])
 
-    def test_sink_without_retries_reconnects_after_the_server_has_closed_its_idle_connection(self):
+    def test_sql_sink_reconnects_after_the_server_closes_an_idle_connection_even_if_retries_are_disabled(self):
         self.database.sql("CREATE TABLE idle (id int, name text)")
         self.produce("idle", (None, struct(ROW, 1, "a")))
         self.sink("idle", max_retries=0)

@@ -137,7 +137,7 @@ class Compatibility(SchemaCase):
         self.assertEqual(self.compare(old, of(closed({"b": STRING})), "LENIENT"), [])
         self.assertNotEqual(self.compare(old, of(record({"b": STRING}, required=["b"])), "LENIENT"), [])
 
-    def test_changing_a_json_schema_array_from_a_list_to_a_tuple_is_incompatible(self):
+    def test_changing_a_json_schema_array_from_list_validation_to_tuple_validation_is_incompatible(self):
         found = self.compare(of({"type": "array", "items": INTEGER}), of({"type": "array", "items": [INTEGER]}))
         self.assertEqual([entry["kind"] for entry in found], ["ITEM_ADDED_TO_OPEN_CONTENT_MODEL"])
 
@@ -148,12 +148,12 @@ class Compatibility(SchemaCase):
         )
         self.assertIn("address.zip", self.compare(old, new)[0]["description"])
 
-    def test_a_breaking_json_schema_change_that_confluents_rules_allow_is_reported_as_a_warning(self):
+    def test_a_breaking_json_schema_change_causes_a_warning_if_confluents_compatibility_rules_allow_it(self):
         old, new = of(record({})), of(record({}, required=["id"]))
         self.assertEqual(self.compare(old, new), [])
         self.assertEqual(self.compare(old, new, severity="warning")[0]["example"], "{}")
 
-    def test_a_json_schema_that_is_reported_as_compatible_accepts_random_records_of_the_writers_schema(self):
+    def test_a_json_schema_that_is_reported_as_compatible_accepts_random_records_written_with_the_old_schema(self):
         generator = random.Random(1)
         instances = [random_instance(generator, 2) for _ in range(60)]
         compatible = 0
@@ -248,7 +248,7 @@ class HostileInput(SchemaCase):
         wide = of({"oneOf": [closed({f"p{index}": STRING}) for index in range(1000)]})
         self.assertEqual(self.compare(wide, wide), [])
 
-    def test_mutated_schemas_never_crash_the_parser_the_validator_or_the_comparison(self):
+    def test_randomly_mutated_json_schemas_never_crash_parsing_validation_or_compatibility_checks(self):
         generator = random.Random(2)
         groups = [
             group

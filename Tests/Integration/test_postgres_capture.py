@@ -217,7 +217,7 @@ class Snapshots(CaptureTestCase):
         self.assertEqual({event["source"]["snapshot"] for event in reads}, {"incremental"})
         self.assertEqual(len(reads), len({event["after"]["id"] for event in reads}))
 
-    def test_paused_incremental_snapshot_reads_only_the_filtered_rows_after_it_is_resumed(self):
+    def test_a_filtered_incremental_snapshot_still_applies_its_filter_after_it_is_paused_and_resumed(self):
         self.prepare(
             "pause",
             setup=ITEMS + SIGNALS,
@@ -236,7 +236,7 @@ class Snapshots(CaptureTestCase):
         self.wait(lambda: "snapshot_requests" not in self.worker.offset("pause"), "the end of the snapshot")
         self.assertEqual([event["after"]["id"] for event in self.events()], [99, *range(1, 11)])
 
-    def test_snapshot_waits_for_a_streamed_transaction_that_is_not_yet_visible(self):
+    def test_an_incremental_snapshot_waits_until_an_already_streamed_transaction_is_visible_to_queries(self):
         self.prepare(
             "invisible", setup=ITEMS + SIGNALS, rows=2, snapshot_mode="no_data", signal_data_collection="public.signals"
         )
@@ -296,7 +296,7 @@ class Snapshots(CaptureTestCase):
         self.sql("ALTER ROLE limited BYPASSRLS")
         self.assert_converges()
 
-    def test_snapshot_mode_initial_only_reads_the_rows_without_creating_a_replication_slot(self):
+    def test_the_initial_only_snapshot_mode_reads_the_rows_without_creating_a_replication_slot(self):
         self.prepare("once", rows=5, snapshot_mode="initial_only")
         self.start()
         self.assert_converges()
@@ -304,7 +304,7 @@ class Snapshots(CaptureTestCase):
 
 
 class Streaming(CaptureTestCase):
-    def test_replication_slot_advances_even_if_only_an_uncaptured_database_changes(self):
+    def test_the_replication_slot_advances_even_if_all_writes_go_to_a_database_that_is_not_captured(self):
         self.prepare("quiet")
         self.start_streaming()
         ((end,),) = self.postgres.sql(
@@ -335,7 +335,7 @@ class Streaming(CaptureTestCase):
         self.assert_no_duplicates()
         self.assertNotIn("retrying", self.status())
 
-    def test_task_resumes_in_the_middle_of_a_copy_statement_whose_rows_share_an_lsn(self):
+    def test_the_task_resumes_in_the_middle_of_a_copy_statement_although_all_its_rows_have_the_same_lsn(self):
         self.prepare("copied", lsn_flush_mode="manual")
         self.start_streaming()
         start = self.worker.offset("copied")["lsn_commit"]
@@ -360,7 +360,7 @@ class Streaming(CaptureTestCase):
             self.wait(lambda: [event["after"]["id"] for event in self.events()[count:]][-1:] == [5], "the rows")
             self.assertEqual([event["after"]["id"] for event in self.events()[count:]], expected)
 
-    def test_replication_slot_that_is_missing_or_past_the_offset_fails_the_task_until_a_snapshot_is_allowed(self):
+    def test_the_task_fails_if_its_replication_slot_was_dropped_or_advanced_unless_it_may_take_a_snapshot(self):
         for name, action, message in (
             ("dropped", "pg_drop_replication_slot('dropped')", "does not exist"),
             ("advanced", "pg_replication_slot_advance('advanced', pg_current_wal_lsn())", "ahead of the offset"),
@@ -377,7 +377,7 @@ class Streaming(CaptureTestCase):
                 self.worker.create(name, {**self.config, "snapshot.mode": "when_needed"})
                 self.assert_converges()
 
-    def test_change_keeps_its_values_if_its_table_is_altered_before_it_is_decoded(self):
+    def test_a_change_event_has_the_original_values_even_if_the_table_is_altered_before_the_wal_is_decoded(self):
         self.prepare("older", setup=ITEMS + "ALTER TABLE items ADD note text, ADD gone int;")
         self.start_streaming()
         self.stop_connector()
@@ -389,7 +389,7 @@ class Streaming(CaptureTestCase):
         self.wait(lambda: len(self.events()) == 2, "the changes")
         self.assertEqual(self.events()[0]["after"], {"id": 1, "version": 0, "note": None, "gone": 7})
 
-    def test_failure_handling_mode_decides_whether_an_unrepresentable_value_fails_the_task(self):
+    def test_an_unconvertible_column_value_fails_the_task_or_becomes_null_depending_on_the_failure_mode(self):
         self.prepare(
             "outside",
             setup=ITEMS + "ALTER TABLE items ADD n numeric(5,2) NOT NULL DEFAULT 'NaN';",
@@ -403,7 +403,7 @@ class Streaming(CaptureTestCase):
         self.assertIsNone(self.events()[0]["after"]["n"])
         self.assertIn("valueReplacedByNull", self.worker.log())
 
-    def test_connector_sets_up_replication_and_heartbeats_as_configured(self):
+    def test_the_postgres_connector_applies_its_publication_replica_identity_and_heartbeat_settings(self):
         self.prepare(
             "options",
             setup=ITEMS + "CREATE TABLE other (n int);",
@@ -439,7 +439,7 @@ class Streaming(CaptureTestCase):
 
 
 class Security(CaptureTestCase):
-    def test_connector_streams_over_tls_only_if_the_servers_certificate_is_trusted(self):
+    def test_the_postgres_connector_streams_over_tls_only_if_the_servers_certificate_is_trusted(self):
         self.postgres.make_certificate("server", self.postgres.data)
         certificate = self.postgres.make_certificate("other", self.postgres.data)
         self.postgres.kill()
@@ -467,7 +467,7 @@ class ExactlyOnce(CaptureTestCase):
             session_timeout_ms=6000,
         )
 
-    def test_no_event_repeats_when_the_worker_is_killed_during_snapshot_and_transaction(self):
+    def test_no_change_event_is_duplicated_when_the_worker_is_killed_during_a_snapshot_or_a_transaction(self):
         self.prepare("once", rows=10_000, exactly_once_support="required", max_batch_size=50)
         self.start()
         for count in (1, 10_001):
@@ -485,7 +485,7 @@ class ExactlyOnce(CaptureTestCase):
 
 
 class Replication(CaptureTestCase):
-    def test_sql_sink_mirrors_a_table_while_worker_broker_and_database_are_killed(self):
+    def test_the_target_table_matches_the_source_table_after_the_worker_broker_and_database_are_killed(self):
         table = (
             ITEMS
             + """ALTER TABLE items ADD day date DEFAULT '2020-02-29', ADD at timestamp DEFAULT now(),

@@ -48,7 +48,7 @@ class History(CaptureTestCase):
         eventually(lambda: self.replayed().keys() >= expected, "all rows")
         self.wait_for_status("RUNNING", cause)
 
-    def test_failover_that_loses_a_captured_transaction_fails_the_task(self):
+    def test_the_task_fails_if_a_postgresql_failover_loses_a_transaction_that_was_already_captured(self):
         self.start_and_copy_server("diverged")
         self.sql("INSERT INTO items SELECT generate_series(100, 400)")
         self.switch_to_copy(promotes=True)
@@ -72,7 +72,7 @@ class History(CaptureTestCase):
         self.switch_to_copy(promotes=False)
         self.assert_fails_until_a_snapshot_is_allowed("differs from the WAL that the connector has read")
 
-    def test_offset_from_another_postgresql_cluster_fails_the_task_unless_configured_to_trust_the_slot(self):
+    def test_the_task_fails_on_an_offset_from_another_postgresql_cluster_unless_it_is_set_to_trust_the_slot(self):
         self.prepare("foreign_system", rows=1)
         self.start_streaming()
         self.stop_connector()
@@ -126,7 +126,7 @@ class Publications(CaptureTestCase):
             "receives no signals",
         )
 
-    def test_connector_warns_about_a_temporarily_unpublished_table_until_the_table_is_snapshotted(self):
+    def test_connector_warns_until_the_next_snapshot_if_a_table_was_temporarily_removed_from_the_publication(self):
         self.prepare_publication("readded", "FOR TABLE items, signals")
         self.start_streaming()
         self.while_stopped("""ALTER PUBLICATION dbz_publication DROP TABLE items; INSERT INTO items VALUES (4);
@@ -208,7 +208,7 @@ class Sessions(CaptureTestCase):
         self.assert_converges()
         self.assert_no_duplicates()
 
-    def test_slot_failover_setting_takes_effect_from_postgresql_17_and_causes_a_warning_on_older_servers(self):
+    def test_the_slot_failover_setting_applies_from_postgresql_17_and_causes_a_warning_on_older_servers(self):
         self.prepare("standbys", slot_failover="true")
         self.start_streaming()
         if int(self.sql("SHOW server_version_num")[0][0]) >= 170_000:
@@ -240,7 +240,7 @@ class Sessions(CaptureTestCase):
         self.postgres.halt(signal.SIGINT)
         self.postgres.start()
 
-    def test_captured_values_do_not_depend_on_postgresql_session_defaults_or_initial_statements(self):
+    def test_captured_values_are_the_same_whatever_the_postgresql_session_settings_are(self):
         formats = ("DateStyle = 'SQL, DMY'", "bytea_output = 'escape'", "extra_float_digits = -10")
         timeouts = ("wal_sender_timeout = 100", "idle_session_timeout = 300", "quote_all_identifiers = on")
         self.prepare(

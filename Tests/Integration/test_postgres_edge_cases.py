@@ -78,7 +78,7 @@ class EdgeCases(CaptureTestCase):
         self.resume_connector()
         self.assertEqual({event["after"]["id"] for event in self.wait_for_events(30)}, set(range(1, 31)))
 
-    def test_update_to_an_equivalent_unicode_key_emits_a_delete_for_the_old_key(self):
+    def test_changing_a_key_to_a_unicode_equivalent_string_emits_a_delete_event_for_the_old_key(self):
         self.prepare("normalize", setup="CREATE TABLE items (id text PRIMARY KEY);")
         self.start_streaming()
         self.sql(
@@ -86,7 +86,7 @@ class EdgeCases(CaptureTestCase):
         )
         self.assertEqual([event["op"] for event in self.wait_for_events(3)][:3], ["c", "d", "c"])
 
-    def test_a_table_with_quoted_names_causes_a_warning_if_its_replica_identity_lacks_the_key(self):
+    def test_connector_warns_if_the_replica_identity_of_a_table_with_a_quoted_name_lacks_a_key_column(self):
         table = '''"Odd; ""schema"."it's 表"'''
         self.prepare(
             "quoted",

@@ -10,7 +10,7 @@ from test_postgres_capture import ITEMS, CaptureTestCase
 
 
 class Settings(CaptureTestCase):
-    def test_debezium_1_settings_are_translated_to_their_current_names(self):
+    def test_the_setting_names_of_debezium_version_1_are_translated_to_their_current_names(self):
         self.prepare(
             "earlier",
             rows=1,
@@ -43,7 +43,7 @@ class Settings(CaptureTestCase):
             "table.whitelist has no effect", "signal.enabled.channels has no effect", "version is not masked"
         )
 
-    def test_validation_reports_each_setting_without_effect(self):
+    def test_postgres_connector_validation_reports_each_setting_that_has_no_effect(self):
         self.prepare("tuned", max_queue_size=1, snapshot_delay_ms=5, driver_socketTimeout=1)
         path = os.path.join(self.directory, "tuned.json")
         with open(path, "w") as file:
@@ -53,7 +53,7 @@ class Settings(CaptureTestCase):
             self.assertIn(f"Warning: The setting {name} has no effect", report)
         self.assertNotIn("database.", report)
 
-    def test_connector_warns_about_filters_that_match_nothing_until_a_table_matches(self):
+    def test_connector_warns_while_an_entry_of_its_table_include_list_matches_no_table(self):
         self.prepare("unmatched", table_include_list="items,public.later")
         self.start_streaming()
         self.wait_for_status("the connector captures nothing")
@@ -61,7 +61,7 @@ class Settings(CaptureTestCase):
         self.wait_for_status("match no captured table: items.")
         self.assertNotIn("captures nothing", self.status())
 
-    def test_task_names_each_missing_privilege_and_continues_after_it_is_granted(self):
+    def test_the_task_reports_each_missing_privilege_and_continues_after_the_privilege_is_granted(self):
         self.prepare(
             "denied",
             rows=1,
@@ -81,7 +81,7 @@ class Settings(CaptureTestCase):
 
 
 class Tables(CaptureTestCase):
-    def test_lagging_connector_captures_tables_that_were_created_altered_renamed_and_dropped(self):
+    def test_connector_captures_the_changes_of_tables_that_were_altered_renamed_or_dropped_while_it_lagged(self):
         self.prepare("altered")
         self.start_streaming()
         self.stop_connector()
@@ -104,7 +104,7 @@ class Tables(CaptureTestCase):
         self.resume_connector()
         self.wait_for_status("lack the key column number")
 
-    def test_warning_about_a_new_table_missing_from_a_filtered_publication_survives_a_restart(self):
+    def test_the_warning_that_a_new_table_is_missing_from_the_publication_is_still_shown_after_a_restart(self):
         self.prepare("late", publication_autocreate_mode="filtered")
         self.start_streaming()
         self.sql("CREATE TABLE added (id int PRIMARY KEY); INSERT INTO added VALUES (1)")
@@ -124,7 +124,7 @@ class Tables(CaptureTestCase):
         self.sql("TRUNCATE items")
         self.wait_for_status("public.items was truncated", "no replica identity: public.bare", "generated column c")
 
-    def test_topic_routing_sends_the_events_of_a_row_that_moves_between_table_partitions_to_one_topic(self):
+    def test_topic_routing_keeps_a_rows_events_in_one_topic_when_the_row_moves_between_table_partitions(self):
         self.prepare(
             "moved",
             rows=2,
@@ -179,7 +179,7 @@ class Slots(CaptureTestCase):
         self.worker.request("POST", f"/connectors/{self.name}/restart?includeTasks=true")
         self.assert_converges()
 
-    def test_slot_conversion_waits_until_changes_older_than_the_publication_are_consumed(self):
+    def test_converting_a_slot_to_pgoutput_is_refused_while_it_has_changes_that_predate_the_publication(self):
         command = self.prepare_conversion("pending", ITEMS)
         refused = run(*command, check=False)
         self.assertIn("changes from before the publication", refused.stdout)
@@ -189,7 +189,7 @@ class Slots(CaptureTestCase):
         self.start()
         self.wait(lambda: self.replayed() == {3: 0}, "the change after the slot's position")
 
-    def test_convert_slot_leaves_the_slot_unchanged_until_its_connector_has_stopped(self):
+    def test_a_replication_slot_is_not_converted_to_pgoutput_until_its_connector_has_stopped(self):
         command = self.prepare_conversion("running", ITEMS + "CREATE PUBLICATION dbz_publication FOR ALL TABLES;")
         address = ["-h", self.postgres.directory, "-p", str(self.postgres.port), "-U", "martlet", "-d", self.name]
         stream = ["--slot", self.name, "--start", "--no-loop", "--file", os.devnull]
@@ -205,7 +205,7 @@ class Slots(CaptureTestCase):
         run(*command)
         self.assertEqual(self.slot("plugin"), "pgoutput")
 
-    def test_convert_slot_completes_a_conversion_that_was_interrupted_after_it_dropped_the_slot(self):
+    def test_converting_a_slot_to_pgoutput_can_be_resumed_if_it_was_interrupted_after_dropping_the_slot(self):
         command = self.prepare_conversion("halfway", ITEMS + "CREATE PUBLICATION dbz_publication FOR ALL TABLES;")
         self.sql("""SELECT pg_copy_logical_replication_slot('halfway', 'halfway_converting', false, 'pgoutput');
             SELECT pg_drop_replication_slot('halfway')""")
@@ -216,12 +216,12 @@ class Slots(CaptureTestCase):
         self.start()
         self.assert_converges()
 
-    def test_convert_slot_creates_no_publication_that_would_block_updates_of_a_table(self):
+    def test_converting_a_slot_to_pgoutput_creates_no_publication_that_would_block_updates_of_a_table(self):
         command = self.prepare_conversion("blocking", ITEMS + "CREATE TABLE bare (n int);")
         self.assertIn("no replica identity: public.bare", run(*command, check=False).stderr)
         self.sql("UPDATE bare SET n = 1")
 
-    def test_a_change_made_while_the_publication_did_not_exist_fails_the_task_with_a_remedy(self):
+    def test_the_task_fails_with_a_remedy_if_a_row_was_changed_while_the_publication_did_not_exist(self):
         self.prepare("unpublished")
         self.start_streaming()
         self.sql("DROP PUBLICATION dbz_publication; INSERT INTO items VALUES (1)")
@@ -234,7 +234,7 @@ class Slots(CaptureTestCase):
 
 
 class Limits(CaptureTestCase):
-    def test_a_slot_that_has_lost_its_wal_fails_the_task_until_a_snapshot_is_allowed(self):
+    def test_the_task_fails_if_its_replication_slot_has_lost_wal_unless_it_may_take_a_snapshot(self):
         self.prepare("lost")
         self.start_streaming()
         self.stop_connector()
@@ -270,7 +270,7 @@ class Limits(CaptureTestCase):
         self.assert_no_duplicates()
         self.assertLess(self.peak_memory() - before, rows * size / 4)
 
-    def test_an_event_that_exceeds_the_producers_limit_fails_the_task_and_is_not_skipped(self):
+    def test_a_change_event_that_exceeds_the_producers_size_limit_fails_the_task_instead_of_being_skipped(self):
         self.prepare("huge", setup=ITEMS + "ALTER TABLE items ADD padding text;")
         self.start_streaming()
         self.sql("INSERT INTO items VALUES (1, 0, repeat('x', 2000000)); INSERT INTO items VALUES (2)")

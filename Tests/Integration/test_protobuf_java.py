@@ -87,7 +87,7 @@ class ConfluentLibrary(unittest.TestCase):
         printed = self.post("/subjects/from-java/versions", schema, self.forms["repeated messages"]["canonical"])
         self.assertEqual(self.post("/subjects/from-a-file/versions", schema), printed)
 
-    def test_a_look_up_with_normalization_finds_a_schema_that_confluents_java_library_has_rewritten(self):
+    def test_a_normalized_lookup_finds_a_protobuf_schema_that_confluents_java_library_has_rewritten(self):
         for number, (name, schema) in enumerate(SCHEMAS.items()):
             forms = [] if name in NORMALIZED_WITH_LOSS or not self.forms[name]["normalized"] else ["normalized"]
             forms += ["derived"] if name in DERIVED_WITHOUT_LOSS else []

@@ -192,7 +192,7 @@ class AgreementWithProtoc(SchemaCase):
         self.assertEqual(self.parse(EVERYTHING.replace(";\n", "; // comment\n\n"))["canonical"], EVERYTHING)
         self.assertEqual(self.descriptor(EVERYTHING), without_json_names(protoc(EVERYTHING)[-1]))
 
-    def test_random_proto_files_compile_to_the_same_descriptors_as_with_protoc(self):
+    def test_random_proto_files_compile_to_the_same_descriptors_that_protoc_produces(self):
         generator = random.Random(1)
         for text in [random_file(generator) for _ in range(25)]:
             self.assertEqual(self.descriptor(text), without_json_names(protoc(text)[-1]))
@@ -210,7 +210,7 @@ class AgreementWithProtoc(SchemaCase):
             text = mutate(generator, random_file(generator), [" ", "{", "}", "0", ".", '"', "repeated ", "/*", "-"])
             self.assertEqual("canonical" in self.call("parse", of(text)), protoc(text) is not None, text)
 
-    def test_random_protobuf_records_are_encoded_as_googles_protobuf_library_encodes_them(self):
+    def test_random_protobuf_records_are_encoded_exactly_as_googles_protobuf_library_encodes_them(self):
         generator = random.Random(3)
         for text in [random_file(generator) for _ in range(20)]:
             message_class = first_message(text)
@@ -240,7 +240,7 @@ class AgreementWithProtoc(SchemaCase):
         payload = base64.b64decode(self.call("encode", of(text), value=json.dumps(expected))["payload"])
         self.assertEqual(type(message).FromString(payload[1:]), message)
 
-    def test_message_indexes_count_map_entries_only_if_the_schema_was_registered_as_a_descriptor(self):
+    def test_protobuf_map_entry_types_have_a_message_index_only_if_the_schema_was_registered_as_a_descriptor(self):
         text = 'syntax = "proto3"; message A {} message B { map<string, string> m = 1; message C { int32 c = 1; } }'
         decompiled = self.parse(self.parse(text)["serialized"])["canonical"]
         self.assertEqual(self.decode(of(text), b"\x04\x02\x00\x08\x07"), {"value": '{"c":7}'})
@@ -285,7 +285,7 @@ class Compatibility(SchemaCase):
     # Decoding cannot reveal these incompatibilities, because the reader skips the field or never receives the message.
     INVISIBLE = ["MESSAGE_REMOVED", "ONEOF_FIELD_REMOVED", "FIELD_NAMED_TYPE_CHANGED"]
 
-    def test_each_incompatible_protobuf_change_is_reported_with_an_example_that_the_reader_misreads(self):
+    def test_each_incompatible_protobuf_change_is_reported_with_an_example_record_that_would_be_misread(self):
         for old, new, kind in self.CHANGES:
             writer, reader = (
                 proto3(f"message M {{ {body} }} message N {{ int32 n = 9; }} enum E {{ Z = 0; }}")
@@ -298,7 +298,7 @@ class Compatibility(SchemaCase):
                 self.assertIn("payloadError", self.call("read", reader, writer=writer, payload=payload), kind)
                 self.assertEqual(self.call("read", writer, writer=writer, payload=payload), {})
 
-    def test_a_protobuf_change_to_a_required_field_a_package_or_an_imported_type_is_incompatible(self):
+    def test_changing_a_required_field_the_package_or_an_imported_type_of_a_protobuf_schema_is_incompatible(self):
         optional, required = of("message M {}"), of("message M { required int32 a = 1; }")
         root = 'syntax = "proto3"; import "d.proto"; message M { D d = 1; }'
         old, new = (

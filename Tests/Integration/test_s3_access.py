@@ -90,7 +90,7 @@ class S3Access(S3TestCase):
         bodies = (request.body for request in self.proxy.requests if request.body.startswith(b"Action="))
         return [dict(urllib.parse.parse_qsl(body.decode())) for body in bodies]
 
-    def test_an_iam_user_without_write_permission_can_upload_only_by_assuming_a_role_that_trusts_the_user(self):
+    def test_an_iam_user_without_write_permission_can_upload_only_after_assuming_a_role_that_trusts_the_user(self):
         self.restart_with()
         role = {"s3_credentials_provider_class": ASSUME_ROLE, **CALLER}
         self.sink(
@@ -109,7 +109,7 @@ class S3Access(S3TestCase):
         self.assertRegex(self.failure("closed"), "role/Closed could not be assumed.*AccessDenied.*trust policy")
         self.assertNotIn("caller-secret", self.worker.log())
 
-    def test_web_identity_credentials_are_replaced_with_the_rotated_token_before_the_store_rejects_them(self):
+    def test_s3_sink_renews_its_web_identity_credentials_with_the_rotated_token_before_they_expire(self):
         statuses = []
         self.proxy.respond = lambda request: statuses.append((response := self.forward(request))[0]) or response
         token = self.files / "token"
@@ -154,7 +154,7 @@ class S3Access(S3TestCase):
         eventually(is_ready, "Tinyproxy to start")
         return f"127.0.0.1:{port}", log
 
-    def test_requests_pass_through_the_proxy_only_if_its_password_is_correct(self):
+    def test_s3_requests_pass_through_an_http_proxy_only_if_the_proxy_password_is_correct(self):
         address, log = self.start_tinyproxy()
         self.restart_with()
         login = {"s3_proxy_url": f"http://{address}", "s3_proxy_user": "ann", "s3_proxy_password": "proxy-secret"}
@@ -171,7 +171,7 @@ class S3Access(S3TestCase):
         self.assertIn(f"CONNECT 127.0.0.1:{self.tls_port}", log.read_text())
         self.assertIsNone(re.search("(proxy|wrong)(-|%2D)secret", self.worker.log()))
 
-    def test_sts_requests_use_the_http_proxy_variable_while_an_s3_host_listed_in_no_proxy_is_reached_directly(self):
+    def test_s3_sink_honours_the_proxy_environment_variables_for_both_sts_and_s3_requests(self):
         address, log = self.start_tinyproxy()
         self.restart_with(http_proxy=f"http://ann:proxy-secret@{address}", no_proxy="localhost")
         self.sink(

@@ -76,7 +76,7 @@ class ParquetFiles(S3TestCase):
                 )
                 self.assertEqual([statistics.min, statistics.max], [None, None] if is_omitted else bounds, chunk)
 
-    def test_pyarrow_and_duckdb_read_random_schemas_and_values_exactly_with_every_codec(self):
+    def test_pyarrow_and_duckdb_read_back_random_parquet_data_unchanged_with_every_compression_codec(self):
         """The environment variable PARQUET_SCHEMAS sets the number of schemas per codec, for a longer run."""
         for codec, extension, compression in (
             ("none", "", "UNCOMPRESSED"),
@@ -118,7 +118,7 @@ class ParquetFiles(S3TestCase):
         self.assertEqual(json.loads(file.metadata.metadata[b"parquet.avro.schema"])["connect.name"], "shop.Order")
         self.assertTrue(path.endswith(".snappy.parquet"))
 
-    def test_a_parquet_decimal_column_defaults_to_38_digits_unless_a_written_value_needs_more_digits(self):
+    def test_a_parquet_decimal_column_has_a_precision_of_38_unless_a_value_needs_more_digits(self):
         values = [
             {"schema": struct(amount=decimal_schema(scale)), "payload": {"amount": unscaled(number)}}
             for scale, number in ((1, 10**38 - 1), (2, 5), (2, -(10**38)))

@@ -62,7 +62,7 @@ class S3Sink(S3TestCase):
         )
         self.assertEqual(self.store.keys("topics/_rotations/names"), [])
 
-    def test_no_offset_inside_a_batch_is_committed_while_an_upload_is_retried(self):
+    def test_s3_sink_commits_no_offset_in_the_middle_of_a_batch_while_the_upload_is_being_retried(self):
         self.proxy.respond = lambda request: (503, {}, b"") if "03.json" in request.path else self.forward(request)
         self.produce("inside", rows(range(2)))
         self.sink("inside", s3_part_retries=99)
@@ -74,7 +74,7 @@ class S3Sink(S3TestCase):
         self.wait_for_commit("inside", 6)
         self.assertEqual(list(self.ids("inside").values()), [[0, 1, 2], [3, 4, 5]])
 
-    def test_s3_sink_warns_when_it_replaces_null_with_a_default_and_keeps_null_if_the_setting_is_false(self):
+    def test_s3_sink_warns_when_it_replaces_null_with_a_default_unless_the_replacement_is_disabled(self):
         field = {"field": "id", "type": "int32", "optional": True, "default": 7}
         self.produce("defaults", [{"schema": {"type": "struct", "fields": [field]}, "payload": {"id": None}}])
         common = {"topics": "defaults", "flush_size": 1, "value_converter_schemas_enable": "true"}
@@ -114,7 +114,7 @@ class S3Sink(S3TestCase):
             self.assertEqual((file.codec, file.writer_schema["connect.name"]), (codec, "Row"))
             self.assertEqual(list(file), rows((1, 2, 3)))
 
-    def test_a_multipart_avro_file_is_complete_although_its_last_requests_fail_once(self):
+    def test_a_multipart_avro_upload_completes_even_if_its_last_requests_fail_once(self):
         seen = set()
 
         def fail_once(request):
@@ -155,7 +155,7 @@ class S3Sink(S3TestCase):
         )
         self.assertEqual(len(self.reader.read("fields-dead")), 3)
 
-    def test_only_partition_field_values_that_s3_would_reject_go_to_the_dead_letter_topic(self):
+    def test_s3_sink_sends_a_record_to_the_dead_letter_topic_if_its_partition_field_is_invalid_in_an_s3_key(self):
         topic = "Odd._-" + "t" * 200
         stored = ["\u00e9", "e\u0301", "a/\u0301b", "100%?#&=", "tab\t*", "\U0001f600"]
         rejected = ["a\0b", "a/./b", "/".join(["x" * 99] * 6)]
@@ -188,7 +188,7 @@ class S3Sink(S3TestCase):
         )
         self.wait_for_commit("extremes", 3)
 
-    def test_a_batch_of_many_objects_is_completed_although_the_store_is_slow_or_often_fails(self):
+    def test_s3_sink_uploads_all_objects_of_a_large_batch_even_if_the_store_is_slow_or_often_fails(self):
         def respond(request):
             time.sleep(0.1)
             fails = is_flaky and request.command == "PUT" and len(self.proxy.requests) % 3 == 0
@@ -215,7 +215,7 @@ class S3Sink(S3TestCase):
             self.assertEqual(sorted(self.ids(f"{name}/many").values()), [[number] for number in range(80)])
         self.assertEqual(sum("/slow/" in request.path for request in self.proxy.requests), 80)
 
-    def test_a_server_that_is_not_s3_fails_the_task_although_it_returns_200(self):
+    def test_s3_sink_fails_if_the_server_returns_200_but_is_not_an_s3_server(self):
         self.produce("website", rows(range(3)))
         self.proxy.respond = lambda request: self.forward(request) if request.command == "GET" else (200, {}, b"<html>")
         self.sink("website", s3_part_retries=1)
@@ -224,7 +224,7 @@ class S3Sink(S3TestCase):
             self.assertIn("Check that store.url refers to an S3 service", self.failure(name))
             self.assertEqual(self.worker.offset(name).get("kafka_offset", 0), 0)
 
-    def test_s3_task_restarts_if_the_store_no_longer_knows_its_multipart_upload(self):
+    def test_the_s3_task_restarts_if_the_object_store_has_lost_its_multipart_upload(self):
         faults = ["partNumber=2", "POST"]
 
         def respond(request):
@@ -242,7 +242,7 @@ class S3Sink(S3TestCase):
         eventually(lambda: self.worker.offset("lost").get("kafka_offset") == 13, self.worker.log)
         self.assertTrue(list(self.store.objects("topics/lost").values()) == [b"".join(values)] and not faults)
 
-    def test_every_record_is_stored_once_although_partitions_move_during_uploads(self):
+    def test_s3_sink_stores_every_record_once_even_if_partitions_are_reassigned_during_uploads(self):
         self.cluster.create_topic("moving", 4)
         self.proxy.respond = lambda request: time.sleep(0.05) or self.forward(request)
         producer, total = Producer({"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True}), 0
@@ -272,7 +272,7 @@ class S3Sink(S3TestCase):
         self.worker.wait("moving", lambda: committed() == total, "all offsets")
         self.assertEqual(sorted(sum(self.ids("moving").values(), [])), list(range(total)))
 
-    def test_time_partitioners_use_the_local_time_of_the_record(self):
+    def test_the_time_based_partitioners_of_the_s3_sink_use_the_configured_time_zone(self):
         # Summer time began in Paris at 2024-03-31T01:00:00Z.
         times = ["2024-03-31T00:59:59.9Z", "2024-03-31T03:00:00+02:00", 1711847100000, "2024-04-01"]
         self.produce(
@@ -332,7 +332,7 @@ class S3Sink(S3TestCase):
             self.ids("short"), {"year=2024/month=03/day=01/hour=10/short+0+0000000000.json": list(range(8))}
         )
 
-    def test_a_multipart_gzip_object_is_complete_although_every_request_fails_once(self):
+    def test_a_multipart_gzip_upload_completes_even_if_every_request_fails_once(self):
         seen = set()
 
         def fail_once(request):
@@ -363,7 +363,7 @@ class S3Sink(S3TestCase):
         self.assertEqual(member.unused_data, b"")
         self.assertEqual(sum("partNumber" in path for _, path in seen), 3)
 
-    def test_deleting_the_connector_aborts_its_multipart_uploads(self):
+    def test_deleting_the_s3_sink_connector_aborts_its_multipart_uploads(self):
         self.produce("aborted", [bytes(500_000)] * 13)
         self.sink("aborted", flush_size=99, s3_buffer_bytes_max=5 << 20, **BYTES)
         self.worker.wait("aborted", lambda: self.store.keys(".uploads"), "a part that the memory limit has forced")
@@ -385,7 +385,7 @@ class S3Sink(S3TestCase):
         self.sink("memory", rotate_schedule_interval_ms=86_400_000, **settings)
         self.worker.wait("memory", lambda: self.worker.offset("memory").get("kafka_offset", 0) >= 20, "a commit")
 
-    def test_the_s3_buffer_limit_holds_while_one_put_writes_to_many_partitions(self):
+    def test_s3_sink_enforces_its_buffer_limit_even_within_one_put_call_that_opens_many_objects(self):
         self.cluster.create_topic("wide", 2)
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True})
         for number in range(160):
@@ -405,7 +405,7 @@ class S3Sink(S3TestCase):
         sizes = re.findall(r"batchWritten connector=wide .* records=(\d+)", self.worker.log())
         self.assertLess(max(map(int, sizes)), 80)
 
-    def test_s3_sink_stays_within_its_memory_limit_when_one_put_fills_the_batches_of_several_partitions(self):
+    def test_s3_sink_stays_within_its_memory_limit_when_one_put_call_fills_batches_for_several_partitions(self):
         self.cluster.create_topic("full", 3)
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True})
         for number in range(36):
@@ -422,7 +422,7 @@ class S3Sink(S3TestCase):
         )
         self.worker.wait("full", lambda: len(self.store.keys("topics/full")) == 36, "all objects")
 
-    def test_records_that_are_consumed_again_form_the_same_objects_despite_wall_clock_rotation(self):
+    def test_s3_sink_writes_the_same_objects_when_it_consumes_records_again_even_with_wall_clock_rotation(self):
         self.sink(
             "replay",
             flush_size=99,
@@ -481,14 +481,14 @@ class S3Sink(S3TestCase):
         self.wait_for_commit("filtered", 3)
         self.assertEqual(list(self.ids("filtered").values()), [[0, 1]])
 
-    def test_every_record_is_stored_once_although_the_worker_is_killed_between_uploads(self):
+    def test_s3_sink_stores_every_record_once_even_if_the_worker_is_killed_between_uploads(self):
         self.check_crashes("crashes", lambda row: row)
 
-    def test_every_record_is_in_one_avro_file_although_the_worker_is_killed_between_uploads(self):
+    def test_s3_sink_stores_every_record_in_one_avro_file_even_if_the_worker_is_killed_between_uploads(self):
         types = "int32", "int64"
         self.check_crashes("avro-crashes", lambda row: with_schema(row, types[row["id"] // 17 % 2]), **AVRO)
 
-    def test_every_record_is_in_one_parquet_file_although_the_worker_is_killed_between_uploads(self):
+    def test_s3_sink_stores_every_record_in_one_parquet_file_even_if_the_worker_is_killed_between_uploads(self):
         self.check_crashes("parquet-crashes", with_schema, uploads_before_kills=(6,), **PARQUET)
 
     def check_crashes(self, name, make_value, uploads_before_kills=(6, 1, 7), **settings):

@@ -121,7 +121,7 @@ class ConsoleTools(RegistryCase):
         )
         self.assertEqual(printed.stdout, "[]\n")
 
-    def test_the_protobuf_console_producer_writes_a_named_message_of_the_latest_schema_version(self):
+    def test_the_protobuf_console_producer_writes_the_selected_message_type_of_the_latest_schema_version(self):
         self.register("named-value", "protobuf", 'syntax = "proto3"; message A {} message B { int32 n = 1; }')
         self.tool(
             "protobuf-console-producer",

@@ -142,7 +142,7 @@ class Converters(RegistryCase):
             self.assertEqual(self.python_read(kind, f"copy-{kind}", copy)["status"], "SHIPPED")
             self.assertIn("PLACED", self.latest(f"copy-{kind}-value").schema.schema_str)
 
-    def test_a_debezium_envelope_has_the_avro_schema_that_jvm_workers_register(self):
+    def test_a_debezium_change_event_gets_the_same_avro_schema_as_on_a_jvm_connect_worker(self):
         row = {
             **struct(
                 "shop.public.items.Value",
@@ -280,7 +280,7 @@ class Converters(RegistryCase):
             data = self.write(kind, f"nulls-{kind}-{''.join(settings)}", schema, {"a": None, "b": None}, **settings)
             self.assertEqual(self.read(kind, data, **settings)["payload"], expected, (kind, settings))
 
-    def test_use_latest_version_writes_a_record_with_the_latest_registered_schema(self):
+    def test_a_converter_writes_with_the_latest_registered_schema_if_it_is_set_to_use_the_latest_version(self):
         schema = struct("N", a={"type": "int32", "optional": True})
         self.register("latest-value", "avro", record(("c", "string", {"default": "x"}), ("a", "long"), name="Other"))
         data = self.write(
@@ -294,7 +294,7 @@ class Converters(RegistryCase):
         )
         self.assertEqual(self.python_read("avro", "latest", data), {"c": "x", "a": 1})
 
-    def test_a_converter_reports_a_data_error_for_a_bad_record_but_not_for_a_registry_failure(self):
+    def test_a_converter_reports_a_bad_record_as_a_data_error_and_a_registry_failure_as_a_different_error(self):
         def failure(data, kind="avro", **settings):
             response = self.swift.attempt(
                 "convert", topic="t", payload=data, to=ENVELOPES, **{"from": converter(kind, **settings)}
@@ -330,7 +330,7 @@ class Converters(RegistryCase):
             response = self.swift.attempt("convert", topic="t", payload=data, to=ENVELOPES, **{"from": converter(kind)})
             self.assertIn("no Connect equivalent", response["error"])
 
-    def test_the_json_schema_converter_resolves_ref_and_all_of(self):
+    def test_the_json_schema_converter_resolves_the_ref_and_allof_keywords(self):
         self.register("base", "json", {"definitions": {"a/b": {"properties": {"n": {"type": ["integer", "null"]}}}}})
         document = {"allOf": [{"$ref": "base.json#/definitions/a~1b"}, {"properties": {"free": {"type": "object"}}}]}
         prefix = b"\0" + self.register("derived", "json", document, {"base.json": "base"}).to_bytes(4)
@@ -410,7 +410,7 @@ class InAWorker(RegistryCase, SinkTestCase):
         with open(path) as file:
             self.assertEqual(file.read(), "Struct{n=1}\nStruct{n=2}\n")
 
-    def test_validation_rejects_a_converter_with_rule_executors(self):
+    def test_validation_rejects_a_converter_that_is_configured_with_rule_executors(self):
         config = {
             "connector.class": "FileStreamSink",
             "topics": "encrypted",
@@ -421,7 +421,7 @@ class InAWorker(RegistryCase, SinkTestCase):
         }
         self.assert_rejected(config, "Rules are not supported")
 
-    def test_a_registry_outage_skips_no_record_even_if_all_errors_are_tolerated(self):
+    def test_a_sink_skips_no_record_during_a_registry_outage_even_if_all_errors_are_tolerated(self):
         proxy, path = self.endpoint(lambda request: (503, {}, b"")), f"{self.directory}/files/tolerant.txt"
         os.makedirs(os.path.dirname(path), exist_ok=True)
         schema_id = self.register("tolerant-value", "avro", record(("n", "int")))
@@ -469,7 +469,7 @@ class InAWorker(RegistryCase, SinkTestCase):
             self.assertEqual(self.python_read(kind, topic, event.value())["after"], {"id": 1, "name": "tea"})
             self.assertEqual(self.registry.get_versions(f"{topic}-key"), [1])
 
-    def test_cloudevents_carry_avro_data_that_python_and_a_sink_can_read(self):
+    def test_cloudevents_with_avro_data_can_be_read_by_a_python_consumer_and_by_a_sink_connector(self):
         postgres = self.shared_postgres()
         os.makedirs(f"{self.directory}/files", exist_ok=True)
         for kind in "json", "avro":

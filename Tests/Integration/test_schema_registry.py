@@ -36,7 +36,7 @@ class RestAPI(RegistryInBroker):
         )
         self.assertEqual(self.rest.ok("POST", "/subjects/same%2F2", {"schema": schema})["version"], 1)
 
-    def test_the_registry_rejects_an_incompatible_schema_with_the_field_an_example_and_a_fix(self):
+    def test_the_error_for_an_incompatible_schema_includes_the_field_an_example_record_and_a_fix(self):
         self.rest.register("rejected", record_schema("R", "a"))
         status, body = self.rest.call(
             "POST", "/subjects/rejected/versions", {"schema": record_schema("R", "a", "email")}
@@ -71,7 +71,7 @@ class RestAPI(RegistryInBroker):
                 result = self.rest.ok("POST", "/compatibility/subjects/levels/versions", {"schema": candidate})
                 self.assertEqual(result, {"is_compatible": expected})
 
-    def test_the_id_of_a_schema_is_not_reused_after_soft_and_then_permanent_deletion(self):
+    def test_the_id_of_a_schema_is_not_reused_after_the_schema_is_permanently_deleted(self):
         first = self.rest.register("gone", record_schema("Gone", "a"))
         reference = [{"name": "Gone", "subject": "gone", "version": 1}]
         self.rest.register("gone-user", record_schema("User", {"name": "g", "type": "Gone"}), references=reference)
@@ -85,7 +85,7 @@ class RestAPI(RegistryInBroker):
         self.assertEqual(self.rest.error("GET", f"/schemas/ids/{first}"), 40403)
         self.assertGreater(self.rest.register("gone", record_schema("Gone", "a")), first + 1)
 
-    def test_importing_a_schema_id_advances_the_id_counter_of_only_its_own_context(self):
+    def test_importing_a_schema_with_an_id_advances_the_id_counter_only_in_the_schemas_own_context(self):
         self.rest.ok("PUT", "/contexts/.imported/mode", {"mode": "IMPORT"})
         self.assertEqual(self.rest.register(":.imported:s", '"int"', id=500, version=7), 500)
         self.assertEqual(
@@ -152,7 +152,7 @@ class BadInput(RegistryInBroker):
             with self.subTest(target=target, body=str(body)[:60]):
                 self.assertEqual(self.rest.error(method, target, body), code)
 
-    def test_a_schema_is_rejected_if_imported_schemas_form_a_reference_cycle_or_exhaust_the_versions(self):
+    def test_registration_fails_if_imported_schemas_have_a_reference_cycle_or_have_used_the_highest_version(self):
         def schema(number, target=None):
             references = [{"name": target, "subject": target, "version": 1}] if target else []
             return {"schema": '{"title":"%d"}' % number, "schemaType": "JSON", "references": references, "id": number}
@@ -166,7 +166,7 @@ class BadInput(RegistryInBroker):
         self.assertEqual(self.rest.error("POST", "/subjects/:.cycle:c/versions", {"schema": '"int"'}), 42205)
         self.assertEqual(self.rest.register(":.cycle:d", '"int"'), 3, "an import does not use up the IDs")
 
-    def test_a_subject_with_two_context_prefixes_cannot_change_another_context(self):
+    def test_a_subject_name_with_two_context_prefixes_cannot_be_used_to_write_to_another_context(self):
         first = self.rest.register(":.victim:s", '"int"')
         self.assertEqual(self.rest.error("POST", "/subjects/:.::.victim:s/versions", {"schema": '"string"'}), 42208)
         self.assertEqual(self.rest.error("PUT", "/mode/:.::.victim:", {"mode": "READONLY"}), 42208)
@@ -252,7 +252,7 @@ class SchemasTool(RegistryInBroker):
             file.flush()
             return run("schemas", *arguments, *[file.name] * bool(schema), "--url", self.rest.url, check=check)
 
-    def test_the_subcommands_of_martlet_schemas_support_a_schema_with_references(self):
+    def test_every_subcommand_of_martlet_schemas_supports_a_schema_with_references(self):
         self.schemas("register", "--subject", "address", schema=record_schema("Address", "city"))
         user = record_schema("User", {"name": "home", "type": "Address"})
         done = self.schemas("register", "--topic", "users", "--reference", "Address=address", schema=user)
@@ -266,7 +266,7 @@ class SchemasTool(RegistryInBroker):
             self.assertEqual(done.returncode, 1)
             self.assertRegex(done.stdout + done.stderr, r'(?s)not compatible.*zip.*Example.*\{"city":.*Fix: ')
 
-    def test_schemas_check_fails_for_a_missing_subject_unless_allow_new_subject_is_given(self):
+    def test_the_schemas_check_command_fails_for_a_missing_subject_unless_new_subjects_are_allowed(self):
         self.rest.register("payments-value", '"int"')
         for subject in "paymnets-value", "payments":
             done = self.schemas("check", "--subject", subject, schema='"int"', check=False)

@@ -103,7 +103,7 @@ class Failover(unittest.TestCase):
             cluster.nodes[1].start()
             self.assertEqual(registry.register("s", '"long"'), known + 1)
 
-    def test_the_registry_writes_nothing_while_a_non_martlet_registry_is_in_its_election_group(self):
+    def test_the_registry_writes_nothing_while_another_registry_implementation_is_in_its_election_group(self):
         with Cluster(1, **FAST_GROUPS) as cluster, concurrent.futures.ThreadPoolExecutor(1) as pool:
             cluster.start().create_topic("t")
             foreign = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "schema-registry"})
@@ -118,7 +118,7 @@ class Failover(unittest.TestCase):
 
 
 class ExistingTopic(unittest.TestCase):
-    def test_the_registry_keeps_the_ids_of_an_existing_schemas_topic_that_has_corrupt_records(self):
+    def test_the_registry_keeps_the_existing_schema_ids_even_if_the_schemas_topic_has_corrupt_records(self):
         def schema(subject, version, number, text, magic=1, **more):
             return (
                 {"keytype": "SCHEMA", "subject": subject, "version": version, "magic": magic},
@@ -231,7 +231,7 @@ class ExistingTopic(unittest.TestCase):
 
 
 class Lists(unittest.TestCase):
-    def test_martlet_schemas_reads_all_pages_when_the_registry_limits_the_schema_list(self):
+    def test_the_schemas_command_reads_all_pages_if_the_registry_paginates_the_schema_list(self):
         with (
             Cluster(1, **FAST_GROUPS) as cluster,
             Registry(cluster.start(), schema_search_default_limit=2, schema_search_max_limit=3) as registry,
@@ -311,7 +311,7 @@ class Security(unittest.TestCase):
 
 
 class Starting(Page):
-    def test_the_commands_of_the_registry_guide_work_against_a_new_martlet_up_cluster(self):
+    def test_the_commands_in_the_registry_guide_work_against_a_cluster_started_by_martlet_up(self):
         self.up(BASE, "--nodes", "1", directory="data")
         rest = Rest(BASE + 551)
         with open(os.path.join(self.directory, "output")) as file:
@@ -323,13 +323,13 @@ class Starting(Page):
             for line in block.output:
                 self.assertRegex(output, masked(line))
 
-    def test_martlet_up_starts_although_the_registry_port_is_in_use(self):
+    def test_the_martlet_up_command_starts_a_cluster_even_if_the_registry_port_is_in_use(self):
         with socket.create_server(("127.0.0.1", BASE + 551)):
             self.up(BASE, "--nodes", "1", directory="data")
         with open(os.path.join(self.directory, "output")) as file:
             self.assertIn("The schema registry is off.", file.read())
 
-    def test_container_start_configures_a_registry_from_confluents_environment_variables(self):
+    def test_the_container_entry_point_configures_a_registry_from_confluents_environment_variables(self):
         with Cluster(1, **FAST_GROUPS) as cluster:
             rest = Rest(registry_port(1))
             variables = {

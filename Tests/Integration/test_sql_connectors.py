@@ -90,7 +90,7 @@ class Scenarios(SQLConnectorFixture):
         self.assert_rows("SELECT * FROM defaults", [[1, 7]])
         self.wait_for_status("defaults", "The sink has replaced NULL", "set replace.null.with.default=false")
 
-    def test_sql_sink_applies_mixed_changes_to_a_table_in_record_order(self):
+    def test_sql_sink_applies_inserts_updates_and_deletes_to_a_table_in_record_order(self):
         wider = [*ROW, field("rank", "int64", False, default=7)]
         key = [struct(KEY, n) for n in range(5)]
         self.produce(
@@ -116,7 +116,7 @@ class Scenarios(SQLConnectorFixture):
         )
         self.assert_rows("SELECT * FROM t_people ORDER BY id", [[1, SPECIAL_TEXT, 7], [3, "d", 10]])
 
-    def test_sink_updates_and_deletes_by_a_composite_key(self):
+    def test_sql_sink_updates_and_deletes_rows_by_a_composite_primary_key(self):
         self.database.sql(
             "CREATE TABLE pairs (a int, b varchar(9), n int, PRIMARY KEY (a, b));"
             "INSERT INTO pairs VALUES (1, 'x', 0), (1, 'y', 0), (2, 'x', 0)"
@@ -132,7 +132,7 @@ class Scenarios(SQLConnectorFixture):
         self.sink("pairs", insert_mode="update", pk_mode="record_key", delete_enabled=True, fields_whitelist="n")
         self.assert_rows("SELECT * FROM pairs ORDER BY a", [[1, "x", 5], [2, "x", 0]])
 
-    def test_a_rejected_record_goes_to_the_dead_letter_topic_or_fails_the_sink_with_its_offset(self):
+    def test_a_record_that_the_database_rejects_fails_the_sql_sink_unless_it_has_a_dead_letter_topic(self):
         self.database.sql("CREATE TABLE checked (id int PRIMARY KEY, name varchar(9) NOT NULL)")
         values = [
             struct(ROW, 1, "a"),
@@ -155,7 +155,7 @@ class Scenarios(SQLConnectorFixture):
         self.sink("strict", topics="checked")
         self.assertIn("offset 0 of checked-0", eventually(lambda: self.worker.failure("strict"), "the failure"))
 
-    def test_sink_uses_topic_partition_and_offset_as_the_primary_key_in_kafka_mode(self):
+    def test_sql_sink_uses_topic_partition_and_offset_as_the_primary_key_if_the_key_mode_is_kafka(self):
         self.produce("many", *((None, struct(ROW, n, "x")) for n in range(1200)))
         self.sink("many", insert_mode="upsert", pk_mode="kafka", auto_create=True, batch_size=500)
         self.assert_rows(
@@ -230,7 +230,7 @@ class Scenarios(SQLConnectorFixture):
         self.database.sql("INSERT INTO created (c_int32) VALUES (3)")
         self.assert_rows("SELECT count(*) FROM (SELECT DISTINCT * FROM created) d", [[1]])
 
-    def test_incrementing_source_continues_at_its_offset_after_a_restart(self):
+    def test_sql_source_in_incrementing_mode_continues_at_its_offset_after_a_restart(self):
         self.database.sql(
             f"CREATE TABLE orders (id {self.SERIAL} PRIMARY KEY, amount decimal(5,0));"
             "INSERT INTO orders (amount) VALUES (1), (2), (3)"
@@ -276,7 +276,7 @@ class Scenarios(SQLConnectorFixture):
         self.assert_ids("dated", [2, 1, 3, 2])
         self.assert_ids("queried", [2, 1, 2])
 
-    def test_source_rejects_a_nullable_incrementing_column(self):
+    def test_sql_source_rejects_a_nullable_incrementing_column(self):
         self.database.sql("CREATE TABLE loose (id int)")
         self.source("loose", mode="incrementing", incrementing_column_name="id")
         self.assertIn("validate.non.null", eventually(lambda: self.worker.failure("loose"), "the failure"))
@@ -292,14 +292,14 @@ class Scenarios(SQLConnectorFixture):
 
 
 class ServerScenarios(Scenarios):
-    def test_validation_rejects_connection_settings_with_which_the_database_login_fails(self):
+    def test_validation_rejects_the_connection_settings_if_the_database_login_fails(self):
         url = self.database.jdbc_settings()["connection.url"]
         message = self.validation_error({"connection.url": f"{url}?password=wrong-secret"})
         self.assertIn("Check the user name", message)
         self.assertNotIn("wrong-secret", message + self.worker.log())
         self.assertIn("TLS mode", self.validation_error({"connection.url": f"{url}?sslmode=require"}))
 
-    def test_source_and_sink_continue_after_the_database_server_is_killed(self):
+    def test_sql_source_and_sink_continue_after_the_database_server_is_killed_and_restarted(self):
         self.database.sql("CREATE TABLE relay (id int PRIMARY KEY, name text)")
         self.produce("relay", (None, struct(ROW, 1, "a")))
         self.sink("relay", insert_mode="upsert", pk_mode="record_value", pk_fields="id")
@@ -326,7 +326,7 @@ class WithPostgreSQL(ServerScenarios, WorkerTestCase):
         super().setUpClass()
         cls.database = cls.start_database(PostgreSQL)
 
-    def test_sink_sends_only_the_records_that_postgresql_cannot_store_to_the_dead_letter_topic(self):
+    def test_sql_sink_sends_only_the_records_that_postgresql_cannot_store_to_the_dead_letter_topic(self):
         self.database.sql("""CREATE TABLE hostile (id int PRIMARY KEY, name text UNIQUE);
             CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'refused'; END $$;
             CREATE TRIGGER refuse BEFORE INSERT ON hostile FOR EACH ROW WHEN (NEW.id = 2) EXECUTE FUNCTION refuse()""")
@@ -347,12 +347,12 @@ class WithPostgreSQL(ServerScenarios, WorkerTestCase):
         self.assert_rows(f"SELECT id, {'é' * 31} FROM hostile ORDER BY id", [[5, 7], [6, "NULL"]])
         eventually(lambda: len(self.reader.read("refused")) == 4, "the dead letters")
 
-    def test_sink_explains_that_a_topic_with_dots_is_not_a_table_name(self):
+    def test_sql_sink_explains_the_error_if_a_topic_name_with_dots_is_used_as_a_table_name(self):
         self.produce("server.inventory.customers", (None, struct(ROW, 1, "a")))
         self.sink("dotted", topics="server.inventory.customers", auto_create=True)
         self.assertIn("RegexRouter", eventually(lambda: self.worker.failure("dotted"), "the failure"))
 
-    def test_sql_sink_without_identifier_quoting_writes_strings_to_typed_columns_with_lowercase_names(self):
+    def test_sql_sink_finds_lowercase_columns_and_converts_strings_if_identifier_quoting_is_disabled(self):
         self.database.sql("CREATE TABLE folded (id uuid, doc jsonb, tags text[])")
         fields = [
             field("ID", "string"),
@@ -379,7 +379,7 @@ class WithMariaDB(ServerScenarios, WorkerTestCase):
         super().setUpClass()
         cls.database = cls.start_database(MariaDB)
 
-    def test_ssl_mode_verify_full_connects_to_mariadb_only_if_the_servers_certificate_is_trusted(self):
+    def test_a_mariadb_connection_with_full_tls_verification_succeeds_only_if_the_certificate_is_trusted(self):
         server, other = (self.database.make_certificate(name, self.database.directory) for name in ("server", "other"))
         plain = self.database.options
         self.addCleanup(self.restart_database, plain)
@@ -395,7 +395,7 @@ class WithMariaDB(ServerScenarios, WorkerTestCase):
         )
         self.assertTrue(self.worker.wait("cipher", lambda: self.reader.payloads("cipher"), "a row")[0]["Value"])
 
-    def test_a_record_larger_than_max_allowed_packet_goes_to_the_dead_letter_topic(self):
+    def test_a_record_that_exceeds_the_mariadb_packet_size_limit_goes_to_the_dead_letter_topic(self):
         self.addCleanup(self.database.sql, "SET GLOBAL max_allowed_packet = DEFAULT")
         self.database.sql("SET GLOBAL max_allowed_packet = 300032; CREATE TABLE sizes (id int, name longtext)")
         names = ["a\0b", "x" * 600_000, "y" * 200_000, "z" * 200_000]
@@ -427,7 +427,7 @@ class WithSQLite(Scenarios, WorkerTestCase):
         super().setUpClass()
         cls.database = SQLite(cls.directory)
 
-    def test_the_replace_field_transform_accepts_the_setting_names_of_kafka_3(self):
+    def test_the_replacefield_transform_accepts_the_setting_names_of_kafka_3(self):
         fields = [*ROW, field("card", "string"), field("pin", "int32")]
         self.produce("masked", (None, struct(fields, 1, "a", "4111", 7)))
         self.sink(
