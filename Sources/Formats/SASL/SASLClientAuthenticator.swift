@@ -65,8 +65,7 @@ public struct SASLClientAuthenticator: Sendable {
     public mutating func begin(correlationID: Int32) throws(ClientAuthenticationError)
         -> SharedBytes
     {
-        var request = SaslHandshakeRequest()
-        request.mechanism = mechanism.name
+        let request = SaslHandshakeRequest(mechanism: mechanism.name)
         return try frame(of: request, Self.handshakeVersion, correlationID)
     }
 
@@ -154,8 +153,7 @@ public struct SASLClientAuthenticator: Sendable {
     private mutating func tokenFrame(
         _ token: SharedBytes, _ correlationID: Int32
     ) throws(ClientAuthenticationError) -> SharedBytes {
-        var request = SaslAuthenticateRequest()
-        request.authBytes = token
+        let request = SaslAuthenticateRequest(authBytes: token)
         return try frame(of: request, version, correlationID)
     }
 

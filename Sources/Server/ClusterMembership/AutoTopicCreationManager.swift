@@ -78,9 +78,7 @@ package final class AutoTopicCreationManager {
 
     private func send(_ topics: [CreateTopicsRequest.CreatableTopic]) {
         let names = topics.map(\.name)
-        var request = CreateTopicsRequest()
-        request.timeoutMs = 5_000
-        request.topics = topics
+        let request = CreateTopicsRequest(topics: topics, timeoutMs: 5_000)
         channel.send(
             request, versions: 5...7, timeout: .seconds(5),
             discoveryTimeout: Self.controllerDiscoveryTimeout
@@ -112,9 +110,7 @@ extension InternalTopics {
             topic.replicationFactor = Int16(settings.int("\(prefix).replication.factor"))
             let segment = ("segment.bytes", "\(settings.int("\(prefix).segment.bytes"))")
             topic.configs = (configs + [segment]).map { key, value in
-                var config = CreateTopicsRequest.CreatableTopicConfig()
-                (config.name, config.value) = (key, value)
-                return config
+                CreateTopicsRequest.CreatableTopicConfig(name: key, value: value)
             }
         }
         func minInSync(_ prefix: String) -> (String, String) {

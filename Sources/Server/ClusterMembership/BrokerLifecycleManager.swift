@@ -184,22 +184,19 @@ package final class BrokerLifecycleManager {
     }
 
     private func makeRegistrationRequest() -> BrokerRegistrationRequest {
-        var request = BrokerRegistrationRequest()
-        request.brokerID = registration.brokerID.rawValue
-        request.clusterID = registration.clusterID
-        request.incarnationID = registration.incarnationID
-        request.listeners = registration.endpoints.map {
-            BrokerRegistrationRequest.Listener(
-                name: $0.listener, host: $0.host, port: $0.port,
-                securityProtocol: $0.securityProtocol.rawValue)
-        }
-        request.features = registration.features.map {
-            BrokerRegistrationRequest.Feature(
-                name: $0.name, minSupportedVersion: $0.levels.lowerBound,
-                maxSupportedVersion: $0.levels.upperBound)
-        }
-        request.rack = registration.rack
-        request.logDirs = registration.directories.map(\.uuid)
+        var request = BrokerRegistrationRequest(
+            brokerID: registration.brokerID.rawValue, clusterID: registration.clusterID,
+            incarnationID: registration.incarnationID,
+            listeners: registration.endpoints.map {
+                BrokerRegistrationRequest.Listener(
+                    name: $0.listener, host: $0.host, port: $0.port,
+                    securityProtocol: $0.securityProtocol.rawValue)
+            },
+            features: registration.features.map {
+                BrokerRegistrationRequest.Feature(
+                    name: $0.name, minSupportedVersion: $0.levels.lowerBound,
+                    maxSupportedVersion: $0.levels.upperBound)
+            }, rack: registration.rack, logDirs: registration.directories.map(\.uuid))
         if registration.previousRun?.isCleanShutdown == true {
             request.previousBrokerEpoch = registration.previousEpoch.rawValue
         }
@@ -333,12 +330,10 @@ package final class BrokerLifecycleManager {
         }
         isHeartbeatInFlight = true
         mustRepeat = false
-        var request = BrokerHeartbeatRequest()
-        request.brokerID = registration.brokerID.rawValue
-        request.brokerEpoch = epoch.rawValue
-        request.currentMetadataOffset = appliedOffset().rawValue
-        request.wantShutDown = isShuttingDown
-        request.wantFence = wantsFence
+        var request = BrokerHeartbeatRequest(
+            brokerID: registration.brokerID.rawValue, brokerEpoch: epoch.rawValue,
+            currentMetadataOffset: appliedOffset().rawValue, wantFence: wantsFence,
+            wantShutDown: isShuttingDown)
         // The controller can elect new leaders before its response arrives, so the lease must end first.
         if request.wantFence { lease.revoke() }
         request.offlineLogDirs = offlineDirectories.filter { $0 != .lost }.map(\.uuid)

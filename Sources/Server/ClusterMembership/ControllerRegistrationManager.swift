@@ -80,19 +80,18 @@ final class ControllerRegistrationManager {
         let own = image().controller(node.configuration.nodeID)
         guard own?.incarnationID != incarnationID, !isInFlight, !isStopped else { return }
         isInFlight = true
-        var request = ControllerRegistrationRequest()
-        request.controllerID = node.configuration.nodeID.rawValue
-        request.incarnationID = incarnationID
-        request.listeners = node.boundConfiguration.advertisedControllerListeners.map {
-            ControllerRegistrationRequest.Listener(
-                name: $0.listener, host: $0.host, port: $0.port,
-                securityProtocol: $0.securityProtocol.rawValue)
-        }
-        request.features = SupportedFeatures.all.map {
-            ControllerRegistrationRequest.Feature(
-                name: $0.name, minSupportedVersion: $0.levels.lowerBound,
-                maxSupportedVersion: $0.levels.upperBound)
-        }
+        let request = ControllerRegistrationRequest(
+            controllerID: node.configuration.nodeID.rawValue, incarnationID: incarnationID,
+            listeners: node.boundConfiguration.advertisedControllerListeners.map {
+                ControllerRegistrationRequest.Listener(
+                    name: $0.listener, host: $0.host, port: $0.port,
+                    securityProtocol: $0.securityProtocol.rawValue)
+            },
+            features: SupportedFeatures.all.map {
+                ControllerRegistrationRequest.Feature(
+                    name: $0.name, minSupportedVersion: $0.levels.lowerBound,
+                    maxSupportedVersion: $0.levels.upperBound)
+            })
         channel.send(request, versions: 0...0, timeout: .seconds(5)) { [weak self] in
             self?.handleResponse($0)
         }

@@ -70,17 +70,13 @@ final class DirectoryAssignmentsManager {
         for (key, directory) in assignments {
             let place = request.directories.firstIndex { $0.id == directory.uuid }
             if place == nil {
-                var data = AssignReplicasToDirsRequest.DirectoryData()
-                data.id = directory.uuid
-                request.directories.append(data)
+                request.directories.append(.init(id: directory.uuid))
             }
             let own = place ?? request.directories.count - 1
-            var partition = AssignReplicasToDirsRequest.PartitionData()
-            partition.partitionIndex = key.partition
+            let partition = AssignReplicasToDirsRequest.PartitionData(partitionIndex: key.partition)
             // Consecutive replicas of the same topic share one topic entry.
             if request.directories[own].topics.last?.topicID != key.topicID.uuid {
-                var topic = AssignReplicasToDirsRequest.TopicData()
-                topic.topicID = key.topicID.uuid
+                let topic = AssignReplicasToDirsRequest.TopicData(topicID: key.topicID.uuid)
                 request.directories[own].topics.append(topic)
             }
             let last = request.directories[own].topics.count - 1

@@ -48,9 +48,8 @@ package final class ProducerIDManager {
     private func fetch() {
         guard !isInFlight else { return }
         isInFlight = true
-        var request = AllocateProducerIdsRequest()
-        request.brokerID = node.configuration.nodeID.rawValue
-        request.brokerEpoch = brokerEpoch.rawValue
+        let request = AllocateProducerIdsRequest(
+            brokerID: node.configuration.nodeID.rawValue, brokerEpoch: brokerEpoch.rawValue)
         channel.send(request, versions: 0...0, timeout: .seconds(5)) { [weak self] in
             self?.handleResponse($0)
         }

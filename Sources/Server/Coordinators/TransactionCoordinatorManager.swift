@@ -133,15 +133,14 @@ extension AddPartitionsToTxnRequest {
     /// Creates the request that a partition leader sends to the transaction coordinator.
     fileprivate init(_ request: AddPartitionsParams, verifyOnly: Bool) {
         self.init()
-        var transaction = AddPartitionsToTxnTransaction()
-        transaction.transactionalID = request.id
-        transaction.producerID = request.producer.id.rawValue
-        transaction.producerEpoch = request.producer.epoch
-        transaction.verifyOnly = verifyOnly
-        transaction.topics = request.partitions.byTopic.map { name, partitions in
-            AddPartitionsToTxnTopic(name: name, partitions: partitions)
-        }
-        transactions = [transaction]
+        transactions = [
+            AddPartitionsToTxnTransaction(
+                transactionalID: request.id, producerID: request.producer.id.rawValue,
+                producerEpoch: request.producer.epoch, verifyOnly: verifyOnly,
+                topics: request.partitions.byTopic.map { name, partitions in
+                    AddPartitionsToTxnTopic(name: name, partitions: partitions)
+                })
+        ]
     }
 }
 

@@ -59,14 +59,13 @@ package enum TransactionMarkerWriter {
             var result = WriteTxnMarkersResponse.WritableTxnMarkerResult()
             result.producerID = marker.producerID
             result.topics = marker.topics.map { topic in
-                var entry = WriteTxnMarkersResponse.WritableTxnMarkerTopicResult()
-                entry.name = topic.name
-                entry.partitions = topic.partitionIndexes.map { partition in
-                    WriteTxnMarkersResponse.WritableTxnMarkerPartitionResult(
-                        partitionIndex: partition,
-                        errorCode: next.next()?.error ?? .unknownServerError)
-                }
-                return entry
+                WriteTxnMarkersResponse.WritableTxnMarkerTopicResult(
+                    name: topic.name,
+                    partitions: topic.partitionIndexes.map { partition in
+                        WriteTxnMarkersResponse.WritableTxnMarkerPartitionResult(
+                            partitionIndex: partition,
+                            errorCode: next.next()?.error ?? .unknownServerError)
+                    })
             }
             return result
         }

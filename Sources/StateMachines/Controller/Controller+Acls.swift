@@ -52,9 +52,7 @@ extension Controller {
             guard !matching.isEmpty else { return }
             matchCount += matching.count
             for index in matching { removed[index].append(rule) }
-            var record = RemoveAccessControlEntryRecord()
-            record.id = id
-            records.append(.removeAccessControlEntry(record))
+            records.append(.removeAccessControlEntry(RemoveAccessControlEntryRecord(id: id)))
         }
         try checkCount(records)
         guard matchCount <= Self.aclMatchesMax else {

@@ -360,9 +360,7 @@ extension MetadataDraft {
     /// leader: it cannot have committed anything since, and without them it could never elect a leader again.
     mutating func clearELR(in name: Identifier? = nil) {
         let before = image
-        var record = ClearElrRecord()
-        record.topicName = name ?? ""
-        append(.clearElr(record))
+        append(.clearElr(ClearElrRecord(topicName: name ?? "")))
         if let name {
             guard let topic = before.topic(named: name) else { return }
             topic.forEachPartition { restoreEligibleReplicas(topic, $0, $1) }
@@ -377,11 +375,9 @@ extension MetadataDraft {
     ) {
         let (eligible, last) = (partition.eligibleLeaderReplicas, partition.lastKnownELR)
         guard partition.isr.isEmpty, !eligible.isEmpty || !last.isEmpty else { return }
-        var record = PartitionChangeRecord()
-        record.topicID = topic.id.uuid
-        record.partitionID = number
-        record.eligibleLeaderReplicas = eligible.map(\.rawValue)
-        record.lastKnownElr = last.map(\.rawValue)
+        let record = PartitionChangeRecord(
+            partitionID: number, topicID: topic.id.uuid,
+            eligibleLeaderReplicas: eligible.map(\.rawValue), lastKnownElr: last.map(\.rawValue))
         append(.partitionChange(record))
     }
 }

@@ -19,10 +19,8 @@ public enum ScramAlteration: Sendable {
     fileprivate var record: MetadataRecord {
         switch self {
         case .remove(let key):
-            var record = RemoveUserScramCredentialRecord()
-            record.name = key.user
-            record.mechanism = key.mechanism
-            return .removeUserScramCredential(record)
+            return .removeUserScramCredential(
+                RemoveUserScramCredentialRecord(name: key.user, mechanism: key.mechanism))
         case .set(let record): return .userScramCredential(record)
         }
     }

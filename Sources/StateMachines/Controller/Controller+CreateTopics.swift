@@ -65,10 +65,7 @@ extension Controller {
         }
         guard isWithinQuota(replicas.count) else { throw Self.quotaExceeded }
         let id = freshTopicID(draft)
-        var record = TopicRecord()
-        record.name = topic.name
-        record.topicID = id.uuid
-        draft.append(.topic(record))
+        draft.append(.topic(TopicRecord(name: topic.name, topicID: id.uuid)))
         for (name, value) in configs.sorted(by: { $0.key < $1.key }) {
             draft.append(.config(ConfigRecord(.topic, topic.name, name, value)))
         }

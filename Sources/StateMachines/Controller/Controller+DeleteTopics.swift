@@ -119,9 +119,7 @@ extension Controller {
         } catch {
             return TopicDeletionResult(name: found.name, id: found.id, error: error)
         }
-        var record = RemoveTopicRecord()
-        record.topicID = found.id.uuid
-        draft.append(.removeTopic(record))
+        draft.append(.removeTopic(RemoveTopicRecord(topicID: found.id.uuid)))
         return TopicDeletionResult(name: found.name, id: found.id, error: nil)
     }
 }

@@ -66,15 +66,12 @@ extension Controller {
         for topic in topics
         where (id != nil || topic.restore?.phase != .restored) && isVisible(topic.name) {
             guard let copies = DeletedTopicCopies(of: topic) else { continue }
-            var listing = DeletedTopicsResult.DeletedTopicListing()
-            listing.name = topic.name
-            listing.topicID = topic.id.uuid
-            listing.deletedAtMs = copies.layout.deletedAtMs
-            listing.expiresAtMs = (topic.retainedSince + deletedTopicRetention).rawValue
-            listing.partitionCount = Int32(copies.layout.partitions.count)
-            listing.sizeBytes = copies.sizeBytes
-            listing.incompletePartitions = Array(
-                copies.incompletePartitions.prefix(Self.listedPartitionsMax))
+            var listing = DeletedTopicsResult.DeletedTopicListing(
+                name: topic.name, topicID: topic.id.uuid, deletedAtMs: copies.layout.deletedAtMs,
+                expiresAtMs: (topic.retainedSince + deletedTopicRetention).rawValue,
+                partitionCount: Int32(copies.layout.partitions.count), sizeBytes: copies.sizeBytes,
+                incompletePartitions: Array(
+                    copies.incompletePartitions.prefix(Self.listedPartitionsMax)))
             if let restore = topic.restore {
                 listing.phaseCode = restore.phaseCode
                 listing.restoredName = isVisible(restore.name) ? restore.name : ""

@@ -233,10 +233,9 @@ extension Controller {
         guard image.metadataVersion.hasCordonedDirectories else { return }
         guard let requested = request.cordonedDirectories?.sorted(by: isOrdered) else { return }
         guard requested != broker.cordonedDirectories else { return }
-        var record = BrokerRegistrationChangeRecord()
-        record.brokerID = broker.id.rawValue
-        record.brokerEpoch = broker.epoch.rawValue
-        record.cordonedLogDirs = requested.map(\.uuid)
+        let record = BrokerRegistrationChangeRecord(
+            brokerID: broker.id.rawValue, brokerEpoch: broker.epoch.rawValue,
+            cordonedLogDirs: requested.map(\.uuid))
         draft.append(.brokerRegistrationChange(record))
     }
 

@@ -12,10 +12,9 @@ extension Controller {
         guard first <= .max - ControllerSettings.producerIDBlock else {
             throw ControllerError(.unknownServerError, "Producer ids are exhausted")
         }
-        var record = ProducerIdsRecord()
-        record.brokerID = broker.rawValue
-        record.brokerEpoch = epoch.rawValue
-        record.nextProducerID = first + ControllerSettings.producerIDBlock
+        let record = ProducerIdsRecord(
+            brokerID: broker.rawValue, brokerEpoch: epoch.rawValue,
+            nextProducerID: first + ControllerSettings.producerIDBlock)
         return ControllerResult([.producerIds(record)], first..<record.nextProducerID)
     }
 }

@@ -59,14 +59,10 @@ extension Controller {
         }
         let longest = settings.broker.duration("delegation.token.max.lifetime.ms")
         let end = now + min(token.lifetime ?? longest, longest)
-        var record = DelegationTokenRecord()
-        record.tokenID = token.id
-        record.owner = token.owner
-        record.requester = token.requester
-        record.renewers = token.renewers
-        record.issueTimestamp = now.rawValue
-        record.maxTimestamp = end.rawValue
-        record.expirationTimestamp = min(end, now + tokenPeriod).rawValue
+        let record = DelegationTokenRecord(
+            owner: token.owner, requester: token.requester, renewers: token.renewers,
+            issueTimestamp: now.rawValue, maxTimestamp: end.rawValue,
+            expirationTimestamp: min(end, now + tokenPeriod).rawValue, tokenID: token.id)
         return ControllerResult([.delegationToken(record)], record)
     }
 

@@ -167,10 +167,7 @@ extension MetadataDraft {
         _ topic: DeletedTopic, named name: Identifier, _ layout: DeletedTopicLayout,
         _ elections: [DeletedTopicCopies.Election]
     ) {
-        var record = TopicRecord()
-        record.name = name
-        record.topicID = topic.restoredID.uuid
-        append(.topic(record))
+        append(.topic(TopicRecord(name: name, topicID: topic.restoredID.uuid)))
         for config in layout.configs {
             append(.config(ConfigRecord(.topic, name, config.name, config.value)))
         }

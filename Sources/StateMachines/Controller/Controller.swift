@@ -115,8 +115,7 @@ extension Controller {
         var records: [MetadataRecord] = []
         if log.isInTransaction {
             // The previous controller left a metadata transaction open.
-            var record = AbortTransactionRecord()
-            record.reason = "the controller changed"
+            let record = AbortTransactionRecord(reason: "the controller changed")
             records.append(.abortTransaction(record))
             image = log.published
         }

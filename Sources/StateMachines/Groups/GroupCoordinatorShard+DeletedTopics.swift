@@ -39,11 +39,9 @@ extension GroupCoordinatorShard {
                 var moves: [[GroupRecord]] = []
                 for (key, offset) in shard.offsets.entries(of: group) {
                     guard let id = retainedTopic(of: offset, in: key.topic) else { continue }
-                    var value = OffsetCommitValue()
-                    value.offset = offset.offset.rawValue
-                    value.leaderEpoch = offset.leaderEpoch.rawValue
-                    value.metadata = offset.metadata
-                    value.commitTimestamp = offset.commitTime.rawValue
+                    let value = OffsetCommitValue(
+                        offset: offset.offset.rawValue, leaderEpoch: offset.leaderEpoch.rawValue,
+                        metadata: offset.metadata, commitTimestamp: offset.commitTime.rawValue)
                     let retained = RetainedOffsetKey(
                         group: group, topicID: id.uuid, partition: key.partition)
                     moves.append([.retainedOffset(retained, value), .offset(key, nil)])

@@ -45,12 +45,10 @@ extension GroupCoordinatorShard {
     private static func record(
         _ entry: OffsetCommitEntry, _ request: OffsetCommit, _ context: GroupEventContext
     ) -> GroupRecord {
-        var value = OffsetCommitValue()
-        value.offset = entry.offset.rawValue
-        value.leaderEpoch = entry.leaderEpoch.rawValue
-        value.metadata = entry.metadata ?? ""
-        value.commitTimestamp = context.time.rawValue
-        value.topicID = entry.topicID.uuid
+        var value = OffsetCommitValue(
+            offset: entry.offset.rawValue, leaderEpoch: entry.leaderEpoch.rawValue,
+            metadata: entry.metadata ?? "", commitTimestamp: context.time.rawValue,
+            topicID: entry.topicID.uuid)
         if let retention = request.retention {
             value.expireTimestamp = (context.time + retention).rawValue
         }

@@ -52,10 +52,8 @@ extension BrokerRegistration {
     /// The records that reproduce this registration. A change record follows if some directories are offline.
     public var records: [MetadataRecord] {
         guard !offlineDirectories.isEmpty else { return [.registerBroker(record)] }
-        var change = BrokerRegistrationChangeRecord()
-        change.brokerID = id.rawValue
-        change.brokerEpoch = epoch.rawValue
-        change.logDirs = directories.map(\.uuid)
+        let change = BrokerRegistrationChangeRecord(
+            brokerID: id.rawValue, brokerEpoch: epoch.rawValue, logDirs: directories.map(\.uuid))
         return [.registerBroker(record), .brokerRegistrationChange(change)]
     }
 }
@@ -82,21 +80,19 @@ extension ControllerRegistration {
 
     /// The metadata record for this registration.
     public var record: RegisterControllerRecord {
-        var record = RegisterControllerRecord()
-        record.controllerID = id.rawValue
-        record.incarnationID = incarnationID
-        record.zkMigrationReady = isReadyToMigrate
-        record.endPoints = endpoints.map { endpoint in
-            RegisterControllerRecord.ControllerEndpoint(
-                name: endpoint.listener, host: endpoint.host, port: endpoint.port,
-                securityProtocol: endpoint.securityProtocol.rawValue)
-        }
-        record.features = features.map { range in
-            RegisterControllerRecord.ControllerFeature(
-                name: range.name, minSupportedVersion: range.levels.lowerBound,
-                maxSupportedVersion: range.levels.upperBound)
-        }
-        return record
+        RegisterControllerRecord(
+            controllerID: id.rawValue, incarnationID: incarnationID,
+            zkMigrationReady: isReadyToMigrate,
+            endPoints: endpoints.map { endpoint in
+                RegisterControllerRecord.ControllerEndpoint(
+                    name: endpoint.listener, host: endpoint.host, port: endpoint.port,
+                    securityProtocol: endpoint.securityProtocol.rawValue)
+            },
+            features: features.map { range in
+                RegisterControllerRecord.ControllerFeature(
+                    name: range.name, minSupportedVersion: range.levels.lowerBound,
+                    maxSupportedVersion: range.levels.upperBound)
+            })
     }
 }
 

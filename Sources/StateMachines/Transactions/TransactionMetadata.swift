@@ -145,18 +145,14 @@ extension TransactionMetadata {
 
     /// Encodes the state as a log value. Version 0 omits the tagged fields.
     func logValue(version: Int16) -> TransactionLogValue {
-        var value = TransactionLogValue()
-        value.producerID = producerID.rawValue
-        value.producerEpoch = epoch
-        value.transactionTimeoutMs = Int32(clamping: timeout.inMilliseconds)
-        value.transactionStatus = state.rawValue
-        value.transactionLastUpdateTimestampMs = updatedAt.rawValue
-        value.transactionStartTimestampMs = startedAt.rawValue
-        value.transactionPartitions = state == .empty ? nil : []
+        var value = TransactionLogValue(
+            producerID: producerID.rawValue, producerEpoch: epoch,
+            transactionTimeoutMs: Int32(clamping: timeout.inMilliseconds),
+            transactionStatus: state.rawValue, transactionPartitions: state == .empty ? nil : [],
+            transactionLastUpdateTimestampMs: updatedAt.rawValue,
+            transactionStartTimestampMs: startedAt.rawValue)
         for (topic, partitions) in partitions.byTopic {
-            var entry = TransactionLogValue.PartitionsSchema()
-            entry.topic = topic
-            entry.partitionIDs = partitions
+            let entry = TransactionLogValue.PartitionsSchema(topic: topic, partitionIDs: partitions)
             value.transactionPartitions?.append(entry)
         }
         if version >= 1 {

@@ -37,8 +37,7 @@ extension APICall {
         resource.resourceName = Identifier(node: broker)
         resource.configurationKeys =
             BalancerRequests.Key.all + [BalancerState.key, Self.balancerEnableKey]
-        var request = DescribeConfigsRequest()
-        request.resources = [resource]
+        let request = DescribeConfigsRequest(resources: [resource])
         var (stored, hasBalancer) = ([String: String](), false)
         for result in try await view.reader.send(request, to: .node(broker)).message.results {
             try result.errorCode.check(result.errorMessage)

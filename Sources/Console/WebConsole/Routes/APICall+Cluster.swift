@@ -249,11 +249,10 @@ extension APICall {
     func describeConfigs(
         of resource: ConfigResource, at destination: RequestDestination = .any
     ) async throws(ClientError) -> [JSONValue] {
-        var entry = DescribeConfigsRequest.DescribeConfigsResource()
-        (entry.resourceType, entry.resourceName) = (resource.kind.rawValue, resource.name)
-        entry.configurationKeys = nil
-        var request = DescribeConfigsRequest()
-        (request.resources, request.includeDocumentation) = ([entry], true)
+        let entry = DescribeConfigsRequest.DescribeConfigsResource(
+            resourceType: resource.kind.rawValue, resourceName: resource.name,
+            configurationKeys: nil)
+        let request = DescribeConfigsRequest(resources: [entry], includeDocumentation: true)
         let versions = 3...DescribeConfigsRequest.validVersions.upperBound
         let results = try await view.reader.send(request, to: destination, versions: versions)
             .message.results

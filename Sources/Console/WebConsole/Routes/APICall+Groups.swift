@@ -170,8 +170,7 @@ extension APICall {
     /// omits hosts and repartition sinks.
     private func describeStreamsGroup(_ id: Identifier) async throws -> GroupState {
         let coordinator = try await admin.describeStreamsGroup(id).coordinator.id
-        var request = StreamsGroupDescribeRequest()
-        request.groupIDs = [id]
+        let request = StreamsGroupDescribeRequest(groupIDs: [id])
         guard let group = try await admin.send(request, to: .node(coordinator)).message.groups.first
         else {
             throw APIError(.unavailable, "The coordinator's response contains no group.")

@@ -135,8 +135,7 @@ final class PartitionEndClient {
     }
 
     private static func request(_ wanted: Wanted, _ image: MetadataImage) -> ListOffsetsRequest {
-        var request = ListOffsetsRequest()
-        request.replicaID = -1
+        var request = ListOffsetsRequest(replicaID: -1)
         for (id, partitions) in Dictionary(grouping: wanted, by: \.key.topicID) {
             guard let name = image.topic(id)?.name else { continue }
             var topic = ListOffsetsRequest.ListOffsetsTopic()

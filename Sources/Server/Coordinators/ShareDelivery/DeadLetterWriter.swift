@@ -128,14 +128,13 @@ final class DeadLetterWriter {
         _ task: WriteTask
     ) {
         guard let group = task.driver?.group else { return }
-        var request = ProduceRequest()
-        request.acks = -1
-        request.timeoutMs = Int32(clamping: Self.requestTimeout.inMilliseconds)
-        request.topicData = [
-            .init(
-                name: target.topic, topicID: target.key.topicID.uuid,
-                partitionData: [.init(index: target.key.partition, records: batch.bytes)])
-        ]
+        let request = ProduceRequest(
+            acks: -1, timeoutMs: Int32(clamping: Self.requestTimeout.inMilliseconds),
+            topicData: [
+                .init(
+                    name: target.topic, topicID: target.key.topicID.uuid,
+                    partitionData: [.init(index: target.key.partition, records: batch.bytes)])
+            ])
         let (counters, ranges) = (metrics.deadLetters(of: group), batch.ranges)
         counters.requests.add()
         inFlightCount += 1
@@ -163,14 +162,12 @@ final class DeadLetterWriter {
     /// Creates the dead-letter topic, and retries the task, which needs the topic in this loop's metadata image.
     private func create(_ name: Identifier, _ task: WriteTask, _ ranges: [Range<Offset>]) {
         guard let controlPlane = context.controlPlane else { return }
-        var topic = CreateTopicsRequest.CreatableTopic()
-        topic.name = name
-        topic.numPartitions = -1
-        topic.replicationFactor = -1
-        topic.configs = [
-            .init(name: DeadLetterDestination.enableConfig, value: "true"),
-            .init(name: "message.timestamp.type", value: "CreateTime"),
-        ]
+        let topic = CreateTopicsRequest.CreatableTopic(
+            name: name, numPartitions: -1, replicationFactor: -1,
+            configs: [
+                .init(name: DeadLetterDestination.enableConfig, value: "true"),
+                .init(name: "message.timestamp.type", value: "CreateTime"),
+            ])
         let completion = LoopBound(
             { [weak self] (error: ErrorCode) -> Void in self?.failed(task, ranges, error) },
             on: context.loop)

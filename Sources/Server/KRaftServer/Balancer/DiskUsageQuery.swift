@@ -79,8 +79,7 @@ final class DiskUsageQuery {
             clientID: "balancer-\(node.configuration.nodeID.rawValue)",
             loop: node.world.metadataLoop,
             transport: node.world.transport, security: security.withExpectedNodeID(broker.id))
-        var request = DescribeLogDirsRequest()
-        request.topics = nil
+        let request = DescribeLogDirsRequest(topics: nil)
         connection.send(
             request, versions: DescribeLogDirsRequest.validVersions, timeout: Self.timeout
         ) { result in

@@ -266,10 +266,9 @@ extension MetadataBatchCodec {
     }
 
     static func value(_ change: Raft.LeaderChange) -> SharedBytes {
-        var message = LeaderChangeMessage()
-        message.leaderID = change.leader.rawValue
-        message.voters = change.voters.map { .init($0.id) }
-        message.grantingVoters = change.grantedBy.map { .init($0.id) }
+        let message = LeaderChangeMessage(
+            leaderID: change.leader.rawValue, voters: change.voters.map { .init($0.id) },
+            grantingVoters: change.grantedBy.map { .init($0.id) })
         return value(message)
     }
 }

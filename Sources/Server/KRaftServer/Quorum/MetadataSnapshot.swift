@@ -101,8 +101,7 @@ extension MetadataSnapshot {
     /// Encodes the snapshot as the batches of its file.
     func batches() -> [SharedBytes] {
         let term = Term(id.epoch.rawValue)
-        var header = SnapshotHeaderRecord()
-        header.lastContainedLogTimestamp = timestamp.rawValue
+        let header = SnapshotHeaderRecord(lastContainedLogTimestamp: timestamp.rawValue)
         var controls: [(ControlRecordType, SharedBytes)] = [
             (.snapshotHeader, MetadataBatchCodec.value(header))
         ]

@@ -53,14 +53,12 @@ extension VoteRequest {
         self.init()
         self.clusterID = clusterID
         voterID = vote.voter?.id.rawValue ?? -1
-        var partition = PartitionData()
-        partition.replicaEpoch = vote.term.rawValue
-        partition.replicaID = vote.candidate.id.rawValue
-        partition.replicaDirectoryID = vote.candidate.directoryID.uuid
-        partition.voterDirectoryID = vote.voter?.directoryID.uuid ?? .zero
-        partition.lastOffsetEpoch = vote.position.epoch.rawValue
-        partition.lastOffset = vote.position.offset.rawValue
-        partition.preVote = vote.isPreVote
+        let partition = PartitionData(
+            replicaEpoch: vote.term.rawValue, replicaID: vote.candidate.id.rawValue,
+            replicaDirectoryID: vote.candidate.directoryID.uuid,
+            voterDirectoryID: vote.voter?.directoryID.uuid ?? .zero,
+            lastOffsetEpoch: vote.position.epoch.rawValue,
+            lastOffset: vote.position.offset.rawValue, preVote: vote.isPreVote)
         topics = [TopicData(topicName: QuorumProtocol.topic, partitions: [partition])]
     }
 
@@ -89,10 +87,9 @@ extension BeginQuorumEpochRequest {
         self.init()
         self.clusterID = clusterID
         voterID = begin.voter?.id.rawValue ?? -1
-        var partition = PartitionData()
-        partition.voterDirectoryID = begin.voter?.directoryID.uuid ?? .zero
-        partition.leaderID = begin.leader.rawValue
-        partition.leaderEpoch = begin.term.rawValue
+        let partition = PartitionData(
+            voterDirectoryID: begin.voter?.directoryID.uuid ?? .zero,
+            leaderID: begin.leader.rawValue, leaderEpoch: begin.term.rawValue)
         topics = [TopicData(topicName: QuorumProtocol.topic, partitions: [partition])]
         leaderEndpoints = begin.endpoints.map(LeaderEndpoint.init)
     }
@@ -115,15 +112,11 @@ extension EndQuorumEpochRequest {
     init(_ end: Raft.Request.EndEpochRequest, clusterID: String) {
         self.init()
         self.clusterID = clusterID
-        var partition = PartitionData()
-        partition.leaderID = end.leader.rawValue
-        partition.leaderEpoch = end.term.rawValue
-        partition.preferredCandidates = end.successors.map {
-            var candidate = ReplicaInfo()
-            candidate.candidateID = $0.id.rawValue
-            candidate.candidateDirectoryID = $0.directoryID.uuid
-            return candidate
-        }
+        let partition = PartitionData(
+            leaderID: end.leader.rawValue, leaderEpoch: end.term.rawValue,
+            preferredCandidates: end.successors.map {
+                ReplicaInfo(candidateID: $0.id.rawValue, candidateDirectoryID: $0.directoryID.uuid)
+            })
         topics = [TopicData(topicName: QuorumProtocol.topic, partitions: [partition])]
         leaderEndpoints = end.endpoints.map(LeaderEndpoint.init)
     }

@@ -37,11 +37,9 @@ extension FetchSnapshotResponse.NodeEndpoint: WireNodeEndpoint {}
 extension VoteResponse {
     package init(_ response: Raft.Response.VoteResponse, version: Int16) {
         self.init()
-        var partition = PartitionData()
-        partition.errorCode = response.error
-        partition.leaderID = response.knownLeader.leaderID
-        partition.leaderEpoch = response.knownLeader.term.rawValue
-        partition.voteGranted = response.isGranted
+        let partition = PartitionData(
+            errorCode: response.error, leaderID: response.knownLeader.leaderID,
+            leaderEpoch: response.knownLeader.term.rawValue, voteGranted: response.isGranted)
         if response.error == .inconsistentClusterId { errorCode = response.error }
         topics = [TopicData(topicName: QuorumProtocol.topic, partitions: [partition])]
         if version >= 1 { nodeEndpoints = response.knownLeader.nodeEndpoints() }
@@ -62,10 +60,9 @@ extension VoteResponse {
 extension BeginQuorumEpochResponse {
     package init(_ response: Raft.Response.EpochResponse, version: Int16) {
         self.init()
-        var partition = PartitionData()
-        partition.errorCode = response.error
-        partition.leaderID = response.knownLeader.leaderID
-        partition.leaderEpoch = response.knownLeader.term.rawValue
+        let partition = PartitionData(
+            errorCode: response.error, leaderID: response.knownLeader.leaderID,
+            leaderEpoch: response.knownLeader.term.rawValue)
         if response.error == .inconsistentClusterId { errorCode = response.error }
         topics = [TopicData(topicName: QuorumProtocol.topic, partitions: [partition])]
         if version >= 1 { nodeEndpoints = response.knownLeader.nodeEndpoints() }
@@ -85,10 +82,9 @@ extension BeginQuorumEpochResponse {
 extension EndQuorumEpochResponse {
     package init(_ response: Raft.Response.EpochResponse, version: Int16) {
         self.init()
-        var partition = PartitionData()
-        partition.errorCode = response.error
-        partition.leaderID = response.knownLeader.leaderID
-        partition.leaderEpoch = response.knownLeader.term.rawValue
+        let partition = PartitionData(
+            errorCode: response.error, leaderID: response.knownLeader.leaderID,
+            leaderEpoch: response.knownLeader.term.rawValue)
         if response.error == .inconsistentClusterId { errorCode = response.error }
         topics = [TopicData(topicName: QuorumProtocol.topic, partitions: [partition])]
         if version >= 1 { nodeEndpoints = response.knownLeader.nodeEndpoints() }

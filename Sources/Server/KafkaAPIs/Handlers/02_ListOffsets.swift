@@ -110,15 +110,12 @@ enum ListOffsetsHandler {
         var response = ListOffsetsResponse()
         var next = results.enumerated().makeIterator()
         for topic in request.topics {
-            var entry = ListOffsetsResponse.ListOffsetsTopicResponse()
-            entry.name = topic.name
+            var entry = ListOffsetsResponse.ListOffsetsTopicResponse(name: topic.name)
             for _ in topic.partitions {
                 guard let (index, lookupResult) = next.next() else { break }
-                var partition = ListOffsetsResponse.ListOffsetsPartitionResponse()
-                partition.partitionIndex = lookupResult.index
-                partition.errorCode = lookupResult.error
-                partition.timestamp = lookupResult.timestamp
-                partition.offset = lookupResult.offset
+                var partition = ListOffsetsResponse.ListOffsetsPartitionResponse(
+                    partitionIndex: lookupResult.index, errorCode: lookupResult.error,
+                    timestamp: lookupResult.timestamp, offset: lookupResult.offset)
                 if version >= 4 { partition.leaderEpoch = lookupResult.epoch }
                 if let records = firstRecords[index] {
                     partition.unknownTaggedFields = [FirstRecordLookup.field(reporting: records)]

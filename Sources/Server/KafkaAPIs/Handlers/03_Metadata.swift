@@ -120,12 +120,10 @@ enum MetadataHandler {
         var brokers: [MetadataResponse.MetadataResponseBroker] = []
         for broker in context.image.advertisedBrokers {
             guard let endpoint = broker.endpoint(of: listener) else { continue }
-            var entry = MetadataResponse.MetadataResponseBroker()
-            entry.nodeID = broker.id.rawValue
-            entry.host = endpoint.host
-            entry.port = Int32(endpoint.port)
-            entry.rack = broker.rack
-            brokers.append(entry)
+            brokers.append(
+                MetadataResponse.MetadataResponseBroker(
+                    nodeID: broker.id.rawValue, host: endpoint.host, port: Int32(endpoint.port),
+                    rack: broker.rack))
         }
         let list = AdvertisedBrokerList(
             listener: listener, brokers: brokers,
@@ -202,12 +200,11 @@ private struct TopicMetadataBuilder {
     private func partition(
         _ number: Int32, _ partition: PartitionImage
     ) -> MetadataResponse.MetadataResponsePartition {
-        var entry = MetadataResponse.MetadataResponsePartition()
-        entry.partitionIndex = number
-        entry.leaderEpoch = partition.leaderEpoch.rawValue
-        entry.replicaNodes = partition.replicas.map(\.rawValue)
-        entry.isrNodes = partition.isr.map(\.rawValue)
-        entry.offlineReplicas = shard.context.offlineReplicas(of: partition).map(\.rawValue)
+        var entry = MetadataResponse.MetadataResponsePartition(
+            partitionIndex: number, leaderEpoch: partition.leaderEpoch.rawValue,
+            replicaNodes: partition.replicas.map(\.rawValue),
+            isrNodes: partition.isr.map(\.rawValue),
+            offlineReplicas: shard.context.offlineReplicas(of: partition).map(\.rawValue))
         if let leader = partition.leader, !shard.replicaManager.isIsolatedLeader(of: partition) {
             entry.leaderID = leader.rawValue
             if shard.context.image.endpoint(of: leader, on: listener) == nil {

@@ -67,9 +67,8 @@ enum OffsetCommitHandler {
             entry.name = topic.name
             entry.topicID = topic.topicID
             entry.partitions = topic.partitions.map { partition in
-                var result = OffsetCommitResponse.OffsetCommitResponsePartition()
-                result.partitionIndex = partition.partitionIndex
-                result.errorCode = codes[index]
+                let result = OffsetCommitResponse.OffsetCommitResponsePartition(
+                    partitionIndex: partition.partitionIndex, errorCode: codes[index])
                 index += 1
                 return result
             }

@@ -256,9 +256,7 @@ extension OffsetFetchResponse {
     fileprivate init(batchedGroups results: [GroupOffsetFetchResult], _ version: Int16) {
         self.init()
         groups = results.map { result in
-            var group = OffsetFetchResponseGroup()
-            group.groupID = result.group
-            group.errorCode = result.error
+            var group = OffsetFetchResponseGroup(groupID: result.group, errorCode: result.error)
             guard result.error == .none else { return group }
             group.topics = result.topics.map { topic in
                 var entry = OffsetFetchResponseTopics()

@@ -90,11 +90,8 @@ enum FindCoordinatorHandler {
     private static func coordinator(
         of key: Identifier, _ context: RequestContext, _ shard: Shard, _ topic: Identifier?
     ) -> FindCoordinatorResponse.Coordinator {
-        var found = FindCoordinatorResponse.Coordinator()
-        found.key = key
-        found.nodeID = -1
-        found.port = -1
-        found.errorMessage = nil
+        var found = FindCoordinatorResponse.Coordinator(
+            key: key, nodeID: -1, port: -1, errorMessage: nil)
         guard let topic, topic != InternalTopics.shareState || ShareStateKey(key) != nil else {
             found.errorCode = .invalidRequest
             found.errorMessage =

@@ -32,9 +32,7 @@ enum JoinGroupHandler {
     private static func response(
         _ reply: GroupReply, _ memberID: Identifier, _ version: Int16
     ) -> JoinGroupResponse {
-        var response = JoinGroupResponse()
-        response.protocolName = version >= 7 ? nil : ""
-        response.memberID = memberID
+        var response = JoinGroupResponse(protocolName: version >= 7 ? nil : "", memberID: memberID)
         switch reply {
         case .joined(let joined):
             response.errorCode = joined.error

@@ -48,18 +48,15 @@ enum ListGroupsHandler {
     ) -> ListGroupsResponse {
         let states = Set(wire.statesFilter.map { $0.lowercased() })
         let types = Set(wire.typesFilter.map { $0.lowercased() })
-        var response = ListGroupsResponse()
-        response.errorCode = error
+        var response = ListGroupsResponse(errorCode: error)
         for group in groups {
             guard states.isEmpty || states.contains(group.state.lowercased()),
                 types.isEmpty || types.contains(group.type)
             else { continue }
-            var entry = ListGroupsResponse.ListedGroup()
-            entry.groupID = group.id
-            entry.protocolType = group.protocolType
-            entry.groupState = group.state
-            entry.groupType = group.type
-            response.groups.append(entry)
+            response.groups.append(
+                .init(
+                    groupID: group.id, protocolType: group.protocolType, groupState: group.state,
+                    groupType: group.type))
         }
         return response
     }

@@ -25,13 +25,13 @@ enum ApiVersionsHandler {
     static func handle(_ scope: RequestScope, _ table: APITable) throws(DecodeError) {
         let context = scope.context
         guard versions.contains(context.version) else {
-            var response = ApiVersionsResponse()
-            response.errorCode = .unsupportedVersion
-            var supported = ApiVersionsResponse.ApiVersion()
-            supported.apiKey = ApiKey.apiVersions.rawValue
-            supported.minVersion = versions.lowerBound
-            supported.maxVersion = versions.upperBound
-            response.apiKeys = [supported]
+            let response = ApiVersionsResponse(
+                errorCode: .unsupportedVersion,
+                apiKeys: [
+                    .init(
+                        apiKey: ApiKey.apiVersions.rawValue, minVersion: versions.lowerBound,
+                        maxVersion: versions.upperBound)
+                ])
             context.respond(response, version: 0)
             return
         }
@@ -90,11 +90,10 @@ enum ApiVersionsHandler {
         for feature in SupportedFeatures.all {
             // KAFKA-17492: v3 clients cannot read a range that begins at 0.
             guard scope.context.version >= 4 || feature.levels.lowerBound > 0 else { continue }
-            var advertised = ApiVersionsResponse.SupportedFeatureKey()
-            advertised.name = feature.name
-            advertised.minVersion = feature.levels.lowerBound
-            advertised.maxVersion = feature.levels.upperBound
-            response.supportedFeatures.append(advertised)
+            response.supportedFeatures.append(
+                .init(
+                    name: feature.name, minVersion: feature.levels.lowerBound,
+                    maxVersion: feature.levels.upperBound))
         }
         let image = scope.shard.context.image
         response.finalizedFeaturesEpoch = image.position.lastOffset.rawValue
@@ -103,11 +102,8 @@ enum ApiVersionsHandler {
             finalized.append((FeatureName.kraftVersion, scope.shard.kraftVersion))
         }
         for (name, level) in finalized.sorted(by: { $0.name < $1.name }) {
-            var advertised = ApiVersionsResponse.FinalizedFeatureKey()
-            advertised.name = name
-            advertised.maxVersionLevel = level
-            advertised.minVersionLevel = level
-            response.finalizedFeatures.append(advertised)
+            response.finalizedFeatures.append(
+                .init(name: name, maxVersionLevel: level, minVersionLevel: level))
         }
         return response
     }

@@ -61,8 +61,7 @@ enum CreateTopicsHandler {
                 isVisible: { access.canSee(.topic, $0) })
             return memory.reportingRejections(in: created)
         } completion: { outcome in
-            var response = CreateTopicsResponse()
-            response.throttleTimeMs = quota.throttleTimeMs
+            var response = CreateTopicsResponse(throttleTimeMs: quota.throttleTimeMs)
             switch outcome {
             case .success(let results): response.topics = results.map { result($0, access) }
             case .failure(let error):
@@ -77,9 +76,7 @@ enum CreateTopicsHandler {
     private static func result(
         _ result: TopicResult<CreatedTopic>, _ access: RequestAuthorizer?
     ) -> CreateTopicsResponse.CreatableTopicResult {
-        var entry = CreateTopicsResponse.CreatableTopicResult()
-        entry.name = result.name
-        entry.errorMessage = nil
+        var entry = CreateTopicsResponse.CreatableTopicResult(name: result.name, errorMessage: nil)
         switch result.outcome {
         case .success(let topic):
             entry.topicID = topic.id.uuid

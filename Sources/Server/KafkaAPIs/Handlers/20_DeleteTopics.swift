@@ -67,8 +67,7 @@ enum DeleteTopicsHandler {
                 },
                 isWithinQuota: quota.allows)
         } completion: { outcome in
-            var response = DeleteTopicsResponse()
-            response.throttleTimeMs = quota.throttleTimeMs
+            var response = DeleteTopicsResponse(throttleTimeMs: quota.throttleTimeMs)
             var results = outcome.value?.makeIterator()
             for state in states {
                 if selector(state) == nil {

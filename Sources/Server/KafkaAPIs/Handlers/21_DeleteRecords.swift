@@ -62,15 +62,13 @@ enum DeleteRecordsHandler {
         var response = DeleteRecordsResponse()
         var next = outcomes.makeIterator()
         for topic in request.topics {
-            var entry = DeleteRecordsResponse.DeleteRecordsTopicResult()
-            entry.name = topic.name
+            var entry = DeleteRecordsResponse.DeleteRecordsTopicResult(name: topic.name)
             for partition in topic.partitions {
                 guard let outcome = next.next() else { break }
-                var result = DeleteRecordsResponse.DeleteRecordsPartitionResult()
-                result.partitionIndex = partition.partitionIndex
-                result.errorCode = outcome.error
-                result.lowWatermark = outcome.lowWatermark.rawValue
-                entry.partitions.append(result)
+                entry.partitions.append(
+                    .init(
+                        partitionIndex: partition.partitionIndex,
+                        lowWatermark: outcome.lowWatermark.rawValue, errorCode: outcome.error))
             }
             response.topics.append(entry)
         }

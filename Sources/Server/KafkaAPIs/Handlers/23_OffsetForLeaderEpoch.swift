@@ -85,16 +85,13 @@ enum OffsetForLeaderEpochHandler {
         var response = OffsetForLeaderEpochResponse()
         var next = results.makeIterator()
         for topic in request.topics {
-            var entry = OffsetForLeaderEpochResponse.OffsetForLeaderTopicResult()
-            entry.topic = topic.topic
+            var entry = OffsetForLeaderEpochResponse.OffsetForLeaderTopicResult(topic: topic.topic)
             for _ in topic.partitions {
                 guard let result = next.next() else { break }
-                var partition = OffsetForLeaderEpochResponse.EpochEndOffset()
-                partition.partition = result.index
-                partition.errorCode = result.error
-                partition.leaderEpoch = result.epoch.rawValue
-                partition.endOffset = result.end.rawValue
-                entry.partitions.append(partition)
+                entry.partitions.append(
+                    .init(
+                        errorCode: result.error, partition: result.index,
+                        leaderEpoch: result.epoch.rawValue, endOffset: result.end.rawValue))
             }
             response.topics.append(entry)
         }

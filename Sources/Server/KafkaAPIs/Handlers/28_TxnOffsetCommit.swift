@@ -95,15 +95,13 @@ enum TxnOffsetCommitHandler {
         var index = 0
         var response = TxnOffsetCommitResponse()
         response.topics = wire.topics.map { topic in
-            var entry = TxnOffsetCommitResponse.TxnOffsetCommitResponseTopic()
-            entry.name = topic.name
-            entry.topicID = topic.topicID
-            entry.partitions = topic.partitions.map { partition in
-                defer { index += 1 }
-                return TxnOffsetCommitResponse.TxnOffsetCommitResponsePartition(
-                    partitionIndex: partition.partitionIndex, errorCode: codes[index])
-            }
-            return entry
+            TxnOffsetCommitResponse.TxnOffsetCommitResponseTopic(
+                name: topic.name, topicID: topic.topicID,
+                partitions: topic.partitions.map { partition in
+                    defer { index += 1 }
+                    return TxnOffsetCommitResponse.TxnOffsetCommitResponsePartition(
+                        partitionIndex: partition.partitionIndex, errorCode: codes[index])
+                })
         }
         return response
     }

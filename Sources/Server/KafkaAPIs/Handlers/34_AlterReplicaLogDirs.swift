@@ -72,13 +72,10 @@ enum AlterReplicaLogDirsHandler {
         var response = AlterReplicaLogDirsResponse()
         for (name, error) in results {
             if response.results.last?.topicName != name.topic {
-                var topic = AlterReplicaLogDirsResponse.AlterReplicaLogDirTopicResult()
-                topic.topicName = name.topic
-                response.results.append(topic)
+                response.results.append(.init(topicName: name.topic))
             }
-            var partition = AlterReplicaLogDirsResponse.AlterReplicaLogDirPartitionResult()
-            partition.partitionIndex = name.partition
-            partition.errorCode = error
+            let partition = AlterReplicaLogDirsResponse.AlterReplicaLogDirPartitionResult(
+                partitionIndex: name.partition, errorCode: error)
             response.results[response.results.count - 1].partitions.append(partition)
         }
         return response

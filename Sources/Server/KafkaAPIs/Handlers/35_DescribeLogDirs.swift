@@ -92,15 +92,11 @@ enum DescribeLogDirsHandler {
         result.usableBytes = space.usable
         for replica in replicas {
             if result.topics.last?.name != replica.name.topic {
-                var topic = DescribeLogDirsResponse.DescribeLogDirsTopic()
-                topic.name = replica.name.topic
-                result.topics.append(topic)
+                result.topics.append(.init(name: replica.name.topic))
             }
-            var partition = DescribeLogDirsResponse.DescribeLogDirsPartition()
-            partition.partitionIndex = replica.name.partition
-            partition.partitionSize = replica.size
-            partition.offsetLag = replica.lag
-            partition.isFutureKey = replica.isFuture
+            let partition = DescribeLogDirsResponse.DescribeLogDirsPartition(
+                partitionIndex: replica.name.partition, partitionSize: replica.size,
+                offsetLag: replica.lag, isFutureKey: replica.isFuture)
             result.topics[result.topics.count - 1].partitions.append(partition)
         }
         return result

@@ -40,8 +40,7 @@ enum CreatePartitionsHandler {
                 isWithinQuota: { memory.allows($0, quota: quota) })
             return memory.reportingRejections(in: added)
         } completion: { outcome in
-            var response = CreatePartitionsResponse()
-            response.throttleTimeMs = quota.throttleTimeMs
+            var response = CreatePartitionsResponse(throttleTimeMs: quota.throttleTimeMs)
             switch outcome {
             case .success(let results):
                 response.results = results.map { result($0.name, $0.outcome.rejection) }

@@ -40,19 +40,18 @@ enum ListPartitionReassignmentsHandler {
         var topics: [ListPartitionReassignmentsResponse.OngoingTopicReassignment] = []
         var positions: [Identifier: Int] = [:]
         for reassignment in reassignments {
-            var entry = ListPartitionReassignmentsResponse.OngoingPartitionReassignment()
-            entry.partitionIndex = reassignment.partition.partition
-            entry.replicas = reassignment.state.replicas.map(\.rawValue)
-            entry.addingReplicas = reassignment.state.addingReplicas.map(\.rawValue)
-            entry.removingReplicas = reassignment.state.removingReplicas.map(\.rawValue)
+            let entry = ListPartitionReassignmentsResponse.OngoingPartitionReassignment(
+                partitionIndex: reassignment.partition.partition,
+                replicas: reassignment.state.replicas.map(\.rawValue),
+                addingReplicas: reassignment.state.addingReplicas.map(\.rawValue),
+                removingReplicas: reassignment.state.removingReplicas.map(\.rawValue))
             if let position = positions[reassignment.partition.topic] {
                 topics[position].partitions.append(entry)
             } else {
                 positions[reassignment.partition.topic] = topics.count
-                var topic = ListPartitionReassignmentsResponse.OngoingTopicReassignment()
-                topic.name = reassignment.partition.topic
-                topic.partitions = [entry]
-                topics.append(topic)
+                topics.append(
+                    ListPartitionReassignmentsResponse.OngoingTopicReassignment(
+                        name: reassignment.partition.topic, partitions: [entry]))
             }
         }
         return topics

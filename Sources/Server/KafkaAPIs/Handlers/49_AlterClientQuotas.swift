@@ -22,14 +22,13 @@ enum AlterClientQuotasHandler {
             var response = AlterClientQuotasResponse()
             for (index, entry) in request.entries.enumerated() {
                 let error = outcome.rejection ?? outcome.value?[index]
-                var result = AlterClientQuotasResponse.EntryData()
-                result.errorCode = error?.code ?? .none
-                result.errorMessage = error?.message
-                result.entity = entry.entity.map { part in
-                    AlterClientQuotasResponse.EntityData(
-                        entityType: part.entityType, entityName: part.entityName)
-                }
-                response.entries.append(result)
+                response.entries.append(
+                    .init(
+                        errorCode: error?.code ?? .none, errorMessage: error?.message,
+                        entity: entry.entity.map { part in
+                            AlterClientQuotasResponse.EntityData(
+                                entityType: part.entityType, entityName: part.entityName)
+                        }))
             }
             completion(response)
         }

@@ -58,11 +58,9 @@ enum AlterUserScramCredentialsHandler {
             ScramAlteration.remove(ScramCredentialKey(user: $0.name, mechanism: $0.mechanism))
         }
         for credential in request.upsertions {
-            var record = UserScramCredentialRecord()
-            record.name = credential.name
-            record.mechanism = credential.mechanism
-            record.iterations = credential.iterations
-            record.salt = credential.salt.detached()
+            var record = UserScramCredentialRecord(
+                name: credential.name, mechanism: credential.mechanism,
+                salt: credential.salt.detached(), iterations: credential.iterations)
             // An unknown mechanism gets no keys here. The controller rejects it.
             if let mechanism = ScramMechanism(rawValue: credential.mechanism) {
                 let keys = try mechanism.keys(ofSaltedPassword: credential.saltedPassword)

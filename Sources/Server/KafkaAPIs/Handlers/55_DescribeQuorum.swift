@@ -50,13 +50,12 @@ enum DescribeQuorumHandler {
         var response = DescribeQuorumResponse()
         response.errorMessage = nil
         response.topics = request.topics.map { topic in
-            var entry = DescribeQuorumResponse.TopicData()
-            entry.topicName = topic.topicName
-            entry.partitions = topic.partitions.map {
-                DescribeQuorumResponse.PartitionData(
-                    partitionIndex: $0.partitionIndex, errorCode: error, errorMessage: nil)
-            }
-            return entry
+            DescribeQuorumResponse.TopicData(
+                topicName: topic.topicName,
+                partitions: topic.partitions.map {
+                    DescribeQuorumResponse.PartitionData(
+                        partitionIndex: $0.partitionIndex, errorCode: error, errorMessage: nil)
+                })
         }
         return response
     }
@@ -65,28 +64,22 @@ enum DescribeQuorumHandler {
     static func response(
         _ quorum: QuorumDescription, version: Int16
     ) -> DescribeQuorumResponse {
-        var partition = DescribeQuorumResponse.PartitionData()
-        partition.errorMessage = nil
-        partition.leaderID = quorum.leader.rawValue
-        partition.leaderEpoch = quorum.term.rawValue
-        partition.highWatermark = quorum.highWatermark.rawValue
-        partition.currentVoters = quorum.voters.map { replica($0, version) }
-        partition.observers = quorum.observers.map { replica($0, version) }
-        var topic = DescribeQuorumResponse.TopicData()
-        topic.topicName = QuorumProtocol.topic
-        topic.partitions = [partition]
-        var response = DescribeQuorumResponse()
-        response.errorMessage = nil
-        response.topics = [topic]
+        let partition = DescribeQuorumResponse.PartitionData(
+            errorMessage: nil, leaderID: quorum.leader.rawValue, leaderEpoch: quorum.term.rawValue,
+            highWatermark: quorum.highWatermark.rawValue,
+            currentVoters: quorum.voters.map { replica($0, version) },
+            observers: quorum.observers.map { replica($0, version) })
+        let topic = DescribeQuorumResponse.TopicData(
+            topicName: QuorumProtocol.topic, partitions: [partition])
+        var response = DescribeQuorumResponse(errorMessage: nil, topics: [topic])
         guard version >= 2 else { return response }
         response.nodes = quorum.nodes.voters.map { voter in
-            var node = DescribeQuorumResponse.Node()
-            node.nodeID = voter.key.id.rawValue
-            node.listeners = voter.endpoints.map {
-                DescribeQuorumResponse.Listener(
-                    name: $0.listener, host: $0.address.host, port: $0.address.port)
-            }
-            return node
+            DescribeQuorumResponse.Node(
+                nodeID: voter.key.id.rawValue,
+                listeners: voter.endpoints.map {
+                    DescribeQuorumResponse.Listener(
+                        name: $0.listener, host: $0.address.host, port: $0.address.port)
+                })
         }
         return response
     }

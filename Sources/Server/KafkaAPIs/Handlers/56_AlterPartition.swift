@@ -65,8 +65,7 @@ enum AlterPartitionHandler {
     private static func makeEntry(
         _ result: ISRChangeResult
     ) -> AlterPartitionResponse.PartitionData {
-        var entry = AlterPartitionResponse.PartitionData()
-        entry.partitionIndex = result.key.partition
+        var entry = AlterPartitionResponse.PartitionData(partitionIndex: result.key.partition)
         switch result.outcome {
         case .success(let partition):
             entry.leaderID = partition.leader?.rawValue ?? -1

@@ -87,8 +87,7 @@ enum DescribeProducersHandler {
         var response = DescribeProducersResponse()
         var next = results.makeIterator()
         for topic in request.topics {
-            var entry = DescribeProducersResponse.TopicResponse()
-            entry.name = topic.name
+            var entry = DescribeProducersResponse.TopicResponse(name: topic.name)
             for _ in topic.partitionIndexes {
                 guard let result = next.next() else { break }
                 var partition = DescribeProducersResponse.PartitionResponse()

@@ -10,8 +10,7 @@ enum ControllerRegistrationHandler {
         _ request: ControllerRegistrationRequest, version: Int16, _ driver: ControllerDriver,
         completion: @escaping (ControllerRegistrationResponse) -> Void
     ) {
-        var response = ControllerRegistrationResponse()
-        response.errorMessage = nil
+        var response = ControllerRegistrationResponse(errorMessage: nil)
         guard let registration = registration(request) else {
             response.errorCode = .invalidRequest
             response.errorMessage = "A listener or a feature range is invalid."

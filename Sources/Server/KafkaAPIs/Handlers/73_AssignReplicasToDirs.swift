@@ -64,16 +64,14 @@ enum AssignReplicasToDirsHandler {
         var codes = codes.makeIterator()
         var response = AssignReplicasToDirsResponse()
         for requested in request.directories {
-            var directory = AssignReplicasToDirsResponse.DirectoryData()
-            directory.id = requested.id
+            var directory = AssignReplicasToDirsResponse.DirectoryData(id: requested.id)
             for requestedTopic in requested.topics {
-                var topic = AssignReplicasToDirsResponse.TopicData()
-                topic.topicID = requestedTopic.topicID
+                var topic = AssignReplicasToDirsResponse.TopicData(topicID: requestedTopic.topicID)
                 for requestedPartition in requestedTopic.partitions {
-                    var partition = AssignReplicasToDirsResponse.PartitionData()
-                    partition.partitionIndex = requestedPartition.partitionIndex
-                    partition.errorCode = codes.next() ?? .unknownServerError
-                    topic.partitions.append(partition)
+                    topic.partitions.append(
+                        .init(
+                            partitionIndex: requestedPartition.partitionIndex,
+                            errorCode: codes.next() ?? .unknownServerError))
                 }
                 directory.topics.append(topic)
             }

@@ -61,10 +61,8 @@ enum ListConfigResourcesHandler {
             ? [.clientMetrics] : requested.isEmpty ? kinds : kinds.filter(requested.contains)
         for kind in requestedKinds {
             for name in names(of: kind, image, nodes) {
-                var resource = ListConfigResourcesResponse.ConfigResource()
-                resource.resourceName = name
-                resource.resourceType = kind.rawValue
-                response.configResources.append(resource)
+                response.configResources.append(
+                    .init(resourceName: name, resourceType: kind.rawValue))
             }
         }
         return response

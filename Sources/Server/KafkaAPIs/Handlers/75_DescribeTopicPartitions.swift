@@ -73,11 +73,10 @@ enum DescribeTopicPartitionsHandler {
                 setNextCursor(at: topic.name, first)
                 return
             }
-            var entry = DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponseTopic()
-            entry.name = topic.name
-            entry.topicID = topic.id.uuid
-            entry.isInternal = InternalTopics.contains(topic.name)
-            entry.topicAuthorizedOperations = access.operations(onTopic: topic.name)
+            var entry = DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponseTopic(
+                name: topic.name, topicID: topic.id.uuid,
+                isInternal: InternalTopics.contains(topic.name),
+                topicAuthorizedOperations: access.operations(onTopic: topic.name))
             topic.forEachPartition { number, partition in
                 guard number >= first, response.nextCursor == nil else { return }
                 guard remainingPartitions > 0 else {

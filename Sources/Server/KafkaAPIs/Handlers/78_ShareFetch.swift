@@ -55,9 +55,7 @@ enum ShareFetchHandler {
     private static let rejectionDelayMax = Duration.seconds(5)
 
     private static func reject(_ context: RequestContext, _ error: ErrorCode) {
-        var response = ShareFetchResponse()
-        response.errorCode = error
-        context.respond(response)
+        context.respond(ShareFetchResponse(errorCode: error))
     }
 
     /// Opens or updates the member's share session and returns the partitions to fetch. Returns no partitions if the

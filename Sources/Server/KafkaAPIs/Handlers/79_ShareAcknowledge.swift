@@ -67,11 +67,8 @@ enum ShareAcknowledgeHandler {
             return topicEntry
         }
         response.nodeEndpoints = leaders.endpoints.map {
-            var node = ShareAcknowledgeResponse.NodeEndpoint()
-            (node.nodeID, node.host, node.port, node.rack) = (
-                $0.id.rawValue, $0.host, $0.port, $0.rack
-            )
-            return node
+            ShareAcknowledgeResponse.NodeEndpoint(
+                nodeID: $0.id.rawValue, host: $0.host, port: $0.port, rack: $0.rack)
         }
         context.respond(response)
     }

@@ -41,14 +41,13 @@ enum AlterShareGroupOffsetsHandler {
         guard codes.topLevel == .none else { return response }
         var index = 0
         response.responses = wire.topics.map { topic in
-            var entry = AlterShareGroupOffsetsResponse.AlterShareGroupOffsetsResponseTopic()
-            entry.topicName = topic.topicName
-            entry.topicID = (image.topicID(named: topic.topicName) ?? .zero).uuid
-            entry.partitions = topic.partitions.map { partition in
-                defer { index += 1 }
-                return .init(partitionIndex: partition.partitionIndex, errorCode: codes[index])
-            }
-            return entry
+            AlterShareGroupOffsetsResponse.AlterShareGroupOffsetsResponseTopic(
+                topicName: topic.topicName,
+                topicID: (image.topicID(named: topic.topicName) ?? .zero).uuid,
+                partitions: topic.partitions.map { partition in
+                    defer { index += 1 }
+                    return .init(partitionIndex: partition.partitionIndex, errorCode: codes[index])
+                })
         }
         return response
     }

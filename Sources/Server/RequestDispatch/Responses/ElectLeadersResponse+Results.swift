@@ -28,10 +28,9 @@ extension ElectLeadersResponse {
         }
         var positions: [Identifier: Int] = [:]
         for result in results {
-            var entry = ElectLeadersResponse.PartitionResult()
-            entry.partitionID = result.partition.partition
-            entry.errorCode = result.error?.code ?? .none
-            entry.errorMessage = result.error?.message
+            let entry = ElectLeadersResponse.PartitionResult(
+                partitionID: result.partition.partition, errorCode: result.error?.code ?? .none,
+                errorMessage: result.error?.message)
             if let known = positions[result.partition.topic] {
                 response.replicaElectionResults[known].partitionResult.append(entry)
             } else {

@@ -33,17 +33,12 @@ public final class LeaderEpochProbe: @unchecked Sendable {
     }
 
     private func fetch(_ leadership: ObservedLeadership, _ wrongEpoch: Int32) {
-        var partition = FetchRequest.FetchPartition()
-        partition.partition = leadership.topicPartition.partition
-        partition.currentLeaderEpoch = wrongEpoch
-        partition.fetchOffset = 0
-        partition.partitionMaxBytes = 1_024
-        var topic = FetchRequest.FetchTopic()
-        topic.topic = leadership.topicPartition.topic
-        topic.partitions = [partition]
-        var request = FetchRequest()
-        request.maxBytes = 1_024
-        request.topics = [topic]
+        let partition = FetchRequest.FetchPartition(
+            partition: leadership.topicPartition.partition, currentLeaderEpoch: wrongEpoch,
+            fetchOffset: 0, partitionMaxBytes: 1_024)
+        let topic = FetchRequest.FetchTopic(
+            topic: leadership.topicPartition.topic, partitions: [partition])
+        let request = FetchRequest(maxBytes: 1_024, topics: [topic])
         // Version 12 is the last one that identifies topics by name.
         call(request, versions: 12...12, leadership, wrongEpoch) { response in
             response.responses.first?.partitions.first?.errorCode
@@ -51,15 +46,12 @@ public final class LeaderEpochProbe: @unchecked Sendable {
     }
 
     private func requestEpochEndOffset(_ leadership: ObservedLeadership, _ wrongEpoch: Int32) {
-        var partition = OffsetForLeaderEpochRequest.OffsetForLeaderPartition()
-        partition.partition = leadership.topicPartition.partition
-        partition.currentLeaderEpoch = wrongEpoch
-        partition.leaderEpoch = leadership.epoch.rawValue
-        var topic = OffsetForLeaderEpochRequest.OffsetForLeaderTopic()
-        topic.topic = leadership.topicPartition.topic
-        topic.partitions = [partition]
-        var request = OffsetForLeaderEpochRequest()
-        request.topics = [topic]
+        let partition = OffsetForLeaderEpochRequest.OffsetForLeaderPartition(
+            partition: leadership.topicPartition.partition, currentLeaderEpoch: wrongEpoch,
+            leaderEpoch: leadership.epoch.rawValue)
+        let topic = OffsetForLeaderEpochRequest.OffsetForLeaderTopic(
+            topic: leadership.topicPartition.topic, partitions: [partition])
+        let request = OffsetForLeaderEpochRequest(topics: [topic])
         call(request, versions: 4...4, leadership, wrongEpoch) { response in
             response.topics.first?.partitions.first?.errorCode
         }

@@ -43,14 +43,11 @@ final class ShareStartOffsetProbe: @unchecked Sendable {
 
     private func sendProbe() {
         guard let coordinator else { return findCoordinator() }
-        var topic = DescribeShareGroupOffsetsRequest.DescribeShareGroupOffsetsRequestTopic()
-        topic.topicName = self.topic
-        topic.partitions = partitions
-        var one = DescribeShareGroupOffsetsRequest.DescribeShareGroupOffsetsRequestGroup()
-        one.groupID = group
-        one.topics = [topic]
-        var request = DescribeShareGroupOffsetsRequest()
-        request.groups = [one]
+        let topic = DescribeShareGroupOffsetsRequest.DescribeShareGroupOffsetsRequestTopic(
+            topicName: self.topic, partitions: partitions)
+        let one = DescribeShareGroupOffsetsRequest.DescribeShareGroupOffsetsRequestGroup(
+            groupID: group, topics: [topic])
+        let request = DescribeShareGroupOffsetsRequest(groups: [one])
         admin?.send(
             request, to: .node(coordinator), within: Self.requestTimeout
         ) { [weak self] result in

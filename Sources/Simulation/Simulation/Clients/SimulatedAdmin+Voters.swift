@@ -12,15 +12,12 @@ extension SimulatedAdmin {
     func addVoter(
         _ voter: VotersRecord.Voter, waitsForCommit: Bool = true, attemptsMax: Int = .max
     ) {
-        var request = AddRaftVoterRequest()
-        request.clusterID = nil
-        request.voterID = voter.voterID
-        request.voterDirectoryID = voter.voterDirectoryID
-        request.timeoutMs = 5_000
-        request.ackWhenCommitted = waitsForCommit
-        request.listeners = voter.endpoints.map {
-            AddRaftVoterRequest.Listener(name: $0.name, host: $0.host, port: $0.port)
-        }
+        let request = AddRaftVoterRequest(
+            clusterID: nil, timeoutMs: 5_000, voterID: voter.voterID,
+            voterDirectoryID: voter.voterDirectoryID,
+            listeners: voter.endpoints.map {
+                AddRaftVoterRequest.Listener(name: $0.name, host: $0.host, port: $0.port)
+            }, ackWhenCommitted: waitsForCommit)
         perform("add voter \(voter.voterID)", request, attemptsMax: attemptsMax) { response in
             // DUPLICATE_VOTER means that an earlier attempt succeeded and its response was lost.
             response.errorCode == .duplicateVoter ? .none : response.errorCode
@@ -30,10 +27,8 @@ extension SimulatedAdmin {
     func removeVoter(
         _ voter: VotersRecord.Voter, through node: BrokerID? = nil, attemptsMax: Int = .max
     ) {
-        var request = RemoveRaftVoterRequest()
-        request.clusterID = nil
-        request.voterID = voter.voterID
-        request.voterDirectoryID = voter.voterDirectoryID
+        let request = RemoveRaftVoterRequest(
+            clusterID: nil, voterID: voter.voterID, voterDirectoryID: voter.voterDirectoryID)
         perform(
             "remove voter \(voter.voterID)", request, to: node.map { .node($0) } ?? .any,
             attemptsMax: attemptsMax

@@ -52,12 +52,9 @@ public final class SimulatedAdmin: @unchecked Sendable {
     }
 
     public func deleteTopic(_ name: Identifier, then: @escaping () -> Void = {}) {
-        var topic = DeleteTopicsRequest.DeleteTopicState()
-        topic.name = name
-        var request = DeleteTopicsRequest()
-        request.timeoutMs = Self.serverTimeout
-        request.topics = [topic]
-        request.topicNames = [name]
+        let topic = DeleteTopicsRequest.DeleteTopicState(name: name)
+        let request = DeleteTopicsRequest(
+            topics: [topic], topicNames: [name], timeoutMs: Self.serverTimeout)
         perform("delete \(name)", request) { [self] response in
             let error = response.responses.first?.errorCode ?? .unknownServerError
             guard error == .none || error == .unknownTopicOrPartition else { return error }
@@ -79,13 +76,9 @@ public final class SimulatedAdmin: @unchecked Sendable {
 
     /// Increases a topic's partition count to `count`.
     public func createPartitions(of name: Identifier, to count: Int32) {
-        var topic = CreatePartitionsRequest.CreatePartitionsTopic()
-        topic.name = name
-        topic.count = count
-        topic.assignments = nil
-        var request = CreatePartitionsRequest()
-        request.timeoutMs = Self.serverTimeout
-        request.topics = [topic]
+        let topic = CreatePartitionsRequest.CreatePartitionsTopic(
+            name: name, count: count, assignments: nil)
+        let request = CreatePartitionsRequest(topics: [topic], timeoutMs: Self.serverTimeout)
         perform("expand \(name) to \(count) partitions", request) { response in
             let error = response.results.first?.errorCode ?? .unknownServerError
             // Stop if an earlier attempt succeeded and its response was lost, or if the topic was deleted.
@@ -95,12 +88,9 @@ public final class SimulatedAdmin: @unchecked Sendable {
 
     /// Raises the finalized level of a feature.
     func upgrade(_ feature: String, to level: Int16) {
-        var update = UpdateFeaturesRequest.FeatureUpdateKey()
-        update.feature = feature
-        update.maxVersionLevel = level
-        var request = UpdateFeaturesRequest()
-        request.timeoutMs = Self.serverTimeout
-        request.featureUpdates = [update]
+        let update = UpdateFeaturesRequest.FeatureUpdateKey(
+            feature: feature, maxVersionLevel: level)
+        let request = UpdateFeaturesRequest(timeoutMs: Self.serverTimeout, featureUpdates: [update])
         perform("upgrade \(feature) to \(level)", request) { $0.errorCode }
     }
 
@@ -119,15 +109,10 @@ public final class SimulatedAdmin: @unchecked Sendable {
     private func configure(
         resourceType: Int8, _ name: Identifier, _ setting: String, _ value: String
     ) {
-        var config = IncrementalAlterConfigsRequest.AlterableConfig()
-        config.name = setting
-        config.value = value
-        var entry = IncrementalAlterConfigsRequest.AlterConfigsResource()
-        entry.resourceType = resourceType
-        entry.resourceName = name
-        entry.configs = [config]
-        var request = IncrementalAlterConfigsRequest()
-        request.resources = [entry]
+        let config = IncrementalAlterConfigsRequest.AlterableConfig(name: setting, value: value)
+        let entry = IncrementalAlterConfigsRequest.AlterConfigsResource(
+            resourceType: resourceType, resourceName: name, configs: [config])
+        let request = IncrementalAlterConfigsRequest(resources: [entry])
         perform("set \(setting)=\(value) of \(name)", request) { response in
             let error = response.responses.first?.errorCode ?? .unknownServerError
             return error == .unknownTopicOrPartition ? .none : error
@@ -136,10 +121,8 @@ public final class SimulatedAdmin: @unchecked Sendable {
 
     /// Triggers a preferred leader election for all partitions. Per-partition errors are ignored.
     public func electPreferredLeaders() {
-        var request = ElectLeadersRequest()
-        request.electionType = 0
-        request.timeoutMs = Self.serverTimeout
-        request.topicPartitions = nil
+        let request = ElectLeadersRequest(
+            electionType: 0, topicPartitions: nil, timeoutMs: Self.serverTimeout)
         perform("elect preferred leaders", request) { $0.errorCode }
     }
 
@@ -147,15 +130,12 @@ public final class SimulatedAdmin: @unchecked Sendable {
     public func assign(
         _ replicas: [BrokerID], to topicPartition: TopicPartition, then: @escaping () -> Void = {}
     ) {
-        var partition = AlterPartitionReassignmentsRequest.ReassignablePartition()
-        partition.partitionIndex = topicPartition.partition
-        partition.replicas = replicas.map(\.rawValue)
-        var topic = AlterPartitionReassignmentsRequest.ReassignableTopic()
-        topic.name = topicPartition.topic
-        topic.partitions = [partition]
-        var request = AlterPartitionReassignmentsRequest()
-        request.timeoutMs = Self.serverTimeout
-        request.topics = [topic]
+        let partition = AlterPartitionReassignmentsRequest.ReassignablePartition(
+            partitionIndex: topicPartition.partition, replicas: replicas.map(\.rawValue))
+        let topic = AlterPartitionReassignmentsRequest.ReassignableTopic(
+            name: topicPartition.topic, partitions: [partition])
+        let request = AlterPartitionReassignmentsRequest(
+            timeoutMs: Self.serverTimeout, topics: [topic])
         perform("assign \(topicPartition) to \(replicas.map(\.rawValue))", request) { response in
             guard response.errorCode == .none else { return response.errorCode }
             let error =
@@ -168,14 +148,10 @@ public final class SimulatedAdmin: @unchecked Sendable {
     /// Moves a broker's replica to another of its log directories. The request is not retried, even if the broker has
     /// no such replica or cannot move it now.
     public func move(_ topicPartition: TopicPartition, of broker: BrokerID, to directory: String) {
-        var topic = AlterReplicaLogDirsRequest.AlterReplicaLogDirTopic()
-        topic.name = topicPartition.topic
-        topic.partitions = [topicPartition.partition]
-        var target = AlterReplicaLogDirsRequest.AlterReplicaLogDir()
-        target.path = directory
-        target.topics = [topic]
-        var request = AlterReplicaLogDirsRequest()
-        request.dirs = [target]
+        let topic = AlterReplicaLogDirsRequest.AlterReplicaLogDirTopic(
+            name: topicPartition.topic, partitions: [topicPartition.partition])
+        let target = AlterReplicaLogDirsRequest.AlterReplicaLogDir(path: directory, topics: [topic])
+        let request = AlterReplicaLogDirsRequest(dirs: [target])
         perform(
             "move \(topicPartition) of \(broker.rawValue) into \(directory)", request,
             to: .node(broker),
@@ -188,15 +164,11 @@ public final class SimulatedAdmin: @unchecked Sendable {
         of topicPartition: TopicPartition, upTo offset: Offset, on leader: BrokerID,
         onSuccess: @escaping () -> Void = {}
     ) {
-        var partition = DeleteRecordsRequest.DeleteRecordsPartition()
-        partition.partitionIndex = topicPartition.partition
-        partition.offset = offset.rawValue
-        var topic = DeleteRecordsRequest.DeleteRecordsTopic()
-        topic.name = topicPartition.topic
-        topic.partitions = [partition]
-        var request = DeleteRecordsRequest()
-        request.timeoutMs = Self.serverTimeout
-        request.topics = [topic]
+        let partition = DeleteRecordsRequest.DeleteRecordsPartition(
+            partitionIndex: topicPartition.partition, offset: offset.rawValue)
+        let topic = DeleteRecordsRequest.DeleteRecordsTopic(
+            name: topicPartition.topic, partitions: [partition])
+        let request = DeleteRecordsRequest(topics: [topic], timeoutMs: Self.serverTimeout)
         perform(
             "delete records below \(offset.rawValue) of \(topicPartition)", request,
             to: .node(leader),
@@ -209,8 +181,7 @@ public final class SimulatedAdmin: @unchecked Sendable {
 
     /// Sends InitProducerId to `broker`, as a new producer does, and calls `onSuccess` with the returned id.
     func initProducerID(of broker: BrokerID, onSuccess: @escaping (Int64) -> Void) {
-        var request = InitProducerIdRequest()
-        request.transactionalID = nil
+        let request = InitProducerIdRequest(transactionalID: nil)
         perform("request a producer id", request, to: .node(broker), attemptsMax: 3) { response in
             if response.errorCode == .none { onSuccess(response.producerID) }
             return response.errorCode

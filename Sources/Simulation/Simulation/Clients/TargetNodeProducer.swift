@@ -45,20 +45,14 @@ final class TargetNodeProducer: @unchecked Sendable {
         var batch = RecordBatchBuilder()
         batch.append(
             timestamp: host.runtime.loop.wallTime, key: nil, value: SharedBytes(utf8: text))
-        var data = ProduceRequest.PartitionProduceData()
-        data.index = key.partition
+        var data = ProduceRequest.PartitionProduceData(index: key.partition)
         do throws(CompressionError) {
             data.records = try batch.finish()
         } catch {
             preconditionFailure("cannot build an uncompressed batch: \(error)")
         }
-        var topic = ProduceRequest.TopicProduceData()
-        topic.topicID = key.topicID.uuid
-        topic.partitionData = [data]
-        var request = ProduceRequest()
-        request.acks = 1
-        request.timeoutMs = 5_000
-        request.topicData = [topic]
-        return request
+        let topic = ProduceRequest.TopicProduceData(
+            topicID: key.topicID.uuid, partitionData: [data])
+        return ProduceRequest(acks: 1, timeoutMs: 5_000, topicData: [topic])
     }
 }

@@ -27,12 +27,9 @@ enum BootstrapSnapshots {
 
     /// Builds the initial metadata snapshot for a dynamic quorum, which stores its voters in the log (KIP-853).
     static func voters(_ voters: [VotersRecord.Voter], now: Timestamp) throws -> SharedBytes {
-        var header = SnapshotHeaderRecord()
-        header.lastContainedLogTimestamp = now.rawValue
-        var version = KRaftVersionRecord()
-        version.kRaftVersion = 1
-        var record = VotersRecord()
-        record.voters = voters
+        let header = SnapshotHeaderRecord(lastContainedLogTimestamp: now.rawValue)
+        let version = KRaftVersionRecord(kRaftVersion: 1)
+        let record = VotersRecord(voters: voters)
         var writer = ByteWriter(capacity: 1024)
         writer.bytes(try control(.snapshotHeader, header, at: 0, now))
         writer.bytes(try control(.kraftVersion, version, at: 1, now))

@@ -115,10 +115,8 @@ public final class SimulatedNode: @unchecked Sendable {
 
     /// This node's entry in a `VotersRecord`.
     var asVoter: VotersRecord.Voter {
-        var endpoint = VotersRecord.Endpoint()
-        endpoint.name = "CONTROLLER"
-        endpoint.host = host
-        endpoint.port = NodeLayout.controllerPort
+        let endpoint = VotersRecord.Endpoint(
+            name: "CONTROLLER", host: host, port: NodeLayout.controllerPort)
         var voter = VotersRecord.Voter()
         voter.voterID = id.rawValue
         voter.voterDirectoryID = directoryID.uuid

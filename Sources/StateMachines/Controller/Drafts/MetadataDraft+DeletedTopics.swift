@@ -8,11 +8,9 @@ extension MetadataDraft {
     /// config already has that value.
     mutating func setState(_ key: String, to value: String?, in resource: ConfigResource) {
         guard image.config(key, of: resource) != value else { return }
-        var record = ConfigRecord()
-        record.resourceType = resource.kind.rawValue
-        record.resourceName = resource.name
-        record.name = key
-        record.value = value
+        let record = ConfigRecord(
+            resourceType: resource.kind.rawValue, resourceName: resource.name, name: key,
+            value: value)
         append(.config(record))
     }
 

@@ -22,12 +22,11 @@ enum ConsumerGroupRecordFactory: MemberRecordFactory {
         value.rebalanceTimeoutMs = member.rebalanceTimeout.int32Milliseconds
         value.serverAssignor = member.assignor
         value.classicMemberMetadata = member.classic.map { side in
-            var stored = ConsumerGroupMemberMetadataValue.ClassicMemberMetadata()
-            stored.sessionTimeoutMs = side.sessionTimeout.int32Milliseconds
-            stored.supportedProtocols = side.protocols.map {
-                .init(name: $0.name, metadata: $0.metadata)
-            }
-            return stored
+            ConsumerGroupMemberMetadataValue.ClassicMemberMetadata(
+                sessionTimeoutMs: side.sessionTimeout.int32Milliseconds,
+                supportedProtocols: side.protocols.map {
+                    .init(name: $0.name, metadata: $0.metadata)
+                })
         }
         return .consumerMember(
             ConsumerGroupMemberMetadataKey(groupID: group, memberID: member.id),
@@ -61,12 +60,11 @@ enum ConsumerGroupRecordFactory: MemberRecordFactory {
     static func currentAssignmentRecord(
         _ group: Identifier, _ member: ConsumerMember
     ) -> GroupRecord {
-        var value = ConsumerGroupCurrentMemberAssignmentValue()
-        value.memberEpoch = member.epoch
-        value.previousMemberEpoch = member.previousEpoch
-        value.state = member.state.consumerRecordCode
-        value.assignedPartitions = stored(member.assigned, member)
-        value.partitionsPendingRevocation = stored(member.revoking, member)
+        let value = ConsumerGroupCurrentMemberAssignmentValue(
+            memberEpoch: member.epoch, previousMemberEpoch: member.previousEpoch,
+            state: member.state.consumerRecordCode,
+            assignedPartitions: stored(member.assigned, member),
+            partitionsPendingRevocation: stored(member.revoking, member))
         return .consumerCurrent(
             ConsumerGroupCurrentMemberAssignmentKey(
                 groupID: group, memberID: member.id), value)
@@ -76,13 +74,11 @@ enum ConsumerGroupRecordFactory: MemberRecordFactory {
         _ set: PartitionSet, _ member: ConsumerMember
     ) -> [ConsumerGroupCurrentMemberAssignmentValue.TopicPartitions] {
         set.sortedByTopic.map { topic in
-            var stored = ConsumerGroupCurrentMemberAssignmentValue.TopicPartitions()
-            stored.topicID = topic.id.uuid
-            stored.partitions = topic.partitions
-            stored.assignmentEpochs = topic.partitions.map {
-                member.assignmentEpochs[PartitionKey(topic.id, $0)] ?? member.epoch
-            }
-            return stored
+            ConsumerGroupCurrentMemberAssignmentValue.TopicPartitions(
+                topicID: topic.id.uuid, partitions: topic.partitions,
+                assignmentEpochs: topic.partitions.map {
+                    member.assignmentEpochs[PartitionKey(topic.id, $0)] ?? member.epoch
+                })
         }
     }
 

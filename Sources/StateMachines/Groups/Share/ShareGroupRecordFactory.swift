@@ -12,11 +12,9 @@ enum ShareGroupRecordFactory {
     static func memberRecord(_ group: Identifier, _ member: ShareMember)
         -> ShareGroupRecord
     {
-        var value = ShareGroupMemberMetadataValue()
-        value.rackID = member.rackID
-        value.clientID = member.client.id
-        value.clientHost = member.client.host
-        value.subscribedTopicNames = member.topics
+        let value = ShareGroupMemberMetadataValue(
+            rackID: member.rackID, clientID: member.client.id, clientHost: member.client.host,
+            subscribedTopicNames: member.topics)
         return .member(
             ShareGroupMemberMetadataKey(groupID: group, memberID: member.id), value
         )

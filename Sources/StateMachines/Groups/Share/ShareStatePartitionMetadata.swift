@@ -34,13 +34,11 @@ struct ShareStatePartitionMetadata: Equatable, Sendable {
     }
 
     var stored: ShareGroupStatePartitionMetadataValue {
-        var value = ShareGroupStatePartitionMetadataValue()
-        value.initializingTopics = info(initializing)
-        value.initializedTopics = info(initialized)
-        value.deletingTopics = deleting.sorted(by: TopicID.isOrdered).map {
-            .init(topicID: $0.uuid, topicName: name(of: $0))
-        }
-        return value
+        ShareGroupStatePartitionMetadataValue(
+            initializingTopics: info(initializing), initializedTopics: info(initialized),
+            deletingTopics: deleting.sorted(by: TopicID.isOrdered).map {
+                .init(topicID: $0.uuid, topicName: name(of: $0))
+            })
     }
 
     private func info(

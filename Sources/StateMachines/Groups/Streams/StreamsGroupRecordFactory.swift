@@ -5,12 +5,11 @@ internal import Model
 enum StreamsGroupRecordFactory: MemberRecordFactory {
     /// Returns the group metadata record that stores the current values of `group`.
     static func groupEpochRecord(_ group: StreamsGroup) -> StreamsGroupRecord {
-        var value = StreamsGroupMetadataValue()
-        value.epoch = group.epoch
-        value.metadataHash = group.metadataHash
-        value.validatedTopologyEpoch = group.validatedEpoch
-        value.lastAssignmentConfigs = group.assignmentConfig.sorted { $0.key < $1.key }
-            .map { .init(key: $0.key, value: $0.value) }
+        let value = StreamsGroupMetadataValue(
+            epoch: group.epoch, metadataHash: group.metadataHash,
+            validatedTopologyEpoch: group.validatedEpoch,
+            lastAssignmentConfigs: group.assignmentConfig.sorted { $0.key < $1.key }
+                .map { .init(key: $0.key, value: $0.value) })
         return .group(StreamsGroupMetadataKey(groupID: group.id), value)
     }
 

@@ -79,8 +79,7 @@ struct BalancerClient {
         resource.resourceName = Identifier(node: broker)
         resource.configurationKeys =
             BalancerRequests.Key.all + [BalancerState.key, Self.thresholdKey, Self.excludeKey]
-        var request = DescribeConfigsRequest()
-        request.resources = [resource]
+        let request = DescribeConfigsRequest(resources: [resource])
         let response = try await admin.send(request, to: .node(broker), within: Self.readTimeout)
             .message
         var snapshot = Snapshot()

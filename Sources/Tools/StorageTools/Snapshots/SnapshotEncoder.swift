@@ -16,10 +16,8 @@ struct SnapshotEncoder {
 
     /// Returns the entry of a `VotersRecord` for a controller that has one endpoint.
     static func voter(_ key: ReplicaKey, at address: Endpoint) -> VotersRecord.Voter {
-        var endpoint = VotersRecord.Endpoint()
-        endpoint.name = address.listener
-        endpoint.host = address.host
-        endpoint.port = address.port
+        let endpoint = VotersRecord.Endpoint(
+            name: address.listener, host: address.host, port: address.port)
         var voter = VotersRecord.Voter()
         voter.voterID = key.id.rawValue
         voter.voterDirectoryID = key.directoryID.uuid
@@ -34,12 +32,9 @@ struct SnapshotEncoder {
         voters: [VotersRecord.Voter], records: [MetadataRecord] = [],
         versions: MetadataRecordVersions = .newest
     ) throws -> SharedBytes {
-        var header = SnapshotHeaderRecord()
-        header.lastContainedLogTimestamp = now.rawValue
-        var version = KRaftVersionRecord()
-        version.kRaftVersion = 1
-        var voterSet = VotersRecord()
-        voterSet.voters = voters
+        let header = SnapshotHeaderRecord(lastContainedLogTimestamp: now.rawValue)
+        let version = KRaftVersionRecord(kRaftVersion: 1)
+        let voterSet = VotersRecord(voters: voters)
         let controls: [(ControlRecordType, any RecordMessage)] = [
             (.snapshotHeader, header), (.kraftVersion, version), (.kraftVoters, voterSet),
         ]

@@ -46,20 +46,16 @@ enum FollowerLag {
 
     private static func endOffsetsRequest(for partitions: Set<TopicPartition>) -> ListOffsetsRequest
     {
-        var request = ListOffsetsRequest()
-        request.replicaID = debuggingReplicaID
-        request.topics = Dictionary(grouping: partitions, by: \.topic).map { name, partitions in
-            var topic = ListOffsetsRequest.ListOffsetsTopic()
-            topic.name = name
-            topic.partitions = partitions.map { partition in
-                var entry = ListOffsetsRequest.ListOffsetsPartition()
-                (entry.partitionIndex, entry.timestamp) = (
-                    partition.partition, OffsetSpec.latest.wireValue
-                )
-                return entry
-            }
-            return topic
-        }
-        return request
+        ListOffsetsRequest(
+            replicaID: debuggingReplicaID,
+            topics: Dictionary(grouping: partitions, by: \.topic).map { name, partitions in
+                ListOffsetsRequest.ListOffsetsTopic(
+                    name: name,
+                    partitions: partitions.map { partition in
+                        ListOffsetsRequest.ListOffsetsPartition(
+                            partitionIndex: partition.partition,
+                            timestamp: OffsetSpec.latest.wireValue)
+                    })
+            })
     }
 }

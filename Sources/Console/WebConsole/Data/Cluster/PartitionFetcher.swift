@@ -27,18 +27,16 @@ struct PartitionFetcher: Sendable {
         let partitionBytes = Int32(clamping: bytes / max(1, min(positions.count, 16)))
         let responses = await concurrently(Array(byLeader)) { pair throws(ClientError) in
             guard pair.key >= 0 else { throw .rejected(.leaderNotAvailable, message: nil) }
-            var requested = FetchRequest.FetchTopic()
-            requested.topic = topic.name
-            requested.partitions = pair.value.map { partition, offset in
-                var entry = FetchRequest.FetchPartition()
-                (entry.partition, entry.fetchOffset) = (partition, offset)
-                entry.partitionMaxBytes = max(1, partitionBytes)
-                return entry
-            }
-            var request = FetchRequest()
-            (request.replicaID, request.sessionEpoch) = (-1, -1)
-            (request.maxBytes, request.isolationLevel) = (max(1, leaderBytes), isolation.rawValue)
-            request.topics = [requested]
+            let requested = FetchRequest.FetchTopic(
+                topic: topic.name,
+                partitions: pair.value.map { partition, offset in
+                    FetchRequest.FetchPartition(
+                        partition: partition, fetchOffset: offset,
+                        partitionMaxBytes: max(1, partitionBytes))
+                })
+            let request = FetchRequest(
+                replicaID: -1, maxBytes: max(1, leaderBytes), isolationLevel: isolation.rawValue,
+                sessionEpoch: -1, topics: [requested])
             // Version 12 is the last Fetch version that identifies topics by name.
             let response = try await admin.send(
                 request, to: .node(BrokerID(pair.key)), versions: 4...12, within: brokerTimeout

@@ -68,8 +68,7 @@ extension PerPartitionNumbers {
         isolation: IsolationLevel = .readUncommitted, using admin: Admin
     ) async -> PerPartitionNumbers {
         var requests: [Int32: ListOffsetsRequest] = [:]
-        var empty = ListOffsetsRequest()
-        (empty.replicaID, empty.isolationLevel) = (-1, isolation.rawValue)
+        let empty = ListOffsetsRequest(replicaID: -1, isolationLevel: isolation.rawValue)
         for topic in topics {
             var byLeader: [Int32: ListOffsetsRequest.ListOffsetsTopic] = [:]
             for (number, partition) in topic.partitions.enumerated() where partition.leader >= 0 {

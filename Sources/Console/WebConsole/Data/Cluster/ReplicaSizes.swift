@@ -17,8 +17,7 @@ struct ReplicaSizes: Sendable {
         var sizes = ReplicaSizes(ofLeaders: PerPartitionNumbers(of: topology.topics))
         guard topology.allowsOnCluster(.describe) else { return sizes }
         let responses = await concurrently(topology.upBrokers) { broker throws(ClientError) in
-            var request = DescribeLogDirsRequest()
-            request.topics = nil
+            let request = DescribeLogDirsRequest(topics: nil)
             return try await admin.send(request, to: .node(broker), within: brokerTimeout).message
         }
         for case (let broker, .success(let response)) in responses {

@@ -74,9 +74,7 @@ extension Topology {
     static func load(_ admin: Admin) async throws(ClientError) -> Topology {
         let cluster = try await describeCluster(admin)
         try cluster.errorCode.check(cluster.errorMessage)
-        var request = MetadataRequest()
-        request.topics = nil
-        request.allowAutoTopicCreation = false
+        let request = MetadataRequest(topics: nil, allowAutoTopicCreation: false)
         let metadata = try await admin.send(request).message
         try metadata.errorCode.check()
         let topics = metadata.topics.compactMap(Topic.init).sorted { $0.name < $1.name }

@@ -119,9 +119,7 @@ struct GroupSample: Sendable {
         guard !ids.isEmpty else { return }
         var request = OffsetFetchRequest()
         request.groups = ids.map { id in
-            var group = OffsetFetchRequest.OffsetFetchRequestGroup()
-            (group.groupID, group.topics) = (id, nil)
-            return group
+            OffsetFetchRequest.OffsetFetchRequestGroup(groupID: id, topics: nil)
         }
         // Version 8 added batches of groups (KIP-709), and version 10 replaced topic names by IDs.
         let response = try await admin.send(request, to: .node(broker), versions: 8...9).message
