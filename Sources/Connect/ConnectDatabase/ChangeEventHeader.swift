@@ -4,6 +4,7 @@ package enum ChangeEventHeader {
     package static let newKey = "__debezium.newkey"
     /// The name of the header in which the create event carries the row's old key.
     package static let oldKey = "__debezium.oldkey"
-    /// The name of the header that marks a create event which has TOAST placeholders because its row was deleted later.
+    /// The name of the header that marks a create event whose TOAST values could not be read because the row was
+    /// deleted.
     package static let superseded = "__martlet.superseded"
 }

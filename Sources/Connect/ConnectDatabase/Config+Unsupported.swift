@@ -1,8 +1,8 @@
 package import ConnectAPI
 
 extension Config {
-    /// Returns a validation problem for each configured setting of the Java connector that this connector does not
-    /// support, and that cannot be ignored because the setting changes or protects data.
+    /// Returns a validation problem for each unsupported setting of the Java connector that the user has configured.
+    /// These settings change or protect data, so the connector cannot ignore them.
     ///
     /// - Parameter settings: the unsupported names, each with its accepted values. A name that ends in `*` is a prefix.
     package func problems(unsupported settings: KeyValuePairs<String, [String]>) -> [ConfigProblem]

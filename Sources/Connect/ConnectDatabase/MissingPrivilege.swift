@@ -11,7 +11,7 @@ package struct MissingPrivilege: Error, CustomStringConvertible {
 extension SQLAddress {
     /// Runs database calls, and converts a permission error of PostgreSQL into `MissingPrivilege`.
     ///
-    /// - Parameter remedy: returns the sentences that name the privilege, given the user's name as a SQL identifier.
+    /// - Parameter remedy: receives the quoted name of the database user, and returns the advice for the error.
     package func explainingPermissionErrors<Result>(
         in body: () throws -> Result, remedy: (_ user: String) -> String
     ) throws -> Result {

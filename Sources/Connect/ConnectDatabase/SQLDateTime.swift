@@ -22,7 +22,7 @@ public struct SQLDateTime: Hashable, Sendable {
         self.init(days: milliseconds / 86_400_000, microseconds: milliseconds % 86_400_000 * 1_000)
     }
 
-    /// Parses a date or a timestamp, such as `2020-01-02 03:04:05.6+02` or `0044-03-15 BC`, and applies any offset.
+    /// Parses a date or a timestamp, such as `2020-01-02 03:04:05.6+02` or `0044-03-15 BC`, and converts it to UTC.
     public init?(timestamp text: ArraySlice<UInt8>) {
         var scanner = TextScanner(text)
         let isNegative = scanner.skip("-")
@@ -43,7 +43,8 @@ public struct SQLDateTime: Hashable, Sendable {
         self.init(days: date.daysSince1970, microseconds: time)
     }
 
-    /// Parses a time, such as `03:04:05.6+02`, and applies any offset. The time `24:00:00` becomes one full day.
+    /// Parses a time of day, such as `03:04:05.6+02`, and converts it to UTC. `24:00:00` is parsed as the next
+    /// midnight.
     public init?(time text: ArraySlice<UInt8>) {
         var scanner = TextScanner(text)
         guard let time = scanner.readTimeOfDay(), scanner.isAtEnd else { return nil }

@@ -41,7 +41,6 @@ package final class TaskWarnings {
         report(texts)
     }
 
-    /// The latest warning of each kind.
     package var texts: [String] {
         kinds.compactMap { kind in
             let others = kind.entries.count - 1

@@ -55,7 +55,6 @@ struct RecordGenerator {
     /// An upper bound on the size of a record, as the number of its values, characters and bytes.
     var recordSizeMax: Int { root.size }
 
-    /// Generates the next record, and advances `position`.
     mutating func next() throws(ConnectError) -> (key: SchemaAndValue, value: SchemaAndValue) {
         state.random = PRNG(seed: UInt64(bitPattern: position.seed))
         let record = root.generate(&state)

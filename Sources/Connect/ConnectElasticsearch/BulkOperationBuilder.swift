@@ -14,13 +14,11 @@ struct BulkOperation: Hashable {
     }
 
     let action: Action
-    /// The name of the index, data stream or alias.
     let target: String
     /// The document ID, or nil if the server generates the ID.
     let id: String?
     let hasKeyAsID: Bool
     let version: Version?
-    /// The document, or nil for a deletion.
     let document: JSONValue?
 
     /// The operation in the newline-delimited format of the Bulk API.
@@ -127,8 +125,8 @@ struct BulkOperationBuilder {
         // Use the original topic name, so that the IDs stay unique if a transform routes several topics to one index.
         let position =
             "\(sinkRecord.origin.topic)+\(sinkRecord.origin.partition)+\(sinkRecord.offset)"
-        // An update cannot have an external version. A deletion must not have a version either in that case, because
-        // the server's own version of an updated document can exceed the offset.
+        // Upserts have no external version, because the Update API accepts none. Deletions then have no version either,
+        // because the server's own version of an updated document may be higher than the record's offset.
         let isVersioned = hasKeyAsID && !isUpsert && !writesDataStreams
         return BulkOperation(
             action: action, target: try indexOrDataStreamName(forTopic: record.topic),

@@ -205,7 +205,6 @@ enum ElasticsearchSettings {
         }
     }
 
-    /// Returns the problems that involve several settings.
     static func contradictorySettings(in config: Config) -> [ConfigProblem] {
         let isStream = writesDataStreams(config)
         let hasHTTPS = config[urls].contains { $0.lowercased().hasPrefix("https://") }

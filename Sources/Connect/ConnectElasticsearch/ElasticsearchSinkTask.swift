@@ -77,7 +77,7 @@ final class ElasticsearchSinkTask: SinkTask {
         retrier.recordSuccess(records)
     }
 
-    /// Commits no offset beyond a version conflict that is not yet known to be harmless.
+    /// Returns the offsets to commit. They stop at the first version conflict that may still indicate data loss.
     func preCommit(_ current: [SinkPartition: Int64]) throws(ConnectError) -> [SinkPartition: Int64]
     {
         var safe = current
@@ -139,7 +139,7 @@ final class ElasticsearchSinkTask: SinkTask {
             state = try client.fetchMappingState(of: target)
         }
         if state != .withMapping {
-            // A tombstone has no schema, so the first document must set the mapping.
+            // A tombstone has no schema from which to derive a mapping, so leave the mapping to the next document.
             guard operation.action != .delete else { return }
             if let mapping = builder.mapping(for: record) {
                 try client.setMapping(mapping, of: target)
@@ -174,8 +174,8 @@ final class ElasticsearchSinkTask: SinkTask {
         conflicts.recordWrite(operation, at: record.offset, in: record.origin)
     }
 
-    /// Throws if the stored version cannot be the offset of a later record in the partition. Otherwise, this method
-    /// adds the conflict to the tracker, which checks the later record when that record arrives.
+    /// Handles a version conflict. Throws if the stored version is beyond the partition's end offset, because then no
+    /// later record can have written the document. Otherwise, the conflict is tracked until that later record arrives.
     private func checkConflict(
         storedVersion: Int64?, of operation: BulkOperation, for record: SinkRecord
     )

@@ -21,8 +21,7 @@ struct VersionConflictTracker {
     /// The maximum number of unresolved conflicts that the tracker stores for all partitions together.
     static let conflictsMax = 100_000
 
-    /// For each partition, the future writes that would prove a conflict harmless. Each write maps to the offset of the
-    /// first conflicting record.
+    /// For each partition, maps each write that would explain a conflict to the offset of the conflicting record.
     private var expected: [SinkPartition: [ExpectedWrite: Int64]] = [:]
     private var count = 0
 
@@ -47,8 +46,8 @@ struct VersionConflictTracker {
         if expected[partition]?.removeValue(forKey: write) != nil { count -= 1 }
     }
 
-    /// Returns the first conflict for which the task has passed the stored version's offset without finding a record
-    /// for the same document. Returns nil if there is no such conflict.
+    /// Returns the first conflict that indicates data loss, or nil. A conflict indicates data loss if the task has
+    /// passed the offset that equals the stored version, and the record at that offset was not for the same document.
     ///
     /// - Parameter position: The offset after the last record that the task has processed.
     func firstUnexplainedConflict(before position: Int64, in partition: SinkPartition) -> Conflict?

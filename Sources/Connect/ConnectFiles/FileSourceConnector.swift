@@ -124,7 +124,8 @@ private final class FileSourceTask: SourceTask {
         defer { current.close() }
         let isReplaced: Bool
         do throws(FileError) {
-            // The open file may be growing, so only a size outside both of its readings indicates another file.
+            // The open file may be growing. The path names another file only if its size is outside the two sizes read
+            // here.
             let sizes = (
                 before: try file?.size() ?? 0, other: try current.size(),
                 after: try file?.size() ?? .max

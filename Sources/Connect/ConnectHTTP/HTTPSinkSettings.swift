@@ -122,7 +122,8 @@ enum HTTPSinkSettings {
             },
         ])
 
-    /// Returns a problem if the settings skip failed records and name a reporter topic, which the sink does not write.
+    /// Returns a problem if failed records are skipped and a reporter topic is set. The sink never writes to that
+    /// topic.
     static func reporterTopicProblems(in config: Config) -> [ConfigProblem] {
         let reporter = "reporter.error.topic.name"
         guard config[errorBehavior] != .fail, config.properties[reporter]?.isEmpty == false else {

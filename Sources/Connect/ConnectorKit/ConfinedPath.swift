@@ -13,7 +13,7 @@ package struct ConfinedPath {
 
     package init(_ text: String, context: any PluginContext) {
         self.text = text
-        // Kafka's operators enable the file connectors by adding the jar to `plugin.path`, so that also works here.
+        // Kafka enables the file connectors if `plugin.path` contains their jar. The worker accepts the same setting.
         let hasKafkasJar = context.workerProperties["plugin.path"]?.split { $0 == "/" || $0 == "," }
             .contains { $0.hasPrefix("connect-file") }
         let list = context.workerProperties[Self.setting] ?? (hasKafkasJar == true ? "." : "")
@@ -51,7 +51,7 @@ package struct ConfinedPath {
         return path
     }
 
-    /// Returns true for a regular file or a missing file. The second existence check covers a concurrent deletion.
+    /// Returns true for a regular or missing file. Existence is checked twice, as the file may be deleted in between.
     private func isRegularOrMissing(_ path: String) -> Bool {
         !fileSystem.exists(path) || fileSystem.isRegularFile(path) || !fileSystem.exists(path)
     }

@@ -5,7 +5,6 @@ package import Ports
 
 /// A blocking HTTP client for the thread of a connector or a task.
 package struct InterruptibleHTTPClient {
-    /// The remedy in the error message for a request that received no response.
     package static let remedy = "Check the URL, the network and the TLS settings."
 
     private let client: CurlHTTPClient

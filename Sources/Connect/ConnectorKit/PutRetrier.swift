@@ -30,7 +30,7 @@ package struct PutRetrier {
         let interval =
             config.properties["consumer.override.max.poll.interval.ms"]
             ?? context.workerProperties["consumer.max.poll.interval.ms"]
-        // A `put` uses a sixth of the poll interval. The rest is reserved for the request in flight at the deadline.
+        // A `put` may use a sixth of `max.poll.interval.ms`, which leaves time for its last request to finish.
         putTimeMax = .milliseconds(interval.flatMap { Int32($0.trimmedAsInJava) } ?? 300_000) / 6
         self.context = context
         self.retriesMax = retriesMax
@@ -40,7 +40,6 @@ package struct PutRetrier {
     /// Returns the uptime after which a `put` that starts now must not send another request.
     package func putDeadline() -> Duration { context.uptime + putTimeMax }
 
-    /// True if the retry limit has not been reached, so that the next retriable error will be retried.
     package var canRetry: Bool { failures < retriesMax }
 
     /// Returns the records that no earlier attempt has processed.
@@ -51,7 +50,6 @@ package struct PutRetrier {
     /// Resets the count of consecutive failures. Call this method after an operation has succeeded.
     package mutating func resetFailures() { failures = 0 }
 
-    /// Records that a `put` of `records` has succeeded.
     package mutating func recordSuccess(_ records: [SinkRecord]) {
         if !records.isEmpty { processed = [:] }
     }

@@ -5,7 +5,8 @@ public struct SettingUsage: Sendable {
     public struct Rule: Sendable {
         let names: [String]
         let reason: String
-        /// True if the settings are not implemented. A prefix then does not match settings that the plug-in reads.
+        /// True if the settings are not implemented. A prefix in `names` then skips the settings that the plug-in
+        /// reads.
         var isUnsupported = false
         /// The value that causes no warning, because the plug-in always behaves as this value requests.
         var harmlessValue: String?
@@ -79,7 +80,7 @@ extension PluginDescriptor {
         guard let usage else { return [] }
         let entries = config.entries
         let known = entries.map(\.name) + usage.unlisted + usage.derivedNames(properties) + others
-        // Validation reports invalid settings as errors, and the rules need parsed settings.
+        // Skip the rules if any setting is invalid, because they need parsed settings. Validation reports the error.
         let rules =
             config.validate(properties).isEmpty
             ? usage.rules.filter { $0.applies(Config(validated: properties, by: config)) } : []

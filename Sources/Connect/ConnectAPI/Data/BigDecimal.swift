@@ -35,8 +35,7 @@ public struct BigDecimal: Hashable, Sendable {
         self.scale = scale
     }
 
-    /// Decodes a big-endian two's-complement integer. Returns nil if `bytes` is empty or the number exceeds
-    /// `digitsMax`.
+    /// Decodes a big-endian two's-complement integer. Returns nil if `bytes` is empty or exceeds `digitsMax` digits.
     public init?(unscaledBytes bytes: [UInt8], scale: Int32) {
         // One byte holds about 2.4 decimal digits.
         guard let first = bytes.first, bytes.count <= Self.digitsMax * 5 / 12,

@@ -58,7 +58,6 @@ struct BigUnsignedInteger: Hashable, Sendable {
         if carry > 0 { limbs.append(UInt32(carry)) }
     }
 
-    /// Divides in place and returns the remainder.
     private mutating func divide(by divisor: UInt64) -> UInt64 {
         var remainder: UInt64 = 0
         for index in limbs.indices.reversed() {

@@ -29,7 +29,7 @@ package final class NullReplacementRecorder: Sendable {
     /// required or has no default, because no information is lost in these cases.
     package static func recordReplacement(in field: Field, of parent: Schema) {
         guard field.schema.isOptional, !field.schema.defaultValue.isNull else { return }
-        // The `snapshot` field in a change event's metadata is exempt, because its default means the same as NULL.
+        // Ignore the field `source.snapshot` of a change event, because its default has the same meaning as NULL.
         if field.name == "snapshot", parent.field("connector") != nil { return }
         recordReplacement(inFieldNamed: field.name)
     }

@@ -96,8 +96,7 @@ public struct MapEntry: Hashable, Sendable {
 }
 
 extension [MapEntry] {
-    /// The value of a string key, or nil if the key is absent. Assigning nil removes the entry. A lookup takes linear
-    /// time.
+    /// The value for a string key, or nil if the key is absent. Assigning nil removes the entry. Lookups are O(n).
     public subscript(name: String) -> Value? {
         get { first { $0.key.string == name }?.value }
         set {
@@ -114,8 +113,7 @@ extension [MapEntry] {
 /// A value with one element per field of its schema.
 public struct Struct: Hashable, Sendable {
     public let schema: Schema
-    /// The values by field index. Defaults are not applied. The array must keep exactly one value for each field of the
-    /// schema.
+    /// The field values, without defaults applied. The array must have exactly one value per field, in schema order.
     public var values: [Value]
 
     /// Creates a struct from the values of all fields, in order. This initializer is the fastest way to build a struct,

@@ -5,8 +5,8 @@ public struct ConnectError: Error, Hashable, Sendable, CustomStringConvertible {
     public enum Kind: Hashable, Sendable {
         /// The configuration is invalid. A restart does not help.
         case config
-        /// One record cannot be processed. `errors.tolerance=all` skips the record if a converter or a transform
-        /// failed.
+        /// One record cannot be processed. `errors.tolerance=all` skips the record after a converter or transform
+        /// error.
         case data
         /// The same call may succeed later, for example after a database has restarted.
         case retriable
@@ -14,8 +14,7 @@ public struct ConnectError: Error, Hashable, Sendable, CustomStringConvertible {
         case failed
         /// The task cannot continue until an operator acts, for example because continuing would lose records.
         case fatal
-        /// The call ended early because the worker is stopping the task. The worker does not report an interruption as
-        /// a failure.
+        /// The call ended early because the worker is stopping the task. The worker does not report this as a failure.
         case interrupted
     }
 

@@ -9,12 +9,14 @@ final class PostgresSourceTask: SourceTask {
     private typealias Keys = PostgresKeys
 
     private static let pollTimeout = Duration.milliseconds(500)
-    /// How long the task waits for more input once a batch has events, so that one socket read returns many messages.
+    /// How long the task waits for more messages once a batch has events. The wait lets each socket read return more
+    /// data.
     private static let linger = Duration.milliseconds(3)
     private static let lingersMax = 4
     /// The maximum number of bytes that one poll reads from the database, including changes that the filters exclude.
     private static let batchBytesMax = 1 << 20
-    /// The number of `status.update.interval.ms` periods between publication checks. By default, they total a minute.
+    /// The interval between publication checks, as a multiple of `status.update.interval.ms`. The default is one
+    /// minute.
     private static let idleIntervalsPerCheck = 6
     private static let serverProbeInterval = Duration.seconds(1)
 
@@ -64,7 +66,7 @@ final class PostgresSourceTask: SourceTask {
             try context.interruption.runCancellable(cancellation) { try fillBatch() }
             consecutiveFailures = 0
         } catch {
-            // Each step updates the events and the position together, so a new session can resume at the position.
+            // Discard the session. The position matches the collected events, so a new session can resume from it.
             session?.recordProgress(in: &position)
             session = nil
             guard error.isRetriable else { throw error }
@@ -92,7 +94,8 @@ final class PostgresSourceTask: SourceTask {
                 position: &position, waiting: wait)
             {
                 if wait > .zero { writer.now = context.currentTimeMillis }
-                // A step that reads no data may run slow queries, so the poll's deadline is checked after that step.
+                // A step that returns no data may have run slow catalog queries, so check the poll's deadline after
+                // such a step.
                 if session.isServerWaiting || (size == 0 && context.uptime >= deadline) { break }
                 (bytes, wait) = (bytes + size, .zero)
             } else if writer.records.isEmpty {
@@ -187,7 +190,7 @@ final class PostgresSourceTask: SourceTask {
     }
 
     private func confirmStoredPosition() throws {
-        // An offset stored before the position moved back refers to other WAL, and must not advance the slot.
+        // An offset from an earlier generation refers to a different WAL history, so it must not advance the slot.
         guard advancesSlot, let lsn = stored.lsn, stored.generation == position.generation,
             session?.isReplaying == false
         else { return }

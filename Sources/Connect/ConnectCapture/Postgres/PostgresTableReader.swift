@@ -68,8 +68,8 @@ final class PostgresTableReader: CapturedTableReader {
     func isPlaceholder(_ value: Value) -> Bool { placeholder.matchesAfterConversion(value) }
 
     func markLogPosition() throws(ConnectError) {
-        // With synchronous_commit=off, a transaction is visible for up to three times wal_writer_delay before it is
-        // flushed, and the stream has only flushed transactions.
+        // Wait until the visible transactions are flushed, because the stream delivers only flushed WAL. With
+        // synchronous_commit=off, the flush can take three times wal_writer_delay.
         let query: SQLStatement = """
             SELECT pg_sleep(0.003 * setting::int) FROM pg_settings WHERE name = 'wal_writer_delay'
                 AND CASE WHEN pg_is_in_recovery() THEN false
@@ -170,7 +170,7 @@ final class PostgresTableReader: CapturedTableReader {
                 remedy: "Repeat the verification.")
         }
         while true {
-            // The reader reads one row ahead, so the next event belongs to the row at which a restart would resume.
+            // The reader is one row ahead, so its cursor holds the key of the row whose event the next call writes.
             let key = reader.progress?.cursor?.key ?? []
             let step = try reader.readNextRow(waiting: Self.readTimeout)
             if let event = writer.records.popLast()?.record {

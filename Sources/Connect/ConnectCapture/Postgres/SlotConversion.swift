@@ -30,7 +30,6 @@ package final class SlotConversion {
     }
     private var connection: PostgresConnection { catalog.connection }
 
-    /// Connects to the database of a connector's configuration.
     package init(properties: [String: String]) throws {
         var properties = properties
         properties[PostgresKeys.plugin.name] = nil
@@ -86,7 +85,7 @@ package final class SlotConversion {
         let setup = ReplicationSetup(catalog: catalog)
         try setup.checkPublicationKeepsTablesWritable()
         try setup.preparePublication(isResuming: false)
-        // Creating a slot waits for all running transactions, whose changes may be older than the publication.
+        // Create a temporary slot to wait for all running transactions, which may predate the publication.
         let query: SQLStatement =
             "SELECT lsn FROM pg_create_logical_replication_slot(\(backupSlot), 'pgoutput', true)"
         let lsn = try connection.row(query, count: 1)[0].lsn
@@ -111,7 +110,7 @@ package final class SlotConversion {
         } catch {
             // A `where` clause on this typed error crashes the Swift 6.3 compiler.
             guard error.sqlState == CaptureSession.undefinedObjectState else { throw error }
-            // The server drops a temporary slot after an error.
+            // The temporary slot needs no cleanup here, because the server drops such a slot after an error.
             return false
         }
         try dropSlot(backupSlot)

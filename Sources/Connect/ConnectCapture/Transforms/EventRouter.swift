@@ -159,7 +159,7 @@ final class EventRouter: Transformation {
             headers: input.headers + [Header("id", try requireColumn(columns.id, of: row))])
         let isEmpty =
             record.value.value.isNull || record.value.value.string?.trimmedAsInJava.isEmpty == true
-        // A payload that cannot be expanded stays text, as in Debezium.
+        // As in Debezium, a payload that cannot be converted from JSON to a struct remains a string.
         if let text = record.value.value.string,
             let expanded = expansion?.expand(text, name: columns.payload)
         {

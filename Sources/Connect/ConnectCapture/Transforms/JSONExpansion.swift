@@ -9,7 +9,7 @@ struct JSONExpansion {
     /// The maximum number of fields in a struct. The time to convert a struct is quadratic in its number of fields.
     private static let fieldsMax = 1_000
 
-    /// True if a JSON null becomes an optional bytes field. If false, the member is omitted, as an empty array is.
+    /// True if a JSON null becomes an optional bytes field. If false, the struct omits members that are null.
     let keepsNulls: Bool
 
     /// Returns nil if the text is not a JSON object, or no schema can be inferred for it.

@@ -60,7 +60,7 @@ final class LogicalTableRouter: Transformation {
         "schema.name.adjustment.mode", default: .unchanged,
         "How to make schema names valid for Avro.")
 
-    /// The transform's old and current class names. The two plug-ins differ in the default of `key.field.name`.
+    /// The transform under its old and its current class name. The two differ only in the default of `key.field.name`.
     static let plugins = [
         makePlugin("ByLogicalTableRouter", field: "__dbz__physicalTableIdentifier"),
         makePlugin("ToLogicalTopicRouter", field: "__dbz__sourceIdentifier"),

@@ -7,8 +7,7 @@ public enum GroupProtocol: String, CaseIterable, Sendable {
     case eager
     /// Workers stop only the connectors and tasks that must move (KIP-415).
     case compatible
-    /// Workers rebalance as with `compatible`. Kafka's workers also verify the signatures of internal requests
-    /// (KIP-507).
+    /// Like `compatible`, but Kafka's workers also verify the signatures of internal requests (KIP-507).
     case sessioned
 
     /// This protocol and all older protocols, in order of preference. The group uses the first protocol that all

@@ -17,15 +17,15 @@ public struct CooperativeAssignor: Sendable {
     /// Discards the previous assignment, which is out of date once another worker has been the leader.
     public mutating func reset() { (previousOwners, delayEndsAt) = ([:], nil) }
 
-    /// Returns an assignment for each of `members`, which must not be empty. `template` supplies the leader's fields.
+    /// Returns an assignment for each of `members`, which must not be empty. Each result starts as a copy of
+    /// `template`.
     public mutating func assign(
         _ jobs: [Job], to members: [WorkerMetadata], template: WorkerAssignment, now: Instant
     ) -> [WorkerAssignment] {
         var results = members.map { _ in template }
         var claims = Dictionary(uniqueKeysWithValues: jobs.map { ($0, 0) })
         for member in members { for job in Set(member.jobs) { claims[job]? += 1 } }
-        // A job that two members claim is revoked from both members, because the leader cannot determine which claim is
-        // stale.
+        // If two members claim the same job, revoke it from both, because the leader cannot tell which claim is stale.
         var kept = members.map { Set($0.jobs).filter { claims[$0] == 1 }.sorted() }
         for index in members.indices {
             results[index].revoked = Set(members[index].jobs).subtracting(kept[index]).sorted()

@@ -26,7 +26,6 @@ public struct WorkerMembership: Sendable {
 
     public enum Effect: Hashable, Sendable {
         case findCoordinator
-        /// Closes the connection to the coordinator.
         case disconnect
         case join(WorkerMetadata)
         /// Sends SyncGroup. Only the leader sends assignments, which are in the order of the members.
@@ -116,8 +115,8 @@ public struct WorkerMembership: Sendable {
         (memberID, self.generation, groupProtocol) = (id, generation, selected)
         renewSession(now)
         state = members.isEmpty ? .assigning([]) : .readingConfig(members.sorted { $0.id < $1.id })
-        // An eager assignment cannot express a delay. Resetting the assignor makes it reassign the connectors and tasks
-        // of lost workers at once.
+        // Forget the previous assignment if this worker is not the leader, or if the group uses the eager protocol.
+        // That protocol cannot delay the reassignment of a lost worker's connectors and tasks.
         if members.isEmpty || selected == .eager { assignor.reset() }
         if !members.isEmpty { effects.append(.readConfig) }
     }
@@ -218,8 +217,8 @@ public struct WorkerMembership: Sendable {
                 effects.append(.heartbeat)
             }
         case .joining, .syncing:
-            // The coordinator holds JoinGroup and SyncGroup responses for a long time, so the worker repeats
-            // FindCoordinator to detect a failed coordinator.
+            // The coordinator may delay its JoinGroup or SyncGroup response for a long time. Meanwhile, the worker
+            // repeats FindCoordinator to detect whether the coordinator has failed.
             guard now >= nextHeartbeat else { return }
             nextHeartbeat = now + configuration.heartbeatInterval
             findCoordinator()

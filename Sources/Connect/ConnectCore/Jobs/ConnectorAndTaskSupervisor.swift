@@ -13,8 +13,7 @@ public struct ConnectorAndTaskSupervisor: Sendable {
         case setPaused(RunID, Bool)
         /// Writes a job's status. A nil state deletes the status.
         case report(Job, ConnectorOrTaskStatus.State?, trace: String?)
-        /// Requests that the leader write a connector's task configurations. The driver must then call
-        /// `publicationEnded`.
+        /// Asks the leader to write a connector's task configurations. The driver must then call `publicationEnded`.
         case publishTasks(String, [JobSettings])
     }
 
@@ -83,7 +82,7 @@ public struct ConnectorAndTaskSupervisor: Sendable {
         entries[Job(connector)]?.publishAt = succeeded ? now : now + Self.publishBackoff
     }
 
-    /// Records that a connector or task has ended. If it neither failed nor was stopped, it restarts immediately.
+    /// Records that a connector or task has ended. A run that ended without a failure or stop request restarts at once.
     public mutating func runEnded(_ run: RunID, _ failure: ConnectorOrTaskFailure?, now: Instant) {
         guard var entry = entries[run.job] else { return }
         switch entry.phase {
@@ -111,7 +110,8 @@ public struct ConnectorAndTaskSupervisor: Sendable {
         return true
     }
 
-    /// Makes the supervisor report a job's status again, because the status topic contains a stale status.
+    /// Makes the supervisor report the status of a connector or task again, because the status topic has a stale
+    /// status.
     public mutating func invalidateStatus(of job: Job) { entries[job]?.reported = nil }
 
     private func isActive(_ run: RunID) -> Bool {

@@ -5,8 +5,7 @@ public struct ConnectorOrTaskSpec: Hashable, Sendable {
     public let connectorSettings: JobSettings
     /// The task's settings. The dictionary is empty for a connector.
     public let taskSettings: JobSettings
-    /// The offset in the config topic at which the settings took effect. The connector or task restarts when this
-    /// offset changes.
+    /// The config topic offset at which the settings took effect. A new offset restarts the connector or task.
     public let version: Int64
 
     /// Returns nil if `config` does not contain the connector or task.

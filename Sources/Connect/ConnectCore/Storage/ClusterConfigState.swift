@@ -9,7 +9,8 @@ public struct ClusterConfigState: Sendable {
         public var tasks: [JobSettings] = []
         /// The offset of the commit record of `tasks`. The tasks restart when this offset changes.
         public var taskGeneration: Int64 = -1
-        /// The connector's settings when `tasks` were committed, or nil if there is no complete set of tasks.
+        /// The connector settings that were in effect when `tasks` were committed, or nil if some task configs are
+        /// missing.
         public var appliedSettings: JobSettings?
         /// True if the producers of earlier task generations have been fenced since `tasks` were committed.
         public var isFenced = false
@@ -46,8 +47,7 @@ public struct ClusterConfigState: Sendable {
         connectors[job.connector].map { job.task.map($0.tasks.indices.contains) ?? true } ?? false
     }
 
-    /// Applies the record at `recordOffset`. A nil `record` stands for a malformed record, which only advances the
-    /// offset.
+    /// Applies the record at `recordOffset`. A malformed record is passed as nil, and only advances the offset.
     public mutating func apply(_ record: ConfigRecord?, at recordOffset: Int64) {
         offset = recordOffset + 1
         switch record {
@@ -88,7 +88,7 @@ public struct ClusterConfigState: Sendable {
     /// Returns the tasks whose producers must be fenced before the connector's current tasks start (KIP-618).
     public func tasksToFence(of name: String) -> [Job] {
         let previous = fencedTaskCounts[name] ?? 0
-        // If the old and the new configuration both have one task, reusing the transactional ID fences the old task.
+        // A single new task reuses the transactional ID of a single old task, and so fences the old task by itself.
         if previous == 1, connectors[name]?.tasks.count == 1 { return [] }
         return (0..<previous).map { Job(name, task: $0) }
     }

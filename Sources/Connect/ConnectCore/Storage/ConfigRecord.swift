@@ -45,7 +45,7 @@ public enum ConfigRecord: Hashable, Sendable {
         case .commit(let name, let count):
             return ("commit-\(name)", JSONValue(fields: ["tasks": .integer(count)]))
         case .targetState(let name, let state):
-            // Workers older than Kafka 3.5 read only the field `state` and do not support STOPPED, so they get PAUSED.
+            // Write STOPPED as PAUSED in the field `state`, because workers before Kafka 3.5 do not know STOPPED.
             let value = state.map {
                 JSONValue(fields: [
                     "state": .string($0 == .stopped ? "PAUSED" : $0.rawValue),
@@ -73,8 +73,7 @@ public enum ConfigRecord: Hashable, Sendable {
 
     /// Decodes a record. Returns nil if its key is unknown or its value is malformed.
     public init?(_ entry: LogEntry) {
-        // An assignment encodes the length of a connector's name in 16 bits, so a longer name would make every
-        // rebalance fail.
+        // Ignore a key that is too long for the 16-bit name length in an assignment. It would fail every rebalance.
         guard entry.key.count <= Int16.max, let key = entry.keyText else { return nil }
         let record: ConfigRecord?
         if let bytes = entry.value {

@@ -36,8 +36,7 @@ public struct OffsetTable: Sendable {
         connectors[connector]?.compactMapValues(\.offset) ?? [:]
     }
 
-    /// Returns the records that store `offsets`, sorted by key. A nil offset produces a tombstone, which resets the
-    /// partition.
+    /// Returns the records that store `offsets`, sorted by key. A nil offset becomes a tombstone.
     public func entries(
         storing offsets: [SourcePartition: SourceOffset?], of connector: String
     ) throws(ConnectError) -> [LogEntry] {

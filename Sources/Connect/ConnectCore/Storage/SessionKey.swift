@@ -2,8 +2,7 @@ public import Bytes
 internal import Cryptography
 public import Model
 
-/// The secret with which workers sign their requests to each other (KIP-507). Workers share it through the config
-/// topic.
+/// The secret with which workers sign their requests to each other (KIP-507). It is stored in the config topic.
 public struct SessionKey: Hashable, Sendable {
     public static let signatureHeader = "X-Connect-Authorization"
     public static let algorithmHeader = "X-Connect-Request-Signature-Algorithm"

@@ -17,16 +17,13 @@ public struct SinkTaskStateMachine: Sendable {
         /// Polls the consumer, and passes the result to `recordsFetched` or `rebalanceOccurred`. If `takesRecords`
         /// is false, the poll only keeps the consumer in its group.
         case poll(timeout: Duration, takesRecords: Bool)
-        /// Calls the task's `open`.
         case open([SinkPartition])
-        /// Calls the task's `close`.
         case close([SinkPartition])
         /// Lets the consumer continue with its rebalance.
         case finishRebalance
         case seek(Offsets)
         case setPaused([SinkPartition], Bool)
-        /// Deserializes and transforms records, sends skipped records to the dead-letter topic, and calls
-        /// `recordsConverted`.
+        /// Deserializes and transforms records, writes dead letters for skipped records, and calls `recordsConverted`.
         case convert([ConsumerRecord])
         case put([SinkRecord])
         /// Calls the task's `preCommit`, and passes the result to `preCommitReturned`.
@@ -35,7 +32,6 @@ public struct SinkTaskStateMachine: Sendable {
         case flushDeadLetters
         /// Commits offsets to the consumer group. The driver logs a failure, and the step itself succeeds.
         case commit(Offsets, waitsForResponse: Bool)
-        /// Waits for the given duration, or until a stop is requested.
         case sleep(Duration)
         /// Logs an error that does not fail the task. The string is the name of the log event.
         case warn(String, ConnectError)
@@ -43,7 +39,7 @@ public struct SinkTaskStateMachine: Sendable {
         case finish(ConnectError?)
     }
 
-    /// An entry of `agenda`, the queue of pending work. `nextStep` expands each case other than `step` into steps.
+    /// An item in the queue of pending work. `nextStep` returns a `step` directly, and turns other items into steps.
     private enum AgendaItem {
         case step(Step)
         case applyTaskRequests
@@ -137,7 +133,7 @@ public struct SinkTaskStateMachine: Sendable {
                 stepsToReleasePartitions(partitions.map(SinkPartition.init), commits: true) + [
                     .step(.finishRebalance)
                 ]
-        // Another task may already have committed newer offsets for lost partitions.
+        // Do not commit offsets of lost partitions, because their new owner may already have committed newer offsets.
         case .lost(let partitions):
             agenda += stepsToReleasePartitions(partitions.map(SinkPartition.init), commits: false)
         case .commitFailed(let error):
@@ -153,8 +149,7 @@ public struct SinkTaskStateMachine: Sendable {
 
     public mutating func recordsConverted(_ records: [SinkRecord]) { convertedRecords = records }
 
-    /// Handles the result of the task's `preCommit`. An offset beyond the records that the task has accepted is
-    /// ignored.
+    /// Handles the result of the task's `preCommit`. Offsets beyond the task's accepted records are ignored.
     public mutating func preCommitReturned(_ offsets: Offsets) {
         guard case .preCommit(let current) = currentStep else {
             preconditionFailure("The current step must be a call of preCommit.")
@@ -166,7 +161,7 @@ public struct SinkTaskStateMachine: Sendable {
     /// Handles the end of the current step. `error` is nil if the step succeeded.
     public mutating func stepEnded(_ error: ConnectError?, now: Instant) {
         if case .poll(_, let takesRecords) = currentStep {
-            // The agenda is not empty if the poll has returned a rebalance.
+            // No `put` is due if the poll returned a rebalance event, whose steps are now in the agenda.
             (lastPoll, isPutDue) = (now, takesRecords && agenda.isEmpty)
         }
         if case .close(let partitions) = currentStep {
@@ -228,7 +223,8 @@ public struct SinkTaskStateMachine: Sendable {
             case .commitSafeOffsets:
                 for (partition, offset) in safeOffsets { positions[partition]?.safe = offset }
                 guard !safeOffsets.isEmpty, !signals.isAbandoned else { continue }
-                // The next owner of a released partition must see the commit.
+                // Wait for the commit if partitions are being released, so that their next owner starts at the
+                // committed offsets.
                 prepend([.commit(safeOffsets, waitsForResponse: pendingClose != nil)])
             case .releaseAllPartitions:
                 agenda = stepsToReleasePartitions(assignment, commits: true) + agenda
@@ -264,7 +260,7 @@ public struct SinkTaskStateMachine: Sendable {
             positions[partition] = PartitionPosition(consumed: offset, safe: offset)
         }
         let pauses = exchange(&requestedPauses, with: [])
-        // The records that were fetched before a pause are discarded, and fetched again after the pause.
+        // Rewind paused partitions to their consumed position, so that unprocessed records are fetched again later.
         for partition in pauses.filter(\.isPaused).flatMap(\.partitions) {
             seeks[partition] = positions[partition]?.consumed
         }
@@ -295,7 +291,8 @@ public struct SinkTaskStateMachine: Sendable {
         agenda.first { if case .step(.close) = $0 { true } else { false } }
     }
 
-    /// Replaces the pending work with the final commit. Partitions whose commit just failed are closed without a retry.
+    /// Replaces the pending work with the final commit. If a release of partitions was interrupted, they are only
+    /// closed.
     private mutating func shutDown(_ error: ConnectError?) {
         isShuttingDown = true
         agenda = (pendingClose.map { [$0] } ?? []) + [.releaseAllPartitions, .step(.finish(error))]

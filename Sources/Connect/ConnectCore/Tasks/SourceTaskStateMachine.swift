@@ -25,15 +25,12 @@ public struct SourceTaskStateMachine: Sendable {
         case startTask
         /// Starts an iteration of the task's loop. The driver must call `iterationBegan`.
         case beginIteration
-        /// Polls the task and calls `recordsPolled`. The poll is skipped if the producer's buffer stays full for a
-        /// second.
+        /// Polls the task and calls `recordsPolled`, unless the producer's buffer stays full for a second.
         case poll
         /// Calls the task's `keepAlive`, and waits for at most this long for the task to be resumed or stopped.
         case waitWhilePaused(Duration)
-        /// Waits for the given duration, or until a stop is requested.
         case sleep(Duration)
-        /// Transforms and serializes at least one of these records, starting with the first, and calls
-        /// `recordsConverted`.
+        /// Transforms and serializes one or more records from the start of the slice, and calls `recordsConverted`.
         case convert(ArraySlice<SourceRecord>)
         /// Passes the converted records to the producer. The offsets become committable when Kafka has the records.
         case submit(Offsets)
@@ -64,7 +61,7 @@ public struct SourceTaskStateMachine: Sendable {
         case finish(ConnectError?)
     }
 
-    /// An entry of `agenda`, the queue of pending work. `nextStep` expands each case other than `step` into steps.
+    /// An item in the queue of pending work. `nextStep` returns a `step` directly, and turns other items into steps.
     private enum AgendaItem {
         case step(Step)
         case send(ArraySlice<SourceRecord>)
@@ -226,7 +223,8 @@ public struct SourceTaskStateMachine: Sendable {
         }
     }
 
-    /// Schedules the sending of records. A stopping task still sends them, because the last record may hold the offset.
+    /// Schedules the sending of records. A stopping task sends them too, as the poll's offset may be in its last
+    /// record.
     private mutating func scheduleSend(
         _ records: ArraySlice<SourceRecord>, _ signals: TaskStopSignals
     ) {

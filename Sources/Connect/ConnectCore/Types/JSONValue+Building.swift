@@ -14,8 +14,7 @@ extension JSONValue {
 
     package var bytes: SharedBytes { SharedBytes(utf8: text()) }
 
-    /// The members of an object as text, without the members that are null. The value is nil if a member is an array or
-    /// an object.
+    /// The non-null members of an object as text, or nil if any member is an array or an object.
     package var settings: JobSettings? {
         guard let members else { return nil }
         var settings = JobSettings()

@@ -7,8 +7,8 @@ public struct LogEntry: Hashable, Sendable {
 
     public init(key: SharedBytes, value: SharedBytes?) { (self.key, self.value) = (key, value) }
 
-    /// The key as text, or nil if the key is not valid UTF-8. The value is also nil if Unicode normalization of the key
-    /// would be so slow that it would stall the worker at every start.
+    /// The key as text. The result is nil if the key is not valid UTF-8, or if the key has so many combining marks that
+    /// Unicode normalization would stall the worker.
     var keyText: String? {
         var budget = UnicodeNormalizationBudget()
         return key.utf8.flatMap { budget.charge($0) ? $0 : nil }

@@ -124,7 +124,7 @@ extension GeneratorCompiler {
         }
         let range = try annotations.takeRange(in: -limit...limit, convert: \.double) ?? 0..<1
         return ValueGenerator { state in
-            // The width of the range can exceed the largest Double, so the bounds are weighted separately.
+            // Interpolate between the bounds, because the difference of the bounds could overflow a Double.
             let weight = Double.random(in: 0..<1, using: &state.random)
             return makeValue(range.lowerBound * (1 - weight) + range.upperBound * weight)
         }

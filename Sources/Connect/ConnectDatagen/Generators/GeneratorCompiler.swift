@@ -115,7 +115,7 @@ struct GeneratorCompiler {
         case .union(let ids):
             guard !ids.isEmpty else { throw InvalidValue("The union of \(path) has no branch.") }
             let branches = try ids.map { id throws(InvalidValue) in try compile(id, path: path) }
-            // The Connect value of a union has a field for every branch.
+            // A union becomes a struct with one field per branch, so every branch adds to the size.
             let size = branches.count + (branches.map(\.size).max() ?? 0)
             return ValueGenerator(size: size) { state in
                 let branch = state.random.nextInt(branches.count)

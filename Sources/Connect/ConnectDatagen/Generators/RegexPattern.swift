@@ -44,7 +44,6 @@ struct RegexPattern {
         return String(text)
     }
 
-    /// Appends a matching string, and returns its length.
     private func appendMatch(
         to text: inout String.UnicodeScalarView, lengths requested: ClosedRange<Int>,
         using random: inout PRNG
@@ -99,7 +98,7 @@ struct RegexPattern {
         var position = random.nextInt(ranges.reduce(0) { $0 + $1.count })
         for range in ranges {
             if position < range.count {
-                // A range may span the surrogates, which are not characters. The range's bounds are always characters.
+                // A surrogate code point is not a valid character, so fall back to the range's first character.
                 return Unicode.Scalar(range.lowerBound + UInt32(position))
                     ?? Unicode.Scalar(range.lowerBound) ?? "?"
             }

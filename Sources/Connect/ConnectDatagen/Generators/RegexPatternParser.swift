@@ -38,7 +38,6 @@ struct RegexPatternParser {
         return pattern
     }
 
-    /// Removes the next character if it is `expected`, and returns whether it was removed.
     private mutating func consume(_ expected: Unicode.Scalar) -> Bool {
         guard input.first == expected else { return false }
         input.removeFirst()
@@ -116,7 +115,6 @@ struct RegexPatternParser {
         return Int(String(String.UnicodeScalarView(digits)))
     }
 
-    /// Parses a character class after its opening bracket.
     private mutating func parseCharacterClass() throws(InvalidValue) -> CodePoints {
         let isNegated = consume("^")
         var ranges: CodePoints = []
@@ -143,7 +141,6 @@ struct RegexPatternParser {
         return next == "\\" ? try parseEscape() : [next.value...next.value]
     }
 
-    /// Parses an escape sequence after its backslash.
     private mutating func parseEscape() throws(InvalidValue) -> CodePoints {
         guard let next = input.popFirst() else { throw Self.regexError("ends with a backslash") }
         switch next {

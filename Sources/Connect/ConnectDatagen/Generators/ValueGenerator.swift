@@ -9,7 +9,6 @@ struct ValueGenerator {
         /// The position of the next element of each `iteration` in the schema.
         var positions: [Int64]
 
-        /// Returns the position of an iteration, and advances the iteration.
         mutating func nextPosition(ofIteration index: Int) -> Int64 {
             defer { positions[index] = (positions[index] &+ 1) & .max }
             return positions[index]

@@ -3,7 +3,7 @@ internal import ConnectorKit
 
 /// The task of the S3 sink. It has one `PartitionWriter` per Kafka partition, and limits the writers' total memory.
 final class S3SinkTask: SinkTask {
-    /// The number of records between memory checks in a `put`. Each record may start an object with a compressor.
+    /// The number of records between two memory checks in a `put`. Any record may allocate a new object and compressor.
     private static let recordsPerMemoryCheck = 32
 
     private let context: any SinkTaskContext

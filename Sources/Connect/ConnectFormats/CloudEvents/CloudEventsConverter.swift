@@ -73,7 +73,7 @@ final class CloudEventsConverter: Converter {
         eventConverter = isAvroEvent ? dataConverter : JSONConverter(schemasEnabled: false)
     }
 
-    /// Returns the topic under which the data's schema is registered. An Avro event's own schema uses `topic`.
+    /// Returns the topic name for registering the schema of `data`. It must differ from the name for an Avro envelope.
     private func dataTopic(_ topic: String) -> String { isAvroEvent ? topic + "-data" : topic }
 
     // MARK: Encoding
@@ -189,7 +189,6 @@ final class CloudEventsConverter: Converter {
         return value.javaText
     }
 
-    /// Replaces the characters that Avro forbids in a full name, unless `schema.name.adjustment.mode` is `none`.
     private func adjustedSchemaName(_ name: String) -> String {
         guard adjustsName else { return name }
         return name.split(separator: ".", omittingEmptySubsequences: false).map { part in
@@ -251,7 +250,7 @@ final class CloudEventsConverter: Converter {
     private func payload(of bytes: [UInt8], _ attribute: Value) throws(ConnectError) -> [UInt8]? {
         if attribute.isNull { return nil }
         if case .bytes(let payload) = attribute { return payload }
-        // JSON data is parsed again, because a schemaless value has lost the digits of large numbers.
+        // Parse JSON data again from the original bytes, because the decoded value has lost digits of large numbers.
         guard registryURL != nil else {
             return try JSONConverter.parseJSON(bytes[...])["data"].map { Array($0.text().utf8) }
         }

@@ -13,7 +13,7 @@ final class MirrorCheckpointConnector: SourceConnector {
 
     /// The name of the task setting that lists the consumer groups that are assigned to the task.
     private static let groupsSetting = "task.assigned.groups"
-    /// The task setting that lists Base64-encoded group IDs. It holds the IDs that contain a comma, white space or `$`.
+    /// The task setting for group IDs that contain a comma, white space or `$`. The setting lists these IDs in Base64.
     private static let encodedGroupsSetting = "task.assigned.groups.base64"
 
     private let flow: ReplicationFlow
@@ -81,8 +81,8 @@ final class MirrorCheckpointConnector: SourceConnector {
                 for topic in topics where try topicFilter.accepts(topic.text) {
                     found.insert(group)
                 }
-            // Keep a group whose offsets cannot be read, because it may consume a mirrored topic. If the error
-            // persists, the task that is assigned the group reports the error.
+            // Keep a group whose offsets cannot be read, because the group may consume a mirrored topic. If the error
+            // persists, the group's task reports it.
             case .failure: found.insert(group)
             }
         }

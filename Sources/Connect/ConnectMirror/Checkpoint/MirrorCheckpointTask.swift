@@ -17,7 +17,7 @@ final class MirrorCheckpointTask: SourceTask {
     private var histories: [TopicPartition: OffsetSyncHistory] = [:]
     /// The last checkpoint of each of the task's groups, by target partition.
     private var checkpoints: [Identifier: [TopicPartition: MirrorCheckpoint]]
-    /// The end offsets of the target partitions. They are read after the offset syncs, to detect outdated syncs.
+    /// The end offsets of the target partitions. An offset sync beyond its partition's end offset is outdated.
     private var targetEnds: [TopicPartition: Offset] = [:]
     private var latencies: [SourcePartition: PluginMetric] = [:]
     private var hasNewLatencies = false
@@ -47,7 +47,8 @@ final class MirrorCheckpointTask: SourceTask {
         let reader = try InternalTopicReader<MirrorCheckpoint>(
             flow.checkpointsTopic, in: target, context: context)
         do { try reader.readToEnd { checkpoints[$0.group]?[$0.partition] = $0 } } catch {
-            // As in Kafka, the task also works without the permission to read the topic.
+            // A retriable error, such as a missing ACL, is only logged, because the task also works without old
+            // checkpoints.
             guard error.isRetriable else { throw error }
             context.log.warn(
                 "checkpointsNotLoaded", ["topic": flow.checkpointsTopic, "cause": error])
@@ -62,7 +63,7 @@ final class MirrorCheckpointTask: SourceTask {
         try emission.runIfDue(context) { () throws(ConnectError) in
             try emitCheckpoints(into: &records)
         }
-        // Return the records now. `checkpoints` already contains them, so a later error would lose them.
+        // Return new checkpoints before any call that can fail. They count as emitted, so an error would lose them.
         guard records.isEmpty else { return records }
         try groupSync.runIfDue(context, commitOffsetsInTarget)
         try syncReader.poll(for: flow.pollTimeout, addOffsetSync)
@@ -74,7 +75,7 @@ final class MirrorCheckpointTask: SourceTask {
             .add(upstream: sync.upstream, downstream: sync.downstream)
     }
 
-    /// Returns true if the target partition has lost records since the checkpoint, which would now skip records.
+    /// Returns true if a checkpoint is invalid because its target partition has since been truncated or recreated.
     private func isOutdated(_ checkpoint: MirrorCheckpoint) -> Bool {
         if let end = targetEnds[checkpoint.partition], checkpoint.downstream > end.rawValue {
             return true
@@ -161,7 +162,7 @@ final class MirrorCheckpointTask: SourceTask {
     /// because the group may have made progress there (KIP-545).
     private func commitOffsetsInTarget() throws(ConnectError) -> [String] {
         try readTargetEndOffsets(of: Set(checkpoints.values.flatMap(\.keys)))
-        // Read new offset syncs. They alone reveal a recreated partition that has already grown past a checkpoint.
+        // Read the latest offset syncs. If a recreated partition has grown past a checkpoint, only the syncs show it.
         try syncReader.readToEnd(addOffsetSync)
         let valid = checkpoints.mapValues {
             $0.filter { targetEnds[$0.key] != nil && !isOutdated($0.value) }

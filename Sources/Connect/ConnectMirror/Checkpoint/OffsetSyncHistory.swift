@@ -2,9 +2,9 @@
 /// Kafka's `OffsetSyncStore`.
 ///
 /// A translated offset never lies after the mirrored copy of the source record, so a consumer may read records again
-/// but never skips a record. The history thins out older syncs: it discards a sync only if the resulting gap is at most
-/// half of the distance to the latest sync. The history therefore has at most about 250 entries, and thinning adds at
-/// most half of a group's lag to the records that the group reads again.
+/// but never skips a record. The history keeps at most about 250 syncs by discarding older syncs. A gap that this
+/// creates is at most half of its distance from the latest sync, so a group rereads at most an additional half of its
+/// lag.
 struct OffsetSyncHistory {
     private typealias Sync = (upstream: Int64, downstream: Int64)
 

@@ -5,8 +5,7 @@ internal import ConnectWorker
 internal import InternalRecords
 internal import Model
 
-/// A reader of the offset-syncs or checkpoints topic, from its beginning. The reader skips malformed records with a
-/// warning.
+/// A reader of the whole offset-syncs or checkpoints topic. The reader skips malformed records with a warning.
 final class InternalTopicReader<Record: MirrorRecord> {
     /// How long `readToEnd` waits for further records before it fails.
     private static var stallTimeout: Duration { .seconds(60) }
@@ -125,7 +124,7 @@ extension TaskConsumer {
 }
 
 extension FetchedChunk {
-    /// Decodes the records. The consumer's position is already past them, so the task must restart after an error.
+    /// Decodes the fetched records. After an error the task must restart, because the consumer has moved past them.
     func readRecords(from cluster: MirrorCluster, _ body: (ConsumerRecord) -> Void)
         throws(ConnectError)
     {

@@ -43,7 +43,7 @@ struct ClusterClientSettings {
                 .config, "The cluster \(flow.alias(of: side)) has no bootstrap servers.",
                 remedy: "Set \(side).cluster.bootstrap.servers.")
         }
-        // With a file URL, a REST API user could make the client send a local file to a broker of the user's choice.
+        // Restrict token URLs, because a file URL would let a REST API user send any local file to their own broker.
         let allowlist = "connector.client.config.override.allowlist"
         if values[Self.tokenURLSetting]?.trimmedAsInJava.lowercased().hasPrefix("http") == false,
             worker[allowlist]?.contains(Self.tokenURLSetting) != true
@@ -137,7 +137,7 @@ struct MirrorCluster {
             runtime: admin.runtime)
     }
 
-    /// Runs an admin operation. In an error message, the text `operation` follows "The worker could not".
+    /// Runs an admin operation. `operation` completes the error message "The worker could not ...".
     func perform<Output: Sendable>(
         _ operation: String, _ body: @escaping @Sendable (Admin) async throws -> Output
     ) throws(ConnectError) -> Output {

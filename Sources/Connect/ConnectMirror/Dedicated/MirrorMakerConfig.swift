@@ -74,7 +74,7 @@ struct MirrorMakerConfig {
         }
     }
 
-    /// Returns a cluster's settings. Cluster-level and top-level connection settings are copied to each kind of client.
+    /// Returns a cluster's settings. Connection settings are also copied under the prefix of each kind of client.
     func settings(ofCluster alias: String) -> Settings {
         var settings = raw.withPrefix(alias + ".")
         let shared = settings.merging(raw) { own, _ in own }.filter { isConnectionSetting($0.key) }
@@ -96,7 +96,8 @@ struct MirrorMakerConfig {
             "status.storage.topic": "mm2-status.\(flow.source).internal",
             "config.storage.topic": "mm2-configs.\(flow.source).internal",
             "key.converter": converter, "value.converter": converter, "header.converter": converter,
-            // All settings come from the operator's file, so a connector may read a token from a file.
+            // Allow connectors to read a token from a file. This is safe, because only the operator writes their
+            // settings.
             "connector.client.config.override.allowlist": ClusterClientSettings.tokenURLSetting,
         ]
         settings.merge(self.settings(ofCluster: flow.target)) { $1 }

@@ -20,7 +20,7 @@ struct MirrorSettingScope {
         if names.contains(own) || prefixes.contains(where: own.hasPrefix) { return nil }
         let start = "The setting \(name) has no effect."
         if let security = Self.securitySettingName(in: own) {
-            // `securityNames` is incomplete, so warn about a security setting only if it looks misspelled.
+            // `securityNames` lacks some valid names, so warn only about a name that is a near miss of a listed name.
             guard !Self.securityNames.contains(security),
                 let near = EditDistance.optimalStringAlignment.nearest(
                     to: security, among: Self.securityNames, limit: 2)
@@ -39,7 +39,7 @@ struct MirrorSettingScope {
         return "\(start) \(near.map { "Did you mean \(prefix)\($0)?" } ?? advice)"
     }
 
-    /// Returns the `ssl.` or `sasl.` setting that follows client prefixes such as `source.consumer.`, or nil.
+    /// Strips client prefixes such as `source.consumer.`, and returns the rest if it is an `ssl.` or `sasl.` setting.
     private static func securitySettingName(in name: String) -> String? {
         let qualifiers: Set<Substring> = [
             "source", "target", "cluster", "consumer", "producer", "admin", "override",
@@ -92,7 +92,7 @@ extension MirrorSettingScope {
         ]
         var names = Set(tables.flatMap(\.entries).map(\.name))
         names.formUnion(clientSettingNames() + clientSettingNames(after: "override."))
-        // Warn about `producer.` settings. Users intend them for mirrored records, but they affect only offset syncs.
+        // Treat `producer.` settings as unknown. Users expect them to affect mirrored records, which they do not.
         names.subtract(producerNames.map { "producer.\($0)" })
         for side in MirrorSetting.Side.allCases {
             names.formUnion(clientSettingNames(before: "\(side)."))

@@ -24,7 +24,6 @@ struct ReplicationFlow: Sendable {
         side == .source ? sourceAlias : targetAlias
     }
 
-    /// Returns the name that a source topic has in the target cluster.
     func remoteTopic(_ topic: Identifier) -> Identifier {
         Identifier(policy.remoteTopic(topic.text, from: sourceAlias))
     }

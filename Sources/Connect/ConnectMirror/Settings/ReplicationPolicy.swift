@@ -9,7 +9,6 @@ struct ReplicationPolicy: Sendable {
     /// The separator in the names of the offset-syncs and checkpoints topics.
     var internalSeparator = "."
 
-    /// Returns the name that a topic of the cluster `source` has in the target cluster.
     func remoteTopic(_ topic: String, from source: String) -> String {
         usesAliasPrefixes(topic) ? source + separator + topic : topic
     }

@@ -32,7 +32,8 @@ final class MirrorSourceConnector: SourceConnector {
         (flow, self.context) = (ReplicationFlow(config), context)
     }
 
-    /// True if the source consumer uses `read_committed`. Otherwise, aborted records would be committed in the target.
+    /// True if the source consumer uses `read_committed`. Otherwise, the task would mirror aborted records as
+    /// committed.
     var supportsExactlyOnce: Bool {
         ClusterClientSettings(flow: flow, side: .source).mergedSettings(.consumer)[
             "isolation.level"] == "read_committed"

@@ -176,7 +176,7 @@ final class MirrorSourceTask: SourceTask {
         try context.workerServices().publish(partitionMetrics())
     }
 
-    /// Writes an offset sync for each partition's last record, so that the offsets of caught-up groups are exact.
+    /// Writes an offset sync for each partition's last record, so that a group without lag is translated exactly.
     private func syncLastRecordOffsets() {
         nextSync = context.uptime + Self.syncInterval
         for state in byPartition.values {

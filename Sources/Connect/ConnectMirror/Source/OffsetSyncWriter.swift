@@ -4,7 +4,7 @@ internal import ConnectWorker
 internal import InternalRecords
 internal import Model
 
-/// The state of one partition that decides for which mirrored records the task writes an offset sync.
+/// The per-partition state that decides which mirrored records get an offset sync.
 struct OffsetSyncSelector {
     private var previous: (upstream: Int64, downstream: Int64)?
     private var lastSyncedDownstream: Int64 = 0
@@ -85,8 +85,8 @@ final class OffsetSyncWriter {
                 "Group offsets cannot be translated, because topic \(topic) receives no offset syncs."
             services.setWarnings(["\(effect) \(error)"], about: "offsetSyncs")
             producer.take()?.close()
-            // Only the latest syncs are retried, because repeating older syncs would look like a rewind of the
-            // partition.
+            // Retry only each partition's latest sync. A repeated older sync would look as if the partition had been
+            // rewound.
             pending = exchange(&inFlight, with: []) + pending
             keepOnlyLatestSyncs()
             retryAt = context.uptime + Self.retryBackoff

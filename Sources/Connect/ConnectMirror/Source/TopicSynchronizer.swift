@@ -160,7 +160,6 @@ final class TopicSynchronizer {
         return settings
     }
 
-    /// Updates each target topic whose settings differ from the settings of its source topic.
     func syncConfigs() throws(ConnectError) -> [String] {
         warnings = []
         let originals = try describeConfigs(of: Array(mirrored.keys), in: source)

@@ -8,7 +8,7 @@ package enum CopyDirection {
 
 /// The truncate events in the topics of one comparison group. A truncate event deletes the rows of all keys.
 struct TruncateEvents {
-    /// The latest truncate event from before the table scan. A truncate event during the scan only sets `isInWindow`.
+    /// The latest truncate event that precedes the table scan. For events during the scan, see `isInWindow`.
     private(set) var latest: TopicRecordOrigin?
     private(set) var isInWindow = false
 
@@ -67,7 +67,7 @@ struct KeyHistory {
     func verdict(truncations: TruncateEvents) -> Verdict {
         let current = compareRowWithTopicState()
         guard !hasMatched, current != .equal else { return .equal }
-        // If a record in another partition has the same timestamp as the truncate event, their order is unknown.
+        // The truncate may have deleted the row unless it is known to be older than the key's latest record.
         let mayBeTruncated = truncations.latest.map { truncate in
             latestRecord.map { !truncate.precedes($0) } ?? false
         }
@@ -101,8 +101,8 @@ struct KeyHistory {
         switch direction {
         case .tableToTopic: return stored == (recorded == .absent ? .null : recorded)
         case .topicToTable:
-            // The record's real value is unknown if the record has a placeholder. In that case, the column differs only
-            // if the sink has wrongly stored the placeholder itself.
+            // A TOAST placeholder in the record hides the real value, so any stored value matches, except the
+            // placeholder itself.
             return recorded == .unavailable
                 ? stored != .unavailable : recorded == .absent || stored == recorded
         }

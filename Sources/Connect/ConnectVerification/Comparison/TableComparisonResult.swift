@@ -47,7 +47,6 @@ package struct TableComparisonResult {
         if examples.count > Self.examplesMax { examples.removeLast() }
     }
 
-    /// The comparison result as the JSON object that the REST API returns.
     package var json: JSONValue {
         let examples = examples.map {
             JSONValue(fields: [

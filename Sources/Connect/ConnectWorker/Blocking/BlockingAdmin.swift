@@ -18,7 +18,7 @@ package struct BlockingAdmin: Sendable {
         (self.interruption, self.timeout) = (interruption, timeout)
     }
 
-    /// Runs `body` with an admin client and waits. In an error message, `operation` follows "The worker could not".
+    /// Runs `body` with an admin client and blocks. `operation` completes the error message "The worker could not ...".
     package func perform<Output: Sendable>(
         _ operation: String, _ body: @escaping @Sendable (Admin) async throws -> Output
     ) throws(ConnectError) -> Output {

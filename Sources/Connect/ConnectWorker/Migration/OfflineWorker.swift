@@ -162,7 +162,6 @@ private final class OfflineConnectorContext: ConnectorContext {
         try interruption.check()
     }
 
-    /// Does nothing, because a connector that is only validated has no tasks.
     func requestTaskReconfiguration() {}
 
     func offsets(for partitions: [SourcePartition]) throws(ConnectError) -> [SourcePartition:

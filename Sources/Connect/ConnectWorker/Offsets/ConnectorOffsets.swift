@@ -30,8 +30,8 @@ final class ConnectorOffsets {
     func write(_ offsets: [SourcePartition: SourceOffset?], within timeout: Duration)
         throws(ConnectError)
     {
-        // A reset must be written to the worker's shared topic first. Otherwise the old copy of the offset in that
-        // topic would take effect again.
+        // Write offset resets to the worker's shared topic first. If only the connector's own topic had the reset, the
+        // old copy of the offset in the shared topic would take effect again.
         let resets = offsets.filter { $0.value == nil }
         if own != nil, !resets.isEmpty { try shared.write(resets, of: connector, within: timeout) }
         try primary.write(offsets, of: connector, within: timeout)

@@ -73,7 +73,7 @@ struct ConnectorValidation {
         let own = values.withPrefix(prefix)
         for problem in definition.validate(own) {
             var message = problem.message
-            // A value from a config provider is hidden here, because the general masking of secrets skips short values.
+            // Mask a value from a config provider here, because the later masking of secrets skips short values.
             if let value = own[problem.name], value != raw[prefix + problem.name] {
                 message = message.replacing(
                     "Invalid value \(value) ", with: "Invalid value \(Password.mask) ")
@@ -113,8 +113,8 @@ struct ConnectorValidation {
                     checkAlias(alias, in: list, predicates: predicates)
                     continue
                 }
-                // This alias comes from a config provider. The names of its settings and of their group would reveal
-                // the provided value, so the result contains only a general error.
+                // This alias comes from a config provider and may be secret. The names of its settings contain the
+                // alias, so report one general error instead of an error for each setting.
                 var hidden = self
                 hidden.problems = []
                 hidden.checkAlias(alias, in: list, predicates: predicates)

@@ -10,7 +10,6 @@ extension RESTAPI {
         try createConnector(try call.jsonBody())
     }
 
-    /// Creates a connector from a JSON request body with the members `name`, `config` and `initial_state`.
     func createConnector(_ body: JSONValue) throws -> HTTPResponse {
         let name = body["name"]?.string?.trimmedAsInJava ?? ""
         let settings = try Self.addingName(name, (body["config"] ?? .null).requireSettings())
@@ -108,7 +107,6 @@ extension RESTAPI {
             try connectorStatus(name, in: before, restarting: Set(restarting)), status: 202)
     }
 
-    /// Restarts a task. If another worker runs the task, the request is forwarded to that worker.
     func restartTask(_ call: Call) throws -> HTTPResponse {
         let (job, current) = try requestedTask(call)
         let owner = current.statuses.jobs[job].map { status in

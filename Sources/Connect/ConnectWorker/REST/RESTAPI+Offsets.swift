@@ -79,7 +79,8 @@ extension RESTAPI {
     /// overwrite the altered offsets.
     private func stoppedConnector(_ name: String) throws -> ClusterConfigState.Connector {
         var current = try leaderSnapshot()
-        // A task's status is deleted when the task ends. The wait is limited, because a dead worker deletes no status.
+        // Wait until the tasks' statuses are deleted. The wait has a deadline, because a dead worker never deletes
+        // them.
         let deadline =
             SystemClock.monotonic() + worker.config[WorkerSetting.shutdownTimeout] + .seconds(1)
         while true {
@@ -191,8 +192,8 @@ extension RESTAPI {
         return offsets
     }
 
-    /// Waits up to 15 seconds for a group to become empty. A task that was stopped while joining the group cannot leave
-    /// the group, so the member remains until its session expires.
+    /// Waits up to 15 seconds for a consumer group to become empty. If a task was stopped while it was joining, its
+    /// consumer remains a member until the session expires.
     private static func waitUntilEmpty(_ group: Identifier, _ admin: Admin) async {
         for _ in 0..<60 {
             // The error can be ignored, because the caller's next request reports any error other than a missing group.

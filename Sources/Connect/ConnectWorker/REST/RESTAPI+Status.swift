@@ -108,8 +108,8 @@ extension RESTAPI {
         metrics: WorkerMetrics.TaskMetrics?
     ) -> JSONValue {
         let status = current.statuses.jobs[job]
-        // The activity in the status topic is a few seconds old, so the task's own worker reports the task's current
-        // activity instead.
+        // If this worker runs the task, use the local activity, because the copy in the status topic is a few seconds
+        // old.
         var activity =
             (current.assignedJobs.contains(job) ? metrics?.activity : status?.activity)
             ?? TaskActivity()

@@ -79,7 +79,6 @@ final class RESTAPI: Sendable {
 
     let worker: Worker
     let herder: LoopBound<Herder>
-    /// The version of Kafka whose REST API the worker implements.
     let version: String
     /// The ID of the Kafka cluster. The ID is set when the worker has started.
     let kafkaClusterID = Mutex<String?>(nil)
@@ -131,7 +130,7 @@ final class RESTAPI: Sendable {
         }
     }
 
-    /// Changes the configuration. A follower throws an error that makes `RESTFrontend` forward the request to the
+    /// Changes the configuration. On a follower, the thrown error makes `RESTFrontend` forward the request to the
     /// leader.
     func changeConfig(
         _ decide: @escaping @Sendable (ClusterConfigState) throws(RequestError) -> [ConfigRecord]

@@ -30,7 +30,8 @@ struct RESTCredentials: Sendable {
     }
 
     func verify(_ credentials: BasicAuthenticator.Credentials) -> BasicAuthenticator.Verdict<Void> {
-        // Compare the exact bytes of the name, so that other Unicode forms of the name cannot evade the login throttle.
+        // Compare the user name byte for byte. Otherwise, other Unicode forms of the name would evade the login
+        // throttle.
         guard let index = passwords.index(forKey: credentials.user.text),
             Identifier(passwords[index].key) == credentials.user,
             SharedBytes(utf8: passwords[index].value).constantTimeEquals(

@@ -22,7 +22,6 @@ final class RESTFrontend: Sendable {
 
     private let api: RESTAPI
     private let http: CurlHTTPClient
-    /// The users and passwords that the REST API accepts, or nil if the API requires no authentication.
     private let credentials: RESTCredentials?
     private let log: Log
     private let audit: AuditLog
@@ -39,11 +38,10 @@ final class RESTFrontend: Sendable {
 
     var requiresAuthentication: Bool { credentials != nil }
 
-    /// Handles a request without blocking.
     func handle(
         _ request: HTTPRequest, scope: Scope, _ respond: @escaping @Sendable (HTTPResponse) -> Void
     ) {
-        // Internal requests bypass the thread pool, because its threads may be waiting for the sending worker.
+        // Requests from other workers bypass the thread pool, whose threads may all be waiting for those same workers.
         if scope != .admin, Herder.isInternal(request) {
             return api.herder.post { $0.handleInternal(request, respond: respond) }
         }
@@ -77,14 +75,13 @@ final class RESTFrontend: Sendable {
             response.headers.append(HTTPHeaderField("Allow", methods.joined(separator: ",")))
             respond(response)
         case .found where request.segments == ["health"]:
-            // A health probe must not wait behind slow requests. The probe blocks only until the herder's next loop
-            // iteration.
+            // Handle a health probe without the thread pool, so that the probe never waits behind slow requests.
             respond(api.healthResponse())
         case .found(let endpoint, let parameters):
             let isQueued = pool.submit {
                 let call = RESTAPI.Call(request: request, parameters: parameters)
                 let response = self.callEndpoint(endpoint, call)
-                // A validation and a dry run are also written to the audit log, because they can connect to other
+                // Validations and dry runs change nothing, but are audited too, because they can connect to other
                 // systems.
                 if request.method != "GET", request.method != "HEAD" {
                     self.audit.action(request, by: user, response: response)

@@ -24,7 +24,7 @@ package struct ClientSettings: Sendable {
                 case .consumer: ConsumerConfiguration.settings.map(\.entry)
                 case .admin: []
                 }
-            // The worker chooses the transactional ID itself.
+            // Omit `transactional.id`, because the worker chooses the transactional ID itself.
             return Self.connectionSettingNames
                 + (ClientConfiguration.settings.map(\.entry) + own).map(\.name).filter {
                     $0 != "transactional.id"
@@ -124,7 +124,7 @@ package struct ClientSettings: Sendable {
 
     private func allowsOverride(_ name: String, policy: String) -> Bool {
         switch policy {
-        // A token URL can name a local file, whose contents the client would send to a broker of the user's choice.
+        // Forbid the token URL, because a file URL would let a user send any local file to a broker of their choice.
         case "All": name != "sasl.oauthbearer.token.endpoint.url"
         case "Principal":
             ["security.protocol", "sasl.mechanism", "sasl.jaas.config"].contains(name)

@@ -3,7 +3,6 @@ internal import Ports
 
 /// An address on which the REST API listens.
 struct RESTListener: Hashable, Sendable {
-    /// The URL scheme, which is `http` or `https`.
     var scheme: String
     /// The host, without brackets. The empty string means all interfaces.
     var host: String

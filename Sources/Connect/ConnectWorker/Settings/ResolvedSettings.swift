@@ -75,8 +75,8 @@ struct ResolvedSettings: Sendable {
         return restored
     }
 
-    /// Searches `text`, which a connector has composed from its settings, for values that came from a config provider.
-    /// Replaces the longest such value with the variable from which the value was resolved.
+    /// Replaces the longest config provider value that occurs within `text` with its variable. This covers a text that
+    /// a connector has composed from its settings, such as a URL that contains a password.
     private func restoringVariable(within text: String) -> String {
         let found = provided.filter {
             $0.value.utf8.count >= Self.maskedLengthMin && text.contains($0.value)
@@ -99,8 +99,7 @@ extension ConnectError {
 }
 
 extension JobSettings {
-    /// The limit on `encodedSize`. The limit leaves space for a task's additional settings in a record of the config
-    /// topic.
+    /// The maximum `encodedSize`. It leaves space in a config topic record for the settings that a task adds.
     static var encodedSizeMax: Int { 1_000_000 }
 
     var encodedSize: Int { JSONValue(settings: self).text().utf8.count }

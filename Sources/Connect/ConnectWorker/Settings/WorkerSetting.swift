@@ -183,7 +183,6 @@ package enum WorkerSetting {
         "exactly.once.source.support", default: .disabled,
         "Whether source tasks write in transactions (KIP-618).")
 
-    /// The settings that apply to both standalone and distributed workers.
     package static let common: ConfigDefinition = [
         bootstrapServers, keyConverter, valueConverter, headerConverter, flushInterval,
         flushTimeout, shutdownTimeout, restartBackoff, restartBackoffMax, restartAttempts,

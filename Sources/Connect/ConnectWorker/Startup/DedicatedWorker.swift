@@ -157,8 +157,7 @@ package final class DedicatedWorker: Sendable {
         }
     }
 
-    /// Waits until the worker's cluster responds. Throws an error that retries cannot resolve, such as wrong
-    /// credentials.
+    /// Waits until the worker's cluster responds. Throws if retries cannot help, as with wrong credentials.
     private func waitForCluster(_ shutdown: Interruption) throws(ConnectError) {
         while true {
             let outage: ClientError? = try running.makeAdminClient(shutdown).perform(

@@ -30,7 +30,7 @@ final class RunningWorker: Sendable {
         throws
     {
         let log = logging.log(Self.loggerName)
-        // The servers start first, because the advertised URL needs their ports.
+        // Start the REST servers first, because the worker's advertised URL contains the port that was bound.
         let frontend = Promise<RESTFrontend>()
         let bound = try Self.startRESTServers(properties, log: log) { request, scope, respond in
             guard let frontend = frontend.wait(for: .zero) else {
@@ -93,8 +93,7 @@ final class RunningWorker: Sendable {
         }
     }
 
-    /// Starts a server for each listener. Returns the servers, and the entries of `listeners` with the ports that were
-    /// bound.
+    /// Starts a server for each listener. Returns the servers, and the listeners with their bound ports.
     static func startRESTServers(
         _ properties: WorkerProperties, log: Log,
         handle:
@@ -135,7 +134,6 @@ final class RunningWorker: Sendable {
         )
     }
 
-    /// Returns an admin client with the worker's own credentials.
     func makeAdminClient(_ interruption: Interruption) -> BlockingAdmin {
         BlockingAdmin(
             client: properties.client, runtime: herderThread.runtime, interruption: interruption)

@@ -56,8 +56,7 @@ struct WorkerProperties {
         }
     }
 
-    /// Returns warnings about settings that work in Kafka, but that would make this worker fail some time after it has
-    /// started.
+    /// Returns warnings about settings that work in Kafka, but would make this worker fail after it has started.
     private static func deploymentWarnings(_ config: Config) -> [String] {
         var warnings: [String] = []
         let host = config[WorkerSetting.advertisedHost]
@@ -73,8 +72,8 @@ struct WorkerProperties {
         return warnings
     }
 
-    /// Returns the TLS settings of the REST API. As in Kafka, if any setting has one of `prefixes`, the settings with
-    /// the first such prefix replace all unprefixed `ssl.` settings.
+    /// Returns the TLS settings of the REST API, from the first of `prefixes` that any setting uses. As in Kafka, the
+    /// unprefixed `ssl.` settings apply only if no setting uses any of the prefixes.
     func restTLS(prefixes: [String] = ["listeners.https."]) throws(ConnectError) -> TLSSettings {
         let settings =
             prefixes.map { config.properties.withPrefix($0) }.first { !$0.isEmpty }
@@ -130,7 +129,6 @@ struct WorkerProperties {
         return herder
     }
 
-    /// Returns the internal topics of a distributed worker.
     func internalTopics() throws(ConnectError) -> (
         config: InternalTopic, status: InternalTopic, offsets: InternalTopic
     ) {

@@ -14,7 +14,6 @@ protocol ConnectorHost {
 
     /// Returns a warning for each of a connector's settings that has no effect.
     func settingWarnings(_ settings: JobSettings, of plugin: Plugin) -> [SettingWarning]
-    /// Creates an instance of the connector, without starting it.
     func makeConnector(_ setup: ConnectorSetup, interruption: Interruption) throws(ConnectError)
         -> any Connector
 }
@@ -30,7 +29,6 @@ extension ConnectorHost {
         return try plugins.connector(named: name)
     }
 
-    /// Resolves and parses a connector's settings. Blocks on disk I/O.
     func makeConnectorSetup(_ raw: JobSettings) throws(ConnectError) -> ConnectorSetup {
         let resolved = try ResolvedSettings(raw, worker: config.properties)
         let plugin = try plugin(for: raw)

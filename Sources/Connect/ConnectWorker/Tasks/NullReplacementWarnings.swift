@@ -4,7 +4,7 @@ internal import ConnectCore
 /// The reporter that warns when a plug-in has replaced NULL with a field's default value, unless the user has enabled
 /// this behaviour explicitly (decision 0210). Each plug-in causes at most one warning.
 final class NullReplacementWarnings {
-    /// A plug-in that may replace NULL, described by the subject and the remedy of its warning.
+    /// A plug-in that may replace NULL with a default value, and the texts for the warning about that plug-in.
     struct Source {
         /// The words that name the plug-in at the start of a sentence, such as "The value converter".
         fileprivate let subject: String

@@ -29,8 +29,7 @@ struct PatternSubscription {
             timeout: Self.retryInterval)
     }
 
-    /// Lists the topics every `metadata.max.age.ms`. Returns the matching topics if they have changed, and nil
-    /// otherwise.
+    /// Lists the topics every `metadata.max.age.ms`. Returns the matching topics, or nil if they have not changed.
     mutating func changedTopics(_ services: PluginServices) throws(ConnectError) -> [Identifier]? {
         guard services.uptime >= nextSearch else { return nil }
         let all: [TopicDescription]

@@ -44,11 +44,9 @@ final class RecordErrorHandler {
 
     deinit { deadLetters?.producer.close() }
 
-    /// True if failed records are logged or written to a dead-letter topic.
     var hasReporter: Bool { deadLetters != nil || config[ConnectorSetting.logsErrors] }
 
-    /// Runs `operation`, and retries it as the policy allows. Returns nil if `operation` returns nil or the record is
-    /// skipped.
+    /// Runs `operation` with the retries that the policy allows. Returns nil if the record is dropped or skipped.
     func process<Output>(
         _ origin: @autoclosure () -> Origin, _ operation: () throws(RecordFailure) -> Output?
     ) throws(ConnectError) -> Output? {

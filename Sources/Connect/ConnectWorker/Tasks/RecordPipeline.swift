@@ -123,7 +123,6 @@ final class RecordPipeline {
         }
     }
 
-    /// Applies the transforms. Returns nil if a transform drops the record.
     func transform(_ record: consuming ConnectRecord) throws(RecordFailure) -> ConnectRecord? {
         var record = consume record
         for step in steps {

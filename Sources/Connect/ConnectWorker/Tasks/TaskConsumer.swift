@@ -14,8 +14,8 @@ package final class TaskConsumer: Sendable {
         case failed(ClientError)
     }
 
-    /// The rebalance events and notices that the task has not received yet. Both lists stay short, because a rebalance
-    /// waits for the task, and notices arrive only during a poll.
+    /// The rebalance events and notices that the task has not received yet. The lists need no limit, because the
+    /// consumer waits for the task after a rebalance event, and produces notices only during a poll.
     private final class PendingEvents: Sendable {
         let rebalances = Mutex<[RebalanceEvent]>([])
         let notices = Mutex<[ConsumerNotice]>([])
@@ -72,7 +72,7 @@ package final class TaskConsumer: Sendable {
                 atMost: takesRecords && !hasRebalance ? Self.pollBytesMax : 0,
                 timeout: hasRebalance ? .zero : timeout, then: done)
         }
-        // An interruption completes the poll instead of abandoning it, because the poll may have taken records.
+        // An interruption ends the poll early but still waits for its result, so that no fetched records are lost.
         let interrupt: @Sendable () -> Void = { [base] in base.post { $0.endPoll() } }
         let result = try interruption.withHandler(interrupt) { () throws(ConnectError) in
             try promise.waitForResult("poll the consumer", nil)
@@ -97,7 +97,7 @@ package final class TaskConsumer: Sendable {
     func setPaused(_ partitions: [TopicPartition], _ isPaused: Bool) {
         base.post { consumer in
             for partition in partitions where consumer.setPaused(partition, isPaused) && isPaused {
-                // Seeking discards the records that were already fetched.
+                // Seek to the current position to discard the paused partition's prefetched records.
                 guard let position = consumer.position(of: partition) else { continue }
                 consumer.seek(partition, to: .offset(position))
             }

@@ -156,7 +156,7 @@ private final class RecordAppender {
     private func handleFailure(_ tokens: [UInt64], _ error: ClientError) {
         guard !hasFailed else { return }
         state.changeAndWakeAll { state in
-            // Only a single-record batch can be skipped, because the error does not identify the invalid record.
+            // Skip a rejected batch only if it has one record, because the error does not say which record is invalid.
             guard error.rejectsRecord, tokens.count == 1, let onSkipped = state.options.onSkipped
             else {
                 (state.failure, hasFailed) = (state.failure ?? error, true)

@@ -8,7 +8,6 @@ internal import Ports
 final class TaskThreadControl: Sendable {
     private struct State {
         var isPaused: Bool
-        /// The pause state that was last reported to the herder.
         var reportedPause: Bool?
         var isStopping = false
         var isAbandoned = false

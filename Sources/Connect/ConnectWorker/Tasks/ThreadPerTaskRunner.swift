@@ -14,7 +14,6 @@ final class ThreadPerTaskRunner: ConnectorAndTaskRunner {
     private let worker: Worker
     private let loop: any EventLoop
     private let workerVersion: String
-    /// The herder that uses this runner. The property is set later, because the herder is created after the runner.
     weak var herder: Herder?
     private var runs: [RunID: TaskThreadControl] = [:]
     private var isActivityReportDue = false

@@ -44,7 +44,8 @@ final class Worker: ConnectorHost, Sendable {
 
     /// Returns a warning for each of a connector's settings that has no effect. Warnings contain no values.
     func settingWarnings(_ settings: JobSettings, of plugin: Plugin) -> [SettingWarning] {
-        // A dedicated MirrorMaker passes most of its file to every connector, and checks the file itself.
+        // Skip the audit in a dedicated MirrorMaker, which gives each connector unrelated settings and has its own
+        // check.
         guard cluster?.restPath.isEmpty != false else { return [] }
         return SettingAudit(settings, of: plugin, plugins: plugins).warnings
     }
@@ -97,7 +98,6 @@ struct ConnectorSetup: Sendable {
     var name: String { settings.raw["name"] ?? "" }
     var secrets: [String] { settings.secrets(plugin.descriptor.config) }
 
-    /// Creates an instance of the connector, without starting it.
     func makeConnector(context: any ConnectorContext) throws(ConnectError) -> any Connector {
         guard let type = plugin.connectorType else {
             preconditionFailure("makeConnector requires a connector plug-in.")

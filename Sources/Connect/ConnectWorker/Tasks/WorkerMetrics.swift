@@ -4,7 +4,7 @@ internal import Model
 internal import Platform
 private import Synchronization
 
-/// The counters of a task. The raw value is the Prometheus form of Kafka's JMX name, after `kafka_connect_` (KIP-196).
+/// The counters of a task. The raw value is the Prometheus metric name without the prefix `kafka_connect_` (KIP-196).
 enum TaskCounter: String, CaseIterable {
     case polled = "source_task_metrics_source_record_poll_total"
     case written = "source_task_metrics_source_record_write_total"
@@ -69,7 +69,7 @@ enum TaskStatistic: CaseIterable {
     }
 }
 
-/// The gauges of a task. The raw value is the Prometheus form of Kafka's JMX name, after `kafka_connect_`.
+/// The gauges of a task. The raw value is the Prometheus metric name without the prefix `kafka_connect_`.
 enum TaskGauge: String, CaseIterable {
     case unacknowledged = "source_task_metrics_source_record_active_count"
     case uncommitted = "sink_task_metrics_sink_record_active_count"
@@ -96,7 +96,7 @@ final class WorkerMetrics: Sendable {
         var activity = TaskActivity()
         /// The warnings about records that the task will never read. Unlike other warnings, they survive a restart.
         fileprivate var losses: [String] = []
-        /// The warnings that are not about lost records, grouped by their subject.
+        /// The task's other warnings, keyed by the name of the component or activity that reported them.
         fileprivate var warnings: [String: [String]] = [:]
         private var state: (value: ConnectorOrTaskStatus.State, since: Instant)?
         private var timeInState: [ConnectorOrTaskStatus.State: Duration] = [:]

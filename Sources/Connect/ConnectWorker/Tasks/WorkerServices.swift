@@ -10,7 +10,7 @@ package protocol WorkerServices {
     func nextRuntime() -> ClientRuntime
     /// Replaces the metric samples that this task exposes at the `/metrics` endpoint.
     func publish(_ metrics: [PluginMetric])
-    /// Replaces the warnings about one subject in the status of the connector or task.
+    /// Replaces the status warnings that were last set under the key `subject`. Warnings under other keys remain.
     func setWarnings(_ warnings: [String], about subject: String)
     /// Logs a notice from the task's consumer, such as a recreated topic. If records may have been lost, this method
     /// also reports the loss in the task's status and metrics (decision 0189). `role` is "sink" or "source".

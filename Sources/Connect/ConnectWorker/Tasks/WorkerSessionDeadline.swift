@@ -19,8 +19,7 @@ final class WorkerSessionDeadline: Sendable {
     /// True if the worker's group session has expired, so that tasks must not process any more records.
     var hasEnded: Bool { hasEnded(atLeast: .zero) }
 
-    /// True if tasks must commit no more offsets, because they could overwrite the offsets of the tasks that replaced
-    /// them.
+    /// True if tasks must stop committing offsets, because they could overwrite the offsets of their replacements.
     var isPastShutdownTimeout: Bool { hasEnded(atLeast: shutdownTimeout) }
 
     private func hasEnded(atLeast delay: Duration) -> Bool {

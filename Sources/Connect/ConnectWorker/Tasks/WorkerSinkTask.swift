@@ -38,13 +38,13 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
         if setup.config[ConnectorSetting.topics].allSatisfy(\.isEmpty) {
             pattern = try PatternSubscription(
                 setup.config[ConnectorSetting.topicsPattern], client: client, services)
-            // A deleted topic stays subscribed until the pattern is matched again, and must not be auto-created.
+            // A deleted topic stays subscribed until the next topic listing. Do not let the consumer recreate the
+            // topic.
             settings.allowsAutoTopicCreation = false
         }
         consumer = TaskConsumer(client, settings, runtime: worker.nextRuntime())
     }
 
-    /// Runs the task until it fails or is interrupted.
     func run(_ type: any SinkConnector.Type, _ config: Config) throws(ConnectError) {
         let nullWarnings = NullReplacementWarnings(services)
         pipeline.nullWarnings = nullWarnings
@@ -121,7 +121,7 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
     var errantRecordReporter: (any ErrantRecordReporter)? { errors.hasReporter ? self : nil }
 
     func endOffset(of partition: SinkPartition) throws(ConnectError) -> Int64 {
-        // Use the consumer's credentials, because they allow describing the topic. The admin client may have none.
+        // Use the consumer's credentials, which may describe the topic. The admin client may have no credentials.
         let client = try services.setup.clients.clientConfiguration(
             .consumer, id: "connector-consumer-\(services.job)")
         let admin = BlockingAdmin(

@@ -58,7 +58,6 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
         producer = TaskProducer(client, settings, runtime: worker.nextRuntime())
     }
 
-    /// Runs the task until it fails or is interrupted.
     func run(_ type: any SourceConnector.Type, _ config: Config) throws(ConnectError) {
         let nullWarnings = NullReplacementWarnings(services)
         pipeline.nullWarnings = nullWarnings
@@ -162,14 +161,15 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
         }
     }
 
-    /// The timeout of a flush or abort at shutdown. It leaves half of the shutdown timeout for the commit and `stop`.
+    /// The timeout of a flush or abort at shutdown. At least half of the shutdown timeout remains for the final commit.
     private var shutdownStepTimeout: Duration {
         min(flushTimeout, services.worker.config[WorkerSetting.shutdownTimeout] / 2)
     }
 
     private func startTask(_ type: any SourceConnector.Type, _ config: Config) throws(ConnectError)
     {
-        // Read the offsets first, so that updates reuse the exact key bytes that a Java worker may have written.
+        // Read the stored offsets first, so that new offsets are written under the same key bytes as a Java worker
+        // used.
         _ = try services.storedOffsets().read(control.interruption)
         let task = try type.makeTask(config: config, context: self)
         self.task = task
@@ -348,7 +348,7 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
         }
     }
 
-    /// Keeps the task alive while a transaction is pending. Throws if the worker has abandoned the task.
+    /// Calls the task's `keepAlive` during a wait for a transaction. Throws if the worker has abandoned the task.
     private func keepAliveUnlessAbandoned() throws(ConnectError) {
         if control.stopSignals.isAbandoned { throw .interrupted }
         warnIfStalled()

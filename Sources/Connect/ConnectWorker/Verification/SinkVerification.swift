@@ -74,14 +74,15 @@ final class SinkVerification {
                 try await $0.listGroupOffsets(group).mapValues(\.offset)
             }
         }
-        // Wait for the last record instead of the end offset, because a sink never commits past a transaction marker.
+        // Find each partition's last record. The end offset may follow a transaction marker, which a sink never
+        // commits.
         var lastRecords: [TopicPartition: Offset] = [:]
         try session.readTopics(ranges.starting(at: committedOffsets())) { records in
             if let last = records.last { lastRecords[last.partition] = last.offset }
         }
         try session.waitForConnector {
             let committed = try committedOffsets()
-            // Only lagging partitions count as progress, so that healthy tasks cannot hide a task that has failed.
+            // Measure progress only on the partitions that are behind, so that healthy tasks cannot hide a failed task.
             let behind = lastRecords.filter { committed[$0.key] ?? .zero <= $0.value }
             return (committed.filter { behind[$0.key] != nil }, behind.isEmpty)
         }

@@ -130,7 +130,7 @@ extension TopicScanner.OffsetRanges {
         values.reduce(0) { $0 &+ $1.upperBound.rawValue &- $1.lowerBound.rawValue }
     }
 
-    /// Returns the parts of these ranges that start at the given offsets. A partition without an offset is unchanged.
+    /// Returns these ranges without the offsets before `offsets`. A partition that `offsets` omits keeps its range.
     func starting(at offsets: [TopicPartition: Offset]) -> Self {
         Self(
             uniqueKeysWithValues: map { partition, range in

@@ -39,7 +39,8 @@ final class VerificationSession {
         let (setup, worker) = (services.setup, services.worker)
         let isSink = setup.plugin.kind == .sink
         pipeline = try RecordPipeline(setup.config, worker: worker.config, plugins: worker.plugins)
-        // A source has no consumer settings of its own. If it writes to another cluster, use its producer's settings.
+        // A source connector has no consumer settings. If it writes to another cluster, read with its producer
+        // settings.
         let isRemote =
             !isSink && setup.settings.values["producer.override.bootstrap.servers"] != nil
         scanner = try TopicScanner(services, role: isRemote ? .producer : .consumer)

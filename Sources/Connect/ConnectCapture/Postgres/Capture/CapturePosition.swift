@@ -2,11 +2,12 @@ internal import ConnectAPI
 internal import SQLClient
 internal import TextFormats
 
-/// The position up to which the task has returned events. The position is stored in Debezium's offset format, with
-/// extra members.
+/// The position in the WAL up to which the task has returned events. The position is stored as the source offset, in
+/// Debezium's format with additional members.
 ///
-/// Transactions arrive in commit order, so the LSNs of changes are ordered only within a transaction. The rows of one
-/// COPY share an LSN. The position is therefore the end of the last complete transaction and the progress in the next.
+/// A single LSN cannot describe the position, because transactions arrive in commit order and several changes can share
+/// an LSN. The position therefore has two parts: the end of the last complete transaction, and the task's progress
+/// within the next transaction.
 struct CapturePosition: Equatable {
     /// The task's progress in a transaction for which the task has returned only some of the events.
     struct PartialTransaction: Equatable {
@@ -27,11 +28,11 @@ struct CapturePosition: Equatable {
     var time: Int64 = 0
     /// The snapshots that are running or waiting, in order.
     var snapshots: [SnapshotRequest] = []
-    /// True if only this connector advances the slot. False for an offset from Debezium, which may advance it further.
+    /// True if only this connector advances the slot. Debezium, by contrast, may advance the slot beyond its offset.
     var ownsSlotPosition = true
     /// The cluster and the timeline to which the LSNs belong, or nil if Debezium or a user wrote the offset.
     var wal: WALIdentity?
-    /// The number of times that the position has moved back. The LSNs of different generations are not comparable.
+    /// A counter that increases whenever the position moves back. LSNs are comparable only within one generation.
     var generation: Int64 = 0
     /// The last transaction that the server has sent, or nil if the offset does not record it.
     var lastTransaction: LastSentTransaction?
@@ -66,7 +67,8 @@ struct CapturePosition: Equatable {
         let type = offset["messageType"]?.string
         let processed = LSN(offset["lsn_proc"])
         if let processed, let id = offset["txId"]?.integer, type != "COMMIT" {
-            // Debezium does not count the changes that share an LSN. Assuming 1 may repeat rows, but loses no row.
+            // Debezium's offsets do not count the changes at one LSN. Assuming one change may repeat rows, but loses
+            // none.
             let count = offset[Self.countKey]?.integer ?? (type == "BEGIN" ? 0 : 1)
             partial = PartialTransaction(
                 transactionID: UInt32(truncatingIfNeeded: id), lsn: count == 0 ? .zero : processed,
@@ -93,7 +95,7 @@ struct CapturePosition: Equatable {
         }
     }
 
-    /// An LSN that is beyond every change for which the task may have returned an event.
+    /// An upper bound (exclusive) on the LSNs of the changes for which the task may have returned events.
     var endOfEvents: LSN {
         guard let last = lastTransaction else {
             return max(
@@ -110,7 +112,8 @@ struct CapturePosition: Equatable {
         }
         generation = min(offset[Self.generationKey]?.integer ?? 0, 1 << 62)
         snapshotLSN = LSN(offset["lsn_snapshot"]) ?? .zero
-        // `last_transaction` starts with a copy of `lsn_commit`, and is ignored if a user has changed `lsn_commit`.
+        // The first field is a copy of `lsn_commit`. If the two differ, a user has edited the offset, so ignore the
+        // fields.
         let fields = (offset["last_transaction"]?.string ?? "").split(
             separator: " ", maxSplits: 3
         ).map(String.init)

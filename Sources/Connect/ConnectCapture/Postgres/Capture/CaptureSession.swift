@@ -14,8 +14,8 @@ final class CaptureSession {
         case idle
     }
 
-    /// The number of recently streamed transactions that must be visible in a new snapshot. Older transactions need
-    /// no check, because a transaction in the WAL is invisible only while its connection is still committing.
+    /// The number of recently streamed transactions that the session checks for visibility in a new snapshot. Older
+    /// transactions are certainly visible, because a streamed transaction is invisible only until its commit finishes.
     private static let recentTransactionsMax = 8_192
     private static let snapshotRetryDelay = Duration.milliseconds(100)
     /// The SQLSTATE with which pgoutput reports a missing publication.
@@ -24,7 +24,7 @@ final class CaptureSession {
     let catalog: PostgresCatalog
     /// The replication stream, or nil with `snapshot.mode=initial_only`.
     private(set) var stream: PostgresReplicationStream?
-    /// True if the server has requested a status update, which the server also does while it waits to shut down.
+    /// True if the server has requested a status update, for example because the server is waiting to shut down.
     var isServerWaiting = false
 
     private let settings: PostgresSettings
@@ -96,15 +96,16 @@ final class CaptureSession {
         let setup = ReplicationSetup(catalog: catalog)
         try setup.checkActiveSlot()
         guard isStandby, stream != nil else { return }
-        // The stream continues across the standby's change of timeline, so the position is valid on the new timeline.
+        // A standby can change its timeline without interrupting the stream. The position then moves to the new
+        // timeline.
         isStandby = try catalog.isStandby()
         let current = try TimelineHistory(
             on: setup.connectForReplication(cancellation: cancellation))
         if current.identity.systemID == position.wal?.systemID { position.wal = current.identity }
     }
 
-    /// Runs `checkForMissingChanges`, but gives up if a table stays locked. From PostgreSQL 16 on, the list of
-    /// published tables waits for exclusive locks, and the stream must not wait for another table's DDL.
+    /// Runs `checkForMissingChanges`, but skips the check if a table is locked. Since PostgreSQL 16, the query for
+    /// published tables waits for exclusive locks, and that wait would stall the stream during any long DDL statement.
     func checkForMissingChangesUnlessLocked(position: inout CapturePosition) throws {
         try catalog.connection.executeScript("SET lock_timeout = '1s'")
         do {
@@ -172,7 +173,7 @@ final class CaptureSession {
         case nil: return .idle
         case .keepAlive(let sent, _):
             verdict = replay?.keepAliveReceived(sent)
-            // The server sends no further keep-alive message for a position that it has already reported.
+            // Advance the position now, because the server does not report the same LSN in a second keep-alive message.
             if verdict == .passed { position.commit = max(position.commit ?? .zero, sent) }
         case .data(let lsn):
             var fields = PgOutputReader(message, from: PostgresReplicationStream.payloadStart)
@@ -182,7 +183,8 @@ final class CaptureSession {
                     try LastSentTransaction(lsn: fields.readLSN(), time: fields.readTimestamp()))
                 if verdict == .passed { try decodeMessage(at: lsn, position: &position) }
             case "M" where lsn > position.commit ?? .zero:
-                // A logical decoding message after the offset is non-transactional, so its LSN ends its WAL record.
+                // This non-transactional message lies after the offset. Like a keep-alive, it shows how far the WAL was
+                // sent.
                 verdict = replay?.keepAliveReceived(lsn)
                 if verdict == .passed { try decodeMessage(at: lsn, position: &position) }
             // The server describes each table only once, so the decoder needs the description for later changes.
@@ -318,7 +320,7 @@ final class CaptureSession {
         try snapshotCatalog?.connection.executeScript("ROLLBACK")
     }
 
-    /// Returns the tables that a snapshot reads. The chunks of an incremental snapshot share the list.
+    /// Returns the tables that a snapshot reads. The list is computed once for all chunks of an incremental snapshot.
     private func snapshotTables(of request: SnapshotRequest, position: inout CapturePosition) throws
         -> [PostgresCatalog.Table]
     {
@@ -340,7 +342,7 @@ final class CaptureSession {
         repairedTables = all.filter { unfiltered.contains($0.id) || unfiltered.contains($0.rootID) }
             .map(\.name.description)
         if request.cursor == nil, stream != nil {
-            // Record new gaps in the table ledger first, so that this snapshot also counts as repairing those gaps.
+            // Detect tables with missing events first, so that this snapshot is recorded as their repair.
             try checkForMissingChanges(position: &position)
             position.tables.snapshotStarted(ofTables: repairedTables)
         }

@@ -171,7 +171,7 @@ final class ChangeDecoder {
             }
         default: throw PgOutputReader.malformed
         }
-        // A skipped change is still converted and counted, so that later events keep the same `total_order`.
+        // A repeated change is converted and then dropped, so that `total_order` in later events stays the same.
         if isNew { position.partial = place } else { writer.records.removeSubrange(firstRecord...) }
     }
 
@@ -225,8 +225,8 @@ final class ChangeDecoder {
         writeChangeEvent(.create, to: table, rows: (nil, after), headers: headers)
     }
 
-    /// Replaces the unchanged TOAST values in `new` that the event needs, and appends their text to `bytes`. Returns
-    /// false if the table no longer has the row.
+    /// Queries the table for the unchanged TOAST values that the row `new` lacks, and appends their text to `bytes`.
+    /// Returns false if the row no longer exists in the table.
     private func reselectUnchangedValues(
         in table: CapturedTable, bytes: inout [UInt8], changesKey: Bool
     ) throws

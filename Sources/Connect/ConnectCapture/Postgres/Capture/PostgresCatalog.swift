@@ -85,8 +85,8 @@ final class PostgresCatalog {
         }.sorted { $0.name < $1.name }
     }
 
-    /// Returns the captured tables under whose names the stream reports changes. For a partitioned table, these are
-    /// either the root or the partitions.
+    /// Returns the captured tables whose names appear in the replication stream. The changes of a partitioned table
+    /// appear under the name of either the root table or the partition.
     func tablesWithEvents(among all: [Table]) throws -> [Table] {
         let publication = settings[PostgresKeys.publication]
         let query: SQLStatement =
@@ -94,7 +94,7 @@ final class PostgresCatalog {
         let usesRoots =
             try connection.rows(query, count: 1).first?[0].isTrue
             ?? settings[PostgresKeys.publishesViaRoot]
-        // A partition keeps its own name if the publication does not contain its root.
+        // A partition's changes appear under the partition's own name if the publication omits the root table.
         let published = usesRoots ? try publishedTables(publication) : []
         return try all.filter {
             try !(usesRoots ? $0.isPartition && !published.contains($0.name) : $0.isPartitioned)
@@ -139,8 +139,8 @@ final class PostgresCatalog {
     /// Locks a table against DDL until the transaction ends. Returns false if the table has been dropped, renamed or
     /// rewritten since the transaction's snapshot, or has lost a column. The transaction may then be aborted.
     func lockIfUnchanged(_ table: Table) throws -> Bool {
-        // The query reads the catalog tables as of the snapshot, whereas the functions return the current state.
-        // has_column_privilege fails for a column that no longer exists.
+        // The query detects DDL by comparing the catalog tables, which show the snapshot's state, with catalog
+        // functions, which show the current state. has_column_privilege fails if a column has been dropped.
         let id = Int64(table.id)
         let query: SQLStatement = """
             SELECT to_regclass(\(table.name.sql)) = \(id)::oid

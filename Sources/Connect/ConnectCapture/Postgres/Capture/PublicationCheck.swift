@@ -39,7 +39,7 @@ struct PublicationCoverage {
             && (published.contains(table.name) || streamedRoots.contains(table.rootID))
     }
 
-    /// The captured tables that the publication omits. A partitioned table is not listed if a partition is streamed.
+    /// The captured tables that the publication omits, except partitioned tables with at least one published partition.
     var unpublished: [PostgresCatalog.Table] {
         let viaPartitions = Set(captured.filter { $0.isPartition && isStreamed($0) }.map(\.rootID))
         return captured.filter {

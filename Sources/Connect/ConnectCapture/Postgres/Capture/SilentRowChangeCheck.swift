@@ -75,8 +75,8 @@ struct SilentRowChangeCheck {
         }
     }
 
-    /// Returns for each table a hash of the catalog rows that publish the table or an ancestor. PostgreSQL gives such a
-    /// row a new `xmin` whenever the row changes, even if a later statement restores the previous contents.
+    /// Returns, for each table, a hash of the catalog rows that add the table or its parent to the publication. The
+    /// hash covers each row's `xmin`, so the hash also reveals a change that was later reverted.
     private func publicationMembershipHashes() throws -> [UInt32: String] {
         let schemaRows =
             catalog.connection.serverVersion < 150_000
@@ -115,7 +115,7 @@ struct SilentRowChangeCheck {
             switch probe {
             case .hasRows: "true"
             case .hasRowsFromBeforeCapture:
-                // A rename updates the table's row type, whereas GRANT and CREATE INDEX do not.
+                // Compare with the `xmin` in pg_type, which changes with a rename but not with GRANT or CREATE INDEX.
                 """
                 age(writer) > ANY (SELECT age(xmin) FROM pg_type WHERE typrelid = \(id)
                     UNION ALL SELECT age(xmin) FROM pg_inherits WHERE inhrelid = \(id)
@@ -139,7 +139,7 @@ struct SilentRowChangeCheck {
                 return try !catalog.connection.rows(query, count: 1).isEmpty
             }
         } catch let error as SQLError where error.kind == .permission {
-            // The task may not read the rows, so it assumes that the table's topic lacks events.
+            // Without the privilege to read the rows, assume the worse case: the table's topic lacks events.
             return true
         } catch let error as SQLError
             where error.sqlState == Self.lockNotAvailableState

@@ -43,7 +43,7 @@ final class SnapshotReader {
     }
 
     let visibility: SnapshotVisibility
-    /// The LSN by which the replication stream has delivered every transaction that this snapshot contains.
+    /// The LSN that the replication stream must reach to have delivered all transactions in this snapshot.
     let watermark: LSN
     let request: SnapshotRequest
     let estimatedRows: Int64
@@ -125,8 +125,8 @@ final class SnapshotReader {
                 : .row(bytes: 0)
         case .message:
             incoming.splitColumns()
-            // The query ends with an extra column, because a row without columns would look like a row with an empty
-            // string.
+            // Remove the query's dummy last column. Without that column, COPY would write the same line for a row
+            // without columns as for a row with one empty string.
             guard incoming.tuple.cells.popLast() != nil,
                 scan.keyIndexes.allSatisfy({ $0 < incoming.tuple.cells.count })
             else { throw PostgresConnection.unexpectedResult }
@@ -161,7 +161,7 @@ final class SnapshotReader {
         held.scan = nil
     }
 
-    /// Commits the transaction. After a full chunk, the read-ahead row is left for the next chunk.
+    /// Commits the transaction. If `writesHeldRow` is false, the row that was read ahead is left for the next chunk.
     private func commitSnapshot(writesHeldRow: Bool) throws -> Step {
         if writesHeldRow { try writeHeldRow(ending: .last) }
         try catalog.connection.executeScript("COMMIT")
@@ -197,7 +197,7 @@ final class SnapshotReader {
             request.cursor.flatMap {
                 $0.table == table.name && $0.keyColumns == scan.keyColumns ? $0.key : nil
             } ?? []
-        // The extended protocol allows only one statement, so a filter cannot end the read-only transaction.
+        // The extended query protocol runs only one statement, so a user's filter cannot inject a COMMIT.
         let copy = query.copyStatement(
             columns: names, order: isOrdered ? order : [], from: start,
             limit: scan.limit.map { $0 + 1 })

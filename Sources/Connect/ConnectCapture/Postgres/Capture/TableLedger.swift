@@ -100,8 +100,8 @@ struct TableLedger: Equatable {
         return removed
     }
 
-    /// Returns the reason why events may be missing after a table's state changed, or nil if no events are missing. If
-    /// the result includes a probe, the table's rows must satisfy the probe to confirm the reason.
+    /// Compares two states of a table, and returns the reason why events may be missing, or nil if no event is missing.
+    /// If the result includes a probe, the reason applies only if the table's rows satisfy the probe.
     private func possibleGap(from old: State?, to new: State) -> (EventGap, RowProbe?)? {
         guard let newestID else { return nil }
         guard let old else {
@@ -111,7 +111,7 @@ struct TableLedger: Equatable {
         if old.id != new.id { return (.replaced, nil) }
         if old.membership != new.membership {
             guard old.membership.isEmpty else { return (.republished, nil) }
-            // SET LOGGED rewrites the table, so the age of the rows no longer shows when they were inserted.
+            // SET LOGGED rewrites all rows and so hides their age. After a rewrite, any existing row may lack an event.
             return (.earlierRows, old.file == new.file ? .hasRowsFromBeforeCapture : .hasRows)
         }
         return old.file == new.file ? nil : (.rewritten, .wasRewrittenByAlterTable)
@@ -126,7 +126,7 @@ struct TableLedger: Equatable {
         for name in names { entries[name]?.isBeingRepaired = true }
     }
 
-    /// Clears the missing-event marks of the named tables, except for marks that were set after the snapshot began.
+    /// Marks the named tables as complete again, unless a table has missed further events since the snapshot began.
     mutating func snapshotCompleted(ofTables names: [String]) {
         for name in names where entries[name]?.isBeingRepaired == true { entries[name]?.gap = nil }
         updateStoredJSON()

@@ -16,8 +16,8 @@ struct TimelineHistory {
     /// For each ancestor timeline, the LSN at which the server's history branches off from that timeline.
     let switchPoints: [UInt32: LSN]
 
-    /// Moves `position` to the server's current timeline. A position after the switch point is moved back to the switch
-    /// point, provided that the task has returned no event from after that point.
+    /// Moves `position` to the server's current timeline. If the position lies after the LSN at which the timelines
+    /// diverge, and the task has returned no event from beyond that LSN, the position moves back to that LSN.
     ///
     /// - Returns: nil on success, or an explanation if the task has emitted events that the server's history lacks.
     func moveToCurrentTimeline(_ position: inout CapturePosition) -> String? {

@@ -15,7 +15,7 @@ struct LastSentTransaction: Equatable {
 /// server sends the same last transaction again, and sends no other transaction before the offset.
 struct WALReplayCheck {
     enum Verdict {
-        /// The stream has not reached the offset. The task has already processed the current transaction, if any.
+        /// The stream has not reached the stored offset yet, so it repeats transactions that the task has processed.
         case replaying
         case passed
         /// The server's WAL differs from the WAL that the task has read.

@@ -26,7 +26,7 @@ struct CapturedColumn {
     let name: String
     var schema: Schema
     let decoder: ValueDecoder
-    /// The substitute value for a NOT NULL column that is missing from the old row of a change.
+    /// The value that is used if this NOT NULL column is missing from the old row of an update or a delete.
     let fallback: Value
     /// The substitute for an unchanged TOAST value, or nil if the column's schema cannot hold a placeholder.
     let placeholder: Value?

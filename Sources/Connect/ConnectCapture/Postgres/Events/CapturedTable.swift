@@ -86,7 +86,7 @@ final class CapturedTable {
         }
     }
 
-    /// Converts a tuple whose cells refer to `bytes`. An old row has values only in its replica identity.
+    /// Converts a tuple whose cells refer to `bytes`. An old row contains only the replica identity columns.
     ///
     /// This method may make a column optional, so callers must read the table's schemas after the call.
     ///
@@ -167,7 +167,7 @@ final class CapturedTable {
         }
     }
 
-    /// Makes a required column optional after a null, which occurs if the NOT NULL constraint is newer than the change.
+    /// Makes a required column optional. A change can contain null if the change is older than the NOT NULL constraint.
     private func makeColumnOptional(_ index: Int) throws {
         for position in keyColumns.indices where keyColumns[position].index == index {
             keyColumns[position].schema = keyColumns[position].schema.optional()

@@ -28,7 +28,7 @@ extension PostgresKeys {
         return usage
     }()
 
-    /// The warning rules for Debezium features that this connector lacks and that do not affect the captured rows.
+    /// The warnings for Debezium features that this connector lacks. Ignoring these features changes no captured row.
     private static let missingFeatures: [SettingUsage.Rule] = [
         .unsupported(
             "signal.enabled.channels", unless: "source",

@@ -11,7 +11,7 @@ struct ReselectSettings {
     /// Whether the task fails if the values cannot be read.
     let isRequired: Bool
 
-    /// Returns the names of the post-processor settings that the connector reads. Each name contains the alias.
+    /// Returns the names of the post-processor's settings, which are prefixed with its alias from `post.processors`.
     static func processorSettingNames(in properties: [String: String]) -> [String] {
         guard let alias = properties[name]?.trimmedAsInJava else { return [] }
         return [

@@ -47,7 +47,7 @@ enum ExtensionType: String {
         }
     }
 
-    /// Decodes hexadecimal extended WKB: a byte order, a type with a flag for the SRID, and then the SRID.
+    /// Decodes a geometry from hexadecimal EWKB (extended well-known binary), whose header may contain an SRID.
     private static func decodeGeometry(_ text: ArraySlice<UInt8>, _ schema: Schema) -> Value? {
         guard let wkb = (#"\x"#.utf8 + text).byteaContents, wkb.count >= 9 else { return nil }
         func readInt32(at start: Int) -> Int32 {

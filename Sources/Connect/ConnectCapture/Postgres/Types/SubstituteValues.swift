@@ -1,7 +1,7 @@
 internal import ConnectAPI
 internal import ConnectDatabase
 
-/// Defaults, fallbacks and placeholders, which events use where the column's real value is not available.
+/// The substitute values that change events use if the real value of a column is not available.
 extension ValueDecoder {
     /// For each type, the default value that Debezium reports if the column's default is a function call.
     private static let generatedDefaults = [
@@ -46,7 +46,7 @@ extension ValueDecoder {
         return contents[...].string
     }
 
-    /// Returns a substitute for a required column that is not in the replica identity, and so is missing from old rows.
+    /// Returns the value to use for a required column that an old row omits because it is not in the replica identity.
     func missingColumnValue(schema: Schema) -> Value {
         guard schema.defaultValue.isNull else { return schema.defaultValue }
         let text =

@@ -9,7 +9,7 @@ enum TemporalFormat {
     /// Dates and times are strings in ISO 8601 format.
     case text
 
-    /// The JDBC driver's values for infinite timestamps, which Debezium reports as microseconds.
+    /// The values by which the JDBC driver represents infinite timestamps. Debezium treats them as microseconds.
     private static let infinity: (positive: Int64, negative: Int64) = (
         9_223_372_036_825_200_000, -9_223_372_036_832_400_000
     )

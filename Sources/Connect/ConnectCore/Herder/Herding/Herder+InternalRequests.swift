@@ -9,8 +9,7 @@ internal import TextFormats
 /// The leader requires a signature regardless of the group protocol, because these requests bypass authentication.
 /// Kafka's workers also sign their requests under every protocol once the config topic contains a session key.
 extension Herder {
-    /// Returns true if `handleInternal` serves the request. The signature of such a request replaces all other
-    /// authentication.
+    /// Returns true if `handleInternal` serves the request. Such a request is authenticated only by its signature.
     public static func isInternal(_ request: HTTPRequest) -> Bool {
         guard request.segments.count == 3, request.segments[0] == "connectors" else { return false }
         return ["POST tasks", "PUT fence"].contains("\(request.method) \(request.segments[2])")
@@ -54,9 +53,9 @@ extension Herder {
     func publishTasks(_ tasks: [JobSettings], of name: String, then: @escaping Completion) {
         writeTasks(tasks, of: name) { [self] error in
             guard let url = error?.forwardURL else { return then(error) }
-            // The leader has no REST listener, so this worker writes the task configurations itself. The write is safe
-            // without a transactional leader, because the worker that runs the connector rewrites any stale
-            // configurations.
+            // The leader has no REST listener, so this worker writes the task configurations itself. This is possible
+            // only if the leader does not use transactions. If the write is stale, the connector's worker notices the
+            // difference and writes the configurations again.
             if url == HerderConfiguration.Cluster.noURL,
                 configuration.cluster?.hasTransactionalLeader == false
             {

@@ -111,14 +111,13 @@ extension Herder {
         }
     }
 
-    /// Writes a connector's task configurations to the config topic. Only the leader can write them.
     func writeTasks(_ tasks: [JobSettings], of name: String, then: @escaping Completion) {
         let decide: ConfigChange = { config throws(RequestError) in
             guard let connector = config.connectors[name] else { throw .unknownConnector(name) }
             guard tasks.isEmpty || config.targetState(of: name) != .stopped else {
                 throw RequestError(409, "Connector \(name) is stopped, so it cannot have tasks.")
             }
-            // A repeated request must not restart the tasks.
+            // Write nothing if the configurations are unchanged, so that a repeated request does not restart the tasks.
             let isCurrent =
                 tasks == connector.tasks && connector.appliedSettings == connector.settings
             return isCurrent ? [] : ConfigRecord.recordsReplacingTasks(of: name, tasks)
@@ -179,8 +178,8 @@ extension Herder {
         }
     }
 
-    /// Fails if the task has a newer configuration. A task repeats this check after it has initialized its producer,
-    /// because an earlier round of fencing would not have fenced that producer.
+    /// Fails if the config topic has a newer configuration of the task. A task repeats this check after initializing
+    /// its producer, because the leader may have fenced the old tasks before that producer existed.
     public func checkTaskIsCurrent(_ spec: ConnectorOrTaskSpec, then: @escaping Completion) {
         refreshConfig { [self] error in
             let connector = config.connectors[spec.job.connector]

@@ -184,7 +184,8 @@ public final class Herder {
                 supervisor.restart(job, onlyIfFailed: onlyFailed)
             }
         case .connector(let name, nil) where membership?.isLeader != false:
-            // The leader also deletes the statuses, because some of the tasks may have no worker at the moment.
+            // The leader deletes the connector's statuses too, because a task without a worker cannot delete its own
+            // status.
             let jobs = statuses.jobs.keys.filter { $0.connector == name }.sorted()
             writeStatus(jobs.map { .job($0, nil) } + statuses.topicResets(of: name))
         case .loggerLevel(let name, let level): onLoggerLevel(name, level)
@@ -199,8 +200,9 @@ public final class Herder {
         }
         statuses.apply(record)
         guard case .job(let job, let status) = record else { return }
-        // A late write by the previous worker of a connector or task must not hide the current status. When a group
-        // changes to the eager protocol, the previous worker reports UNASSIGNED in the current generation.
+        // Detect a late status from the previous worker of a connector or task, which would hide the current status.
+        // Such a status has an older generation, or is UNASSIGNED in this generation after a switch to the eager
+        // protocol.
         let isStale =
             status.map {
                 $0.workerID != configuration.workerID

@@ -19,7 +19,7 @@ public struct HerderConfiguration: Sendable {
         public var sessionKeyLifetime: Duration? = .seconds(3_600)
         /// The TLS settings of requests to other workers.
         public var tls = TLSSettings()
-        /// The path segments between the leader's URL and the path of an internal request (KIP-710).
+        /// The path segments that are inserted after the leader's URL in requests between workers (KIP-710).
         public var restPath: [String] = []
 
         public init(

@@ -12,8 +12,7 @@ public protocol RecordLog: AnyObject {
     func start(receive: @escaping (LogEntry, Int64) -> Void, then: @escaping Completion)
     /// Calls `then` once all records that were written before this call have been received.
     func readToEnd(then: @escaping Completion)
-    /// Fences all other writers, if the log is transactional. This method must succeed before `write` is called on such
-    /// a log.
+    /// Fences all other writers of a transactional log. On such a log, this method must succeed before any `write`.
     func claimWriteAccess(then: @escaping Completion)
     /// Appends records. After an error, the records may or may not be in the log.
     func write(_ entries: [LogEntry], then: @escaping Completion)

@@ -5,7 +5,7 @@ internal import TimeFormats
 /// A converter between the dates and times that a database displays and the UTC instants that Connect stores. It
 /// follows Java's `GregorianCalendar`, which the JDBC drivers use (decision 0183).
 struct DatabaseCalendar {
-    /// The JDBC driver's milliseconds for PostgreSQL's timestamps `infinity` and `-infinity`.
+    /// The millisecond values by which the JDBC driver represents PostgreSQL's timestamps `infinity` and `-infinity`.
     static let infinity: (positive: Int64, negative: Int64) = (
         9_223_372_036_825_200_000, -9_223_372_036_832_400_000
     )
@@ -16,7 +16,8 @@ struct DatabaseCalendar {
     private static let julianEpochOffset: Int64 = 719_470
     /// 1900-01-01 in days since 1970. For earlier times, Java applies the zone's current standard offset.
     private static let zoneHistoryStart: Int64 = -25_567
-    /// 2030-01-01 and 2030-07-01 in milliseconds. At least one of these days is in standard time.
+    /// 2030-01-01 and 2030-07-01 in milliseconds since 1970. In any time zone, at least one of them is in standard
+    /// time.
     private static let winterAndSummer: [Int64] = [1_893_456_000_000, 1_909_094_400_000]
 
     let zone: TimeZone

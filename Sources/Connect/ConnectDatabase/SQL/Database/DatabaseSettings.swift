@@ -51,7 +51,7 @@ struct DatabaseSettings {
         "The SQL dialect, which must be the dialect of the database in connection.url.")
 
     private static let postgresNameBytesMax = 63
-    /// Validation tests the login on a thread of the REST API, so the number of hosts and the timeout are limited.
+    /// The limits of the test login during validation. The login blocks a REST API thread, so it must end quickly.
     private static let probeLimits = (hosts: 3, timeout: Duration.seconds(10))
 
     static let definition: ConfigDefinition = [

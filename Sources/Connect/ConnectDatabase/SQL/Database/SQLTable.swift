@@ -61,7 +61,7 @@ extension SQLConnection {
             }
         let properties = try rows(query).filter { $0.count == (product == .postgres ? 5 : 3) }
         guard let first = properties.first else { return nil }
-        // A sink may lack the SELECT privilege on the table, so this query selects from the table's row type instead.
+        // The sink's user may lack the SELECT privilege, so the column types are read from the table's row type.
         let rowType =
             product == .postgres ? first[4].text.map { "(SELECT (NULL::\($0)).*) t" } : nil
         return try columns(in: rowType ?? table.sql(product)).map { column in

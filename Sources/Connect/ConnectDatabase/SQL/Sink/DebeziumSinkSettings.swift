@@ -56,7 +56,7 @@ struct DebeziumSinkSettings {
         batchSize, retriesMax, retryBackoff, SinkSettings.placeholder,
     ]
 
-    /// Debezium's name for each setting of `SinkSettings` that error messages mention.
+    /// Maps the names in `SinkSettings` to Debezium's names, so that error messages show the name that the user set.
     static let names = [
         SinkSettings.keyMode.name: keyMode.name, SinkSettings.keyFields.name: keyFields.name,
         SinkSettings.tableFormat.name: tableFormat.name,

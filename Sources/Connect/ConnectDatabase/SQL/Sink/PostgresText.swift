@@ -43,7 +43,7 @@ extension Value {
     /// A map of strings as a JSON object, or a string parsed as JSON. The result is nil for any other value.
     var stringMapJSON: JSONValue? {
         if let string {
-            // A string that is not valid JSON is passed on, so that the database validates it and reports any error.
+            // Return nil for invalid JSON. The caller then sends the string unchanged, and the database validates it.
             do { return try JSONValue(parsing: string) } catch { return nil }
         }
         guard case .map(let entries) = self,

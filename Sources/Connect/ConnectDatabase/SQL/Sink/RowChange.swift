@@ -54,7 +54,8 @@ final class RowChangeReader {
             }
         } else if value.isNull {
             if deletes, hasKeyInValue, hasFlattenedRecords { warnOfTombstone(record) }
-            // A tombstone has no value to derive the table or key from. The preceding delete event deletes the row.
+            // Skip the tombstone, because it has no value that names the table or key. The delete event removes the
+            // row.
             if debezium.usesSource || hasKeyInValue { return nil }
         } else if value.struct?.schema.name?.hasSuffix("SchemaChangeValue") == true {
             return nil
@@ -75,7 +76,7 @@ final class RowChangeReader {
         return nil
     }
 
-    /// Warns that a tombstone is ignored. A topic of flattened records has no delete events, so the row remains.
+    /// Warns that the sink ignores a tombstone. Flattened topics have no delete events, so the row is never deleted.
     private func warnOfTombstone(_ record: SinkRecord) {
         warnings.set(
             "tombstoneIgnored", about: record.record.topic,

@@ -136,7 +136,7 @@ struct RecordShape: Hashable {
         topic = record.topic
         action = change.action
         source = change.source
-        // A transform may declare a schema that differs from the struct's schema. The values match the struct's schema.
+        // Prefer the struct's own schema, because a transform may declare a schema that does not match the values.
         key = record.key.value.isNull ? nil : record.key.value.struct?.schema ?? record.key.schema
         value =
             record.value.value.string == nil

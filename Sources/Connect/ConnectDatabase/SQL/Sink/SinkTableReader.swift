@@ -18,7 +18,7 @@ final class SinkTableReader: WrittenTableReader {
         let row: WritePlan.Row
     }
 
-    /// The limits of one `StoredValueQuery`. SQLite allows 32,766 parameters, and each row needs one more parameter.
+    /// The limits of one `StoredValueQuery`. SQLite allows 32,766 parameters, including one ordinal number per row.
     private static let statementLimits = (rows: 500, parameters: 30_000, bytes: 1 << 20)
 
     private let settings: SinkSettings
@@ -149,7 +149,8 @@ final class SinkTableReader: WrittenTableReader {
                     effect(of: pending.row, stored: values, plan: plan))
             }
         } else if let rejected = rows.first, rows.count == 1 {
-            // The sink cannot write this row. Expect the unconverted values, so the row is reported as different.
+            // The database rejects this row. Expect its unconverted values, so that the verification reports a
+            // difference.
             let key = try storedValuesIfAccepted(
                 [Array(values[0].prefix(plan.keyCount))], query: query)?
                 .first
@@ -188,7 +189,7 @@ final class SinkTableReader: WrittenTableReader {
     ) -> DigestedRow {
         let fields = zip(columns, values).map { MapEntry($0, Value($1)) }
         let placeholder = Value.string(settings[SinkSettings.placeholder])
-        // With insert.mode=insert, the sink stores a placeholder like any other text.
+        // With insert.mode=insert, the sink does not detect TOAST placeholders, and stores them as ordinary text.
         let detectsPlaceholders =
             placeholder != .string("") && settings[SinkSettings.insertMode] != .insert
         return DigestedRow(

@@ -62,7 +62,7 @@ struct StoredValueQuery {
                 sql: product == .sqlite
                     ? "DROP TABLE IF EXISTS temp.\(name)" : "DROP TEMPORARY TABLE IF EXISTS \(name)"
             ))
-        // The outer join makes all columns nullable, and keeps their types.
+        // The outer join copies the table's column types to the temporary table, but not its NOT NULL constraints.
         try connection.execute(
             """
             CREATE TEMPORARY TABLE \(sql: name) AS SELECT 0 AS ordinal, \(sql: columns.joined(separator: ", "))

@@ -41,7 +41,7 @@ final class TableWriter {
         for (plan, row) in rows { warnOfShiftedDate(in: row, of: plan) }
     }
 
-    /// Warns once per plan if the default `date.timezone` has moved a date by a day, as Confluent's sink also does.
+    /// Warns once per plan if a date is stored one day early because the user has not set `date.timezone`.
     private func warnOfShiftedDate(in row: WritePlan.Row, of plan: WritePlan) {
         if row.hasShiftedDate, settings.config.properties[Keys.dateTimeZone.name] == nil,
             plan.reportedWarnings.insert("dateShifted").inserted
@@ -98,7 +98,8 @@ final class TableWriter {
                     "Insert the row with its new key into \(plan.table). To prevent this error, set REPLICA IDENTITY "
                     + "FULL on the source table.")
         }
-        // After a crash, a redelivered update may refer to a deleted row, so a missing row must not stop the task.
+        // Insert the missing row instead of failing, because an update that is redelivered after a crash may refer to a
+        // row that has since been deleted.
         try execute(plan.makeStatement([row.values]), of: plan)
         guard !isSuperseded else { return }
         warnings.set(
@@ -122,7 +123,7 @@ final class TableWriter {
         }
     }
 
-    /// Returns a table's columns, or nil if the table does not exist. The search path applies only in a transaction.
+    /// Returns a table's columns, or nil if the table is missing. The lookup needs a transaction for its search path.
     private func columns(of table: SQLTable) throws -> [TableColumn]? {
         try connection.transaction { try connection.columns(of: table) }
     }
@@ -243,7 +244,7 @@ final class TableWriter {
                 "Run ALTER TABLE \(table.sql(.postgres)) OWNER TO \($0), or have the owner run \(sql)."
             }
         } catch let error as SQLError where error.kind == .statement {
-            // The table exists, so this field caused the error. Records without the field can still be written.
+            // Report a data error, because only the records that have this field are affected. Other records still fit.
             throw ConnectError(
                 .data, "The column '\(field.name)' cannot be added to \(table). \(error)",
                 remedy: "Rename or remove the field with a transform.")
@@ -272,7 +273,7 @@ final class TableWriter {
             remedy: "Use shorter table and field names.")
     }
 
-    /// Returns a column definition. Only a new table may have NOT NULL columns, because existing rows have no value.
+    /// Returns the SQL definition of a column. A column that is added to an existing table is always nullable.
     private func columnDefinition(of field: SinkField, isNewTable: Bool) throws(ConnectError)
         -> String
     {

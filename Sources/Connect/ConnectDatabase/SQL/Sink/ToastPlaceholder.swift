@@ -6,7 +6,7 @@ internal import TextFormats
 /// The value with which a change event marks a large (TOAST) column that an update did not change (decision 0133).
 package struct ToastPlaceholder {
     static let defaultText = "__debezium_unavailable_value"
-    /// In an array of UUIDs, Debezium uses the name-based UUID of the placeholder. This is the UUID of `defaultText`.
+    /// The UUID that Debezium derives from `defaultText`, and uses as the placeholder in an array of UUIDs.
     private static let defaultUUID = "b68a35a7-17ad-35b3-af2a-ae46edb4545a"
     private static let textTypes = [
         "text", "character varying", "character", "citext", "bytea", "xml", "tsvector",
@@ -15,7 +15,7 @@ package struct ToastPlaceholder {
     private let text: String
     /// The values that represent the placeholder in each field type, such as string, bytes, array and map.
     private let forms: [Value]
-    /// The values that represent the placeholder after a converter has written a bytes field or array as Base64.
+    /// The placeholder as a Base64 string and as an array of that string. Schemaless converters return these forms.
     private let base64Forms: [Value]
 
     package init(_ text: String) {
@@ -39,7 +39,7 @@ package struct ToastPlaceholder {
         matches(value) || base64Forms.contains(value)
     }
 
-    /// Returns the value to insert if the row does not exist. Returns nil if the column accepts the placeholder itself.
+    /// Returns a value of the column's type to insert instead of the placeholder, or nil if the placeholder is valid.
     func replacementValue(in column: TableColumn, schema: Schema) -> SQLValue? {
         let type = column.typeName
         if type.hasSuffix("[]") {

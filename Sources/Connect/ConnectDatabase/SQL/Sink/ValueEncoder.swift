@@ -12,7 +12,7 @@ struct ValueEncoder {
         "io.debezium.time.NanoTimestamp": (1, 1_000),
     ]
     private static let variableScaleDecimal = "io.debezium.data.VariableScaleDecimal"
-    /// The column kinds of the PostgreSQL array element types that are encoded by column type rather than by schema.
+    /// The kind of each PostgreSQL date or time type, by type name. Array elements of these types are encoded by kind.
     private static let elementKinds: [String: SQLColumn.Kind] = [
         "date": .date, "time without time zone": .time, "timestamp without time zone": .timestamp,
         "timestamp with time zone": .zonedTimestamp,
@@ -23,7 +23,7 @@ struct ValueEncoder {
     let calendar: DatabaseCalendar
     /// True if new columns have the SQL types of Debezium's logical types, and times of day ignore the time zone.
     let isDebeziumSink: Bool
-    /// True if a date is midnight UTC converted to `db.timezone`, as `date.timezone=DB_TIMEZONE` specifies.
+    /// True if the sink shifts dates from UTC to `db.timezone`, as `date.timezone=DB_TIMEZONE` specifies.
     let shiftsDates: Bool
 
     private var product: SQLProduct { calendar.product }
@@ -118,7 +118,8 @@ struct ValueEncoder {
         case .float32(let number): return .double(Double(String(number)) ?? Double(number))
         case .float64(let number): return .double(number)
         case .string(let text): return .text(text)
-        // PostgreSQL would read the bytes as the binary format of the column's type.
+        // Reject bytes for other PostgreSQL column types, because the server would parse them as that type's binary
+        // format.
         case .bytes(let bytes):
             return product != .postgres || kind == .bytes || holdsText ? .bytes(bytes) : nil
         case .decimal(let number): return .text(number.plainText)
@@ -151,7 +152,8 @@ struct ValueEncoder {
                 ? product.literal("\\x" + bytes.hexadecimal) : "x'\(bytes.hexadecimal)'"
         }
         guard let text = value.text else { return "NULL" }
-        // MariaDB corrupts the default of a text column if the default is a hexadecimal literal with a character set.
+        // A MariaDB text with a backslash is written in hexadecimal. The literal needs CONVERT, because MariaDB
+        // corrupts a column default that is a hexadecimal literal with a character set prefix.
         guard product == .mariaDB, text.utf8.contains(UInt8(ascii: "\\")) else {
             return product.literal(text)
         }
@@ -194,7 +196,7 @@ struct ValueEncoder {
             ? PostgresText.hstore(value) : nil
     }
 
-    /// Returns `infinity` or `-infinity` if a date or a timestamp is a number that stands for that PostgreSQL value.
+    /// Returns the text `infinity` or `-infinity` if a date or timestamp encodes that PostgreSQL value, or else nil.
     private static func postgresInfinityText(_ value: Value, schema: Schema) -> String? {
         let number: Int64
         let isMilliseconds: Bool
@@ -208,7 +210,7 @@ struct ValueEncoder {
             (number, isMilliseconds) = (time, unit.multiplier == 1_000)
         default: return nil
         }
-        // Debezium reads the JDBC driver's value as microseconds, so its millisecond types hold a thousandth of it.
+        // In its millisecond types, Debezium represents infinity as the JDBC driver's constant divided by 1,000.
         let (positive, negative) = DatabaseCalendar.infinity
         if number >= positive || (isMilliseconds && number == positive / 1_000) {
             return "infinity"
@@ -217,7 +219,7 @@ struct ValueEncoder {
             ? "-infinity" : nil
     }
 
-    /// Encodes a date, time or timestamp. A numeric column receives milliseconds, as SQLite's JDBC driver writes.
+    /// Encodes a date, time or timestamp. A numeric column receives the number of milliseconds since 1970.
     private func encodeDateOrTime(
         _ time: SQLDateTime, valueKind: SQLColumn.Kind, kind: SQLColumn.Kind
     )

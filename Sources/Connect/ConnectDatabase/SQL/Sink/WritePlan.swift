@@ -23,9 +23,8 @@ final class WritePlan {
     let operation: Operation
     /// The number of primary key columns. The key columns precede the other columns.
     let keyCount: Int
-    /// The number of rows that fit in one statement.
     let rowsMax: Int
-    /// True if a MariaDB `TIMESTAMP` column receives Debezium's zoned timestamps, which are written in UTC.
+    /// True if the MariaDB session must use UTC, because the plan writes zoned timestamps to a `TIMESTAMP` column.
     private let needsUTCSession: Bool
     /// The names of the warnings that were already shown for this plan, so that each warning is formatted only once.
     var reportedWarnings: Set<String> = []
@@ -92,7 +91,6 @@ final class WritePlan {
         indexes.map { names[$0] }.joined(separator: ", ")
     }
 
-    /// The names of the columns without quotes, in the order of a row's values.
     var columnNames: [String] { columns.map(\.target.name) }
 
     /// Runs statements of this plan in the session time zone that the plan's values need.
@@ -102,7 +100,7 @@ final class WritePlan {
         guard needsUTCSession else { return try run() }
         try connection.execute("SET @session_zone = @@time_zone, time_zone = '+00:00'")
         let outcome = Result(catching: run)
-        // After any error other than a rejected record, the task closes the connection, so the zone is not restored.
+        // The session's time zone need not be restored here, because the task closes the connection after this error.
         if case .failure(let error) = outcome, !error.isCausedByRecord { throw error }
         try connection.execute("SET time_zone = @session_zone")
         return try outcome.get()

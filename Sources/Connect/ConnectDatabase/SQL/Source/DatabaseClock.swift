@@ -12,15 +12,16 @@ struct DatabaseClock {
     /// earlier timestamp than a row that was already read. `end` therefore stays before the repeated hour.
     let isInRepeatedHour: Bool
 
-    /// - Parameter delay: the value of `timestamp.delay.interval.ms`.
-    /// - Parameter localTimes: returns the column's value for the current time plus each number of milliseconds.
+    /// Reads the clock through `localTimes`. `delay` is the value of `timestamp.delay.interval.ms`.
+    /// - Parameter localTimes: receives a list of offsets from now in milliseconds, and returns the local time at each.
     init(delay: Int64, localTimes: ([Int64]) throws -> [SQLDateTime]) throws {
         let shifts = [0, -delay, -delay - Self.hour, -delay + Self.hour, -delay - 2 * Self.hour]
         let times = try localTimes(shifts)
         guard times.count == shifts.count else {
             throw ConnectError(.failed, "The database did not return its current time.")
         }
-        // Local times two hours apart differ by less if the clocks go back in between. A minute allows for rounding.
+        // These two instants are two hours apart. If their local times are less than two hours apart, daylight saving
+        // time ends between them. The comparison has a tolerance of one minute for rounding.
         isInRepeatedHour =
             times[3].epochMilliseconds - times[2].epochMilliseconds < 2 * Self.hour - 60_000
         (now, end) = (times[0], isInRepeatedHour ? times[4] : times[1])

@@ -6,7 +6,7 @@ internal import SQLClient
 struct RowConverter {
     private typealias Keys = SourceSettings
 
-    /// The scale that Confluent's connector gives PostgreSQL's `numeric` without a precision.
+    /// The scale that Confluent's connector uses for a PostgreSQL `numeric` column that declares no precision.
     private static let unconstrainedScale = 127
 
     private(set) var schema: Schema
@@ -196,7 +196,7 @@ struct RowConverter {
         return .time(Int32(calendar.convertTimeOfDay(time, toUTC: true).epochMilliseconds))
     }
 
-    /// Converts a timestamp. As in Confluent's connector, integers saturate, so `9999-12-31` does not fail the task.
+    /// Converts a timestamp. An integer result is clamped to 64 bits, so that the year 9999 does not fail the task.
     private func timestampValue(_ instant: SQLDateTime) -> Value {
         let microseconds =
             Int128(instant.days) * Int128(SQLDateTime.microsecondsPerDay)

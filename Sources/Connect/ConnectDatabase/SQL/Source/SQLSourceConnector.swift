@@ -64,7 +64,6 @@ final class SQLSourceTask: SourceTask {
     private var connection: (any SQLConnection)?
     private var pollers: [TablePoller] = []
     private var nextDiscoveryTime = Duration.zero
-    /// The poller whose query is currently being read.
     private var activePoller: TablePoller?
 
     init(_ settings: SourceSettings, context: any SourceTaskContext) {

@@ -11,11 +11,11 @@ final class TablePoller {
         let incrementingIndex: Int?
         /// The type of the extra timestamp column that the query appends to each row in the timestamp modes.
         let timestampKind: SQLColumn.Kind?
-        /// The last row's timestamp. The offset excludes this timestamp while more rows with the same value may follow.
+        /// The timestamp of the last row. It is not stored in the offset until all rows with this timestamp are read.
         var pendingTimestamp: SQLDateTime?
     }
 
-    /// The start timestamp, 0001-01-01, of a poller that has no stored offset. The bound excludes MariaDB's zero dates.
+    /// The timestamp 0001-01-01, at which a poller without an offset starts. MariaDB's zero dates are never read.
     private static let earliestTimestamp = SQLDateTime(days: -719_162)
 
     /// The table, or nil for the configured query.
@@ -70,7 +70,7 @@ final class TablePoller {
     /// The table or the query, for use in messages.
     private var subject: String { table.map { "table \($0)" } ?? "query" }
 
-    /// Returns the offset after the rows that `nextRecord` has returned, or nil if the last call returned that offset.
+    /// Returns the source offset of the last returned row, or nil if the offset is unchanged since the previous call.
     func takeOffset() -> SourceOffset? {
         var offset: SourceOffset = [:]
         offset["incrementing"] = incrementing.map { .int64($0) }

@@ -99,7 +99,6 @@ enum S3AccessSettings {
         },
     ]
 
-    /// Returns the problems that involve several settings.
     static func problems(in config: Config) -> [ConfigProblem] {
         switch (config[provider] == .assumedRole, config[roleARN].isEmpty) {
         case (true, true):
@@ -109,7 +108,8 @@ enum S3AccessSettings {
                     "AwsAssumeRoleCredentialsProvider needs the setting \(roleARN.name).")
             ]
         case (false, false):
-            // A warning is not enough, because the sink would write with another identity than the user intends.
+            // Reject these settings, because the sink would ignore the role and write with other credentials than
+            // intended.
             [
                 ConfigProblem(
                     provider.name,

@@ -233,7 +233,6 @@ enum S3Settings {
             },
         ])
 
-    /// Returns the problems that involve several settings.
     static func problems(in config: Config) -> [ConfigProblem] {
         let kind = config[partitioner]
         let missing = [

@@ -6,7 +6,7 @@ internal import SchemaFormats
 /// Parquet's Java library, and covers the logical types that Connect has.
 struct AvroParquetMapping {
     private let avro: AvroSchema
-    /// The number of columns mapped so far. A schema that reuses named records can expand to exponentially many.
+    /// The number of columns mapped so far. It is limited, because reused record types can multiply the columns.
     private var columnCount = 0
 
     init(_ avro: AvroSchema) { self.avro = avro }
@@ -27,7 +27,8 @@ struct AvroParquetMapping {
     private mutating func parquetType(of id: AvroTypeID, depth: Int) throws(ParquetError)
         -> ParquetType
     {
-        // A nullable union adds a level only in Avro, so this limit is loose. `ParquetSchema` checks the exact depth.
+        // Allow twice the depth, because nullable unions add levels only in Avro. `ParquetSchema` checks the exact
+        // depth.
         guard depth <= 2 * ParquetSchema.depthMax else { throw .tooDeep }
         var children: [ParquetField] = []
         switch avro.kind(of: id) {

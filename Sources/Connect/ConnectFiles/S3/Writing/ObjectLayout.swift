@@ -3,7 +3,7 @@ internal import ConnectFormats
 internal import Parquet
 internal import SchemaFormats
 
-/// The value of a record in the form that an object of the sink's format takes.
+/// A record's value, encoded for the file format of the S3 sink.
 enum EncodedValue {
     case bytes([UInt8])
     case parquetRow(ParquetRow)
@@ -17,7 +17,7 @@ enum EncodedValue {
     }
 }
 
-/// The writer of a file format that has a structure of its own around the records, and that compresses its contents.
+/// The writer of an Avro or Parquet file. These formats add their own framing and compression to the records.
 enum ContainerWriter {
     case avro(AvroContainerWriter)
     case parquet(ParquetWriter)
@@ -38,7 +38,6 @@ struct ObjectLayout {
     private let format: RecordEncoding
     /// The bytes that follow each record in an object.
     let separator: [UInt8]
-    /// The gzip compression level, or nil if the objects are not compressed with gzip.
     let gzipLevel: Int32?
     private let root: String
     private let directoryDelimiter: String
@@ -108,7 +107,7 @@ struct ObjectLayout {
         return root + [topic, directory, name].joined(separator: directoryDelimiter)
     }
 
-    /// Throws if an object that starts with this record could have a key too long for S3, and so block the partition.
+    /// Throws if this record could lead to an object key that is too long for S3. Such a key would block the partition.
     func checkKeyLength(of record: SinkRecord, in directory: String) throws(ConnectError) {
         let repeated =
             record.origin.topic.utf8.count + directoryDelimiter.utf8.count

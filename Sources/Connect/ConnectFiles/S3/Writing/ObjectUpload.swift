@@ -14,7 +14,8 @@ final class ObjectUpload {
     /// The approximate memory use of an empty object with its key, in bytes.
     private static let overhead = 1 << 10
 
-    /// The memory use below which a Parquet row group is not ended early, because each row group enlarges the footer.
+    /// A Parquet row group that uses less memory than this is never ended early, because each group enlarges the
+    /// footer.
     private static let rowGroupMemoryMin = 1 << 20
 
     let key: String
@@ -46,7 +47,6 @@ final class ObjectUpload {
         }
     }
 
-    /// The approximate memory use in bytes.
     var memorySize: Int {
         Self.overhead + buffer.count + uncompressed.capacity
             + (gzip == nil ? 0 : GzipStream.stateSize)

@@ -6,7 +6,7 @@ internal import SchemaFormats
 /// The conversion of Connect values to Parquet rows. As in Confluent's sink, a value is first converted to Avro, so the
 /// columns have the same names and types in both sinks (decision 0215).
 final class ParquetRecordEncoder {
-    /// A file's schema in Connect, Avro and Parquet form. The Connect schema is required, because rows cannot be null.
+    /// The Connect, Avro and Parquet schemas of a file. The Connect schema is not optional, as a row cannot be null.
     private struct FileSchemas {
         let connect: Schema
         let avro: AvroSchema

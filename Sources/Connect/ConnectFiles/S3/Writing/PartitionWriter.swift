@@ -35,7 +35,7 @@ final class PartitionWriter {
         }
     }
 
-    /// The milliseconds after which a journaled batch that is still open causes a warning.
+    /// The time in milliseconds after which the task warns that a batch replayed from the journal is still incomplete.
     private static let replayTimeMax: Int64 = 60_000
 
     private let partition: SinkPartition
@@ -47,7 +47,6 @@ final class PartitionWriter {
     private var batch: OpenBatch?
     /// The first offset of the open batch or, if no batch is open, the offset that follows the last batch.
     private var boundary: Int64 = 0
-    /// The approximate memory use of the batch, in bytes.
     private(set) var memorySize = 0
 
     /// Creates a writer, and reads the partition's journal if batch boundaries depend on the clock.
@@ -71,13 +70,13 @@ final class PartitionWriter {
         position < boundary ? nil : batch == nil ? position : boundary
     }
 
-    /// Ends a journaled batch once the worker's position has passed its end. The task never receives the batch's last
-    /// record if compaction or a transform has removed the record.
+    /// Ends a batch that is replayed from the journal once the consumer has passed the batch's last offset. The task
+    /// cannot wait for the last record, because compaction or a transform may have removed that record.
     func advanceConsumedPosition(to position: Int64) {
         if let batch, let end = batch.journaledEnd, position > end { batch.isClosing = true }
     }
 
-    /// Returns a warning if a journaled batch is long overdue, which keeps its records out of S3.
+    /// Returns a warning if a batch that is replayed from the journal has been incomplete for too long.
     func stallWarning(now: Int64) -> String? {
         guard let batch, let end = batch.journaledEnd, now - batch.startTime > Self.replayTimeMax
         else { return nil }
@@ -122,14 +121,12 @@ final class PartitionWriter {
             ?? (batch.recordCount >= policy.flushSize || batch.byteCount >= RotationPolicy.bytesMax)
     }
 
-    /// Completes the batch if it is full or its deadline has passed.
     func rotateIfDue(now: Int64) throws(ConnectError) {
         if let batch, batch.isClosing || (batch.journaledEnd == nil && now >= batch.deadline) {
             try rotate()
         }
     }
 
-    /// Completes all objects of the batch.
     func rotate() throws(ConnectError) {
         guard let batch else { return }
         batch.isClosing = true
@@ -168,7 +165,6 @@ final class PartitionWriter {
         (batch, memorySize) = (nil, 0)
     }
 
-    /// Returns the open batch, or starts a new batch with `record`.
     private func openBatch(for record: EncodedRecord, partitioner: inout Partitioner, now: Int64)
         throws(ConnectError) -> OpenBatch
     {
@@ -189,7 +185,7 @@ final class PartitionWriter {
     private func shouldRotate(_ batch: OpenBatch, before next: EncodedRecord, now: Int64) -> Bool {
         // Offsets go backwards after the topic was truncated or recreated.
         if batch.recordCount > 0, next.source.offset <= batch.lastOffset { return true }
-        // An Avro or Parquet file has one schema. Within a journaled batch, only another converter changes the schema.
+        // A schema change always ends the batch, because an Avro or Parquet file can have only one schema.
         if next.source.record.value.schema != batch.first.source.record.value.schema { return true }
         if let end = batch.journaledEnd { return next.source.offset > end }
         if let interval = policy.interval, next.time &- batch.first.time >= interval { return true }

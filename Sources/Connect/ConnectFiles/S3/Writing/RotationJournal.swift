@@ -8,14 +8,14 @@ internal import ObjectStore
 struct RotationJournal {
     struct Entry: Equatable {
         let firstOffset: Int64
-        /// The first record's timestamp, which detects that a recreated topic has another record at the same offset.
+        /// The timestamp of the batch's first record. If the topic was recreated, the timestamp no longer matches.
         let firstTimestamp: Int64
         let lastOffset: Int64
         /// The time from which the partitioner derived the batch's directory.
         let time: Int64
     }
 
-    /// The maximum number of batches in the journal. This number suffices because the task requests a commit after each
+    /// The maximum number of batches in the journal. More are not needed, as the task requests a commit after each
     /// batch.
     private static let entriesMax = 500
 
@@ -57,8 +57,8 @@ struct RotationJournal {
         return entries
     }
 
-    /// Returns the stored batch that starts with this record, if any. Throws if the batch ends after the partition
-    /// does, because the task would wait for its last record and upload nothing.
+    /// Returns the journal's entry for the batch that starts with this record, if any. Throws if the entry's last
+    /// offset is beyond the end of the partition, because the task would wait for that offset and upload nothing.
     mutating func entry(startingWith first: SinkRecord, _ context: any SinkTaskContext)
         throws(ConnectError) -> Entry?
     {

@@ -4,14 +4,12 @@ internal import TimeFormats
 
 /// The settings that determine when a batch ends. Times are in milliseconds.
 struct RotationPolicy {
-    /// The maximum number of objects in one batch.
     static let objectsMax = 1_000
     /// The limit on the uncompressed bytes of a batch. The limit keeps an upload below S3's limit of 10,000 parts.
     static let bytesMax = 40 << 30
 
     let flushSize: Int
     let partSize: Int
-    /// The value of `rotate.interval.ms`, if it is set.
     let interval: Int64?
     /// Whether a batch ends when the directory changes.
     let hasOneDirectory: Bool
@@ -35,7 +33,7 @@ struct RotationPolicy {
         hasOneDirectory = partitioner.isTimeBased && (interval != nil || usesWallClock)
     }
 
-    /// Whether batch boundaries depend on the clock, so that a restarted task needs the journal to repeat them.
+    /// Whether batch boundaries depend on the clock. If so, a restarted task reads the boundaries from the journal.
     var dependsOnClock: Bool { usesWallClock || schedule != nil }
 
     /// Returns the wall-clock time at which a batch that starts now ends even without further records.

@@ -11,9 +11,8 @@ internal import Ports
 final class SinkBucket {
     private let context: any PluginContext
     private let client: S3Client
-    /// The uptime after which requests throw `PutRetrier.deadlineReached`, unless no request has succeeded yet.
+    /// The uptime after which requests throw `PutRetrier.deadlineReached`. The first request of a `put` is exempt.
     private var deadline = Duration.zero
-    /// Whether a request has succeeded since `setRequestDeadline`.
     private(set) var hasProgressed = false
 
     init(_ config: Config, context: any PluginContext) {

@@ -41,7 +41,8 @@ struct EnvelopeCache {
         return schema
     }
 
-    /// Returns the bytes before the payload, or nil unless the record has no white space and starts with its schema.
+    /// Returns the envelope's bytes up to the payload. Returns nil unless the record is compact JSON with `schema`
+    /// first.
     private static func envelopePrefix(of bytes: [UInt8]) -> SharedBytes? {
         guard bytes.starts(with: opening) else { return nil }
         var (index, depth, isInString) = (opening.count, 1, false)

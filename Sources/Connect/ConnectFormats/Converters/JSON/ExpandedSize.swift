@@ -18,7 +18,8 @@ package struct ExpandedSize {
         case .string(let text): try add(bytes: text.utf8.count)
         case .bytes(let bytes): try add(bytes: bytes.count)
         case .decimal(let number):
-            // A converter may extend the number to its schema's scale. Conversions take quadratic time in the digits.
+            // Count the digits that rescaling may add. The cost is quadratic, because so is the time to convert the
+            // digits.
             var digits = number.unscaledInt64 == nil ? number.unscaledBytes.count * 5 / 2 : 0
             if case .decimal(let scale) = schema?.logicalType {
                 digits += min(max(Int(scale) - Int(number.scale), 0), BigDecimal.digitsMax)

@@ -97,7 +97,8 @@ public final class JSONConverter: Converter, HeaderConverter {
         }
         if let (schema, payload) = envelopes.splitCachedEnvelope(bytes) {
             let result = Result { () throws(ConnectError) in try Self.parseJSON(payload) }
-            // After a failure, the whole record is parsed below, so that the error describes the whole record.
+            // If the payload is invalid, continue below and parse the whole record, so that the error refers to the
+            // record.
             if case .success(let json) = result {
                 return try decoder.decodeSchemaAndValue(from: json, schema)
             }

@@ -129,7 +129,7 @@ struct JSONValueEncoder {
     private func writeStruct(_ contents: Struct, _ layout: JSONLayout?, to writer: inout ByteWriter)
         throws(ConnectError)
     {
-        // Only the fields are compared, because the schema of a default struct value does not include that default.
+        // Compare only the fields, because a struct that is a default value has a schema without that default.
         guard let layout, contents.values.count == layout.fields.count,
             contents.schema === layout.schema
                 || (layout.schema.kind == .struct && contents.schema.fields == layout.schema.fields)
@@ -198,7 +198,6 @@ extension JSONValueEncoder {
 }
 
 extension ConnectError {
-    /// Returns the error with the name of the field in which it occurred.
     package func inField(_ name: String) -> ConnectError {
         ConnectError(kind, "Field '\(name)': \(message)", remedy: remedy)
     }

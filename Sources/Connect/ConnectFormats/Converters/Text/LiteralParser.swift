@@ -110,7 +110,7 @@ private struct LiteralParser {
             schema, .map(zip(keys.values, values.values).map(MapEntry.init).mergingDuplicateKeys()))
     }
 
-    /// Converts the elements to their common schema, if any. As in Kafka, the result is nil if an element is null.
+    /// Converts the elements to their common schema, if any. Returns nil if such elements are mixed with nulls.
     private static func convertToCommonSchema(_ elements: [SchemaAndValue]) -> (
         schema: Schema?, values: [Value]
     )? {

@@ -50,7 +50,8 @@ extension Value {
             .decimal:
             return javaText
         case .date, .time, .timestamp:
-            // Kafka selects the format by the value, because Java uses one class for dates, times and timestamps.
+            // Like Kafka, choose the date, time or timestamp format from the number of milliseconds rather than the
+            // type.
             let millis = epochMillis ?? 0
             if (0..<Int64.millisPerDay).contains(millis) {
                 return LiteralFormat.time.format(millis)

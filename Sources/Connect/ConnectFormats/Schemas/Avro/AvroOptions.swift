@@ -17,7 +17,7 @@ package struct AvroOptions: Sendable {
     static let fieldDocPrefix = namespace + ".field.doc."
     static let enumDocPrefix = namespace + ".enum.doc."
     static let enumDefaultPrefix = namespace + ".enum.default."
-    /// The parameter that marks a default which came from an Avro field rather than from `connect.default`.
+    /// The schema parameter that is set if a default value came from the Avro field and not from `connect.default`.
     static let fieldDefault = namespace + ".field.default"
     static let fixedSize = "connect.fixed.size"
     static let precision = "connect.decimal.precision"

@@ -26,7 +26,7 @@ struct AvroReader {
         switch (shape, value) {
         case (.union(let positions, let fields), .union(let branch, let inner)):
             guard let position = positions[branch] else { return .null }
-            // The struct of a union has a field for every branch.
+            // A union becomes a struct with one field per branch, so every branch counts towards the size limit.
             try expansion.add(fields.count)
             var union = Struct(schema)
             union.values[position] = try fields[position].connectValue(inner, &expansion)
@@ -90,7 +90,7 @@ struct AvroReader {
             guard case .array(let elements) = inner else {
                 return convertScalar(inner, as: nil) ?? .null
             }
-            // The last field contains the entries of a map.
+            // The array holds map entries if it is in the record's last field, and ordinary elements otherwise.
             guard case .union(_, .array) = fields.last else {
                 return .array(elements.map(unwrapSchemaless))
             }
@@ -154,7 +154,7 @@ struct AvroReaderBuilder {
             builder.setParameter(AvroOptions.fieldDefault, "true")
         }
         var reader = AvroReader(schema: builder.build(), shape: shape)
-        // A struct value refers to its own schema, so a struct cannot be the default of that schema.
+        // Skip the default of a struct. The default would refer to its schema, which would have to contain the default.
         if let defaultValue, builder.kind != .struct {
             try expansion.countNode(depth: depth, cost: defaultValue.weight / 16)
             builder.defaultValue = try reader.connectValue(defaultValue, &defaultExpansion)
@@ -227,7 +227,8 @@ struct AvroReaderBuilder {
 
     private static func bytesSchema(_ type: AvroType) -> SchemaBuilder {
         var builder = SchemaBuilder(.bytes)
-        // Connect also accepts scales that are invalid for Avro's decimal type, such as a negative scale.
+        // Read the raw property, because Connect allows scales that Avro's decimal type rejects, such as negative
+        // scales.
         if type.property("logicalType")?.string == "decimal" {
             builder = SchemaBuilder(
                 logical: .decimal(

@@ -99,7 +99,7 @@ struct AvroSchemaWriter {
         let isFixed = schema.kind == .bytes && schema.parameter(AvroOptions.fixedSize) != nil
         guard schema.kind == .struct || isFixed else { return nil }
         let name = avroTypeName(of: schema, default: AvroOptions.unnamedRecord)
-        // All decimal schemas share one name, so only the first decimal schema can become a named fixed type.
+        // Avro allows one type per name, and all decimals have the same name. Only the first can be a fixed type.
         if schema.logicalType != nil, let other = definitions[name],
             other != Self.typeIdentity(of: schema)
         {
@@ -121,7 +121,7 @@ struct AvroSchemaWriter {
         return name
     }
 
-    /// Returns the schema without the properties that belong to the field which uses it.
+    /// Returns the schema without its optionality, default, doc and version, which may differ between uses of a type.
     private static func typeIdentity(of schema: Schema) -> Schema {
         schema.modified {
             ($0.isOptional, $0.defaultValue, $0.doc, $0.version) = (false, .null, nil, nil)

@@ -6,8 +6,8 @@ internal import SchemaFormats
 struct AvroValueWriter {
     let schema: AvroSchema
     let options: AvroOptions
-    /// The number of `Anything` records around the current value. A registered schema with that name can contain itself
-    /// in a field that is not optional, so the nesting of the value does not bound the recursion.
+    /// The nesting depth of `Anything` records, which wrap schemaless values. The depth must be limited, because a
+    /// registered schema with that name could contain itself in a required field and cause endless recursion.
     private var anythingDepth = 0
 
     init(schema: AvroSchema, options: AvroOptions) {
@@ -149,7 +149,7 @@ struct AvroValueWriter {
         return number.rescaled(to: scale).map { .bytes($0.unscaledBytes(paddedTo: size)) }
     }
 
-    /// Returns the index of the union branch that has the name of the value's schema, or else the most similar type.
+    /// Returns the index of the union branch for a value. A branch is matched by schema name first, and then by type.
     private func unionBranchIndex(for value: Value, _ source: Schema?, among branches: [AvroTypeID])
         -> Int?
     {

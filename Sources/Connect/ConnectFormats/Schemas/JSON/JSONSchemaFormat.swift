@@ -27,7 +27,6 @@ struct JSONSchemaFormat: RegistryFormat {
             RegistrySettings.fixedBooleanKey("generalized.sum.type.support", false),
         ], usage: RegistrySettings.usage)
 
-    /// The maximum nesting depth of a referenced schema.
     private static let schemaDepthMax = 256
 
     private let writer: JSONSchemaWriter

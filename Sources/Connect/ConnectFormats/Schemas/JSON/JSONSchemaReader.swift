@@ -53,7 +53,8 @@ struct JSONSchemaReader {
         case (.properties(let readers), .object(let members)):
             return try convertProperties(members, readers, &expansion)
         case (.union(let readers), _):
-            // Scoring reads the value's text or member names for each branch, which counts towards the size limit.
+            // Each branch is scored by reading the value's text or member names, so count that work towards the size
+            // limit.
             let names = json.members?.reduce(0) { $0 + 1 + $1.name.utf8.count / 64 } ?? 0
             let length = (json.string ?? json.number?.text)?.utf8.count ?? 0
             try expansion.add(readers.count * (1 + names + length / 64))

@@ -16,7 +16,8 @@ struct JSONSchemaWriter {
 
     // MARK: Schemas
 
-    /// Returns the JSON Schema for a Connect schema. `index` records a field's position, as JSON objects are unordered.
+    /// Returns the JSON Schema for a Connect schema. `index` is written to preserve the position of a field in its
+    /// struct.
     func jsonSchema(for schema: Schema, index: Int? = nil) throws(ConnectError) -> JSONValue {
         var members: [JSONValue.Member] = []
         var branches: [JSONValue] = []

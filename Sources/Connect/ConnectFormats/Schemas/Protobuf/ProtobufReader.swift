@@ -115,7 +115,8 @@ struct ProtobufReader {
                 BigDecimal(unscaledBytes: bytes.isEmpty ? [0] : bytes, scale: $0)
             }
             guard let number else { return nil }
-            // If the field has no option that states the scale, the schema's scale of 0 is only a placeholder.
+            // The value's scale may differ from the schema's scale, which defaults to 0 if no field option states a
+            // scale.
             return try expansion.rescaled(number, to: scale)
         case .date:
             guard let year = Int32(exactly: parts[0]), (0...12).contains(parts[1]),
@@ -208,7 +209,8 @@ struct ProtobufReaderBuilder {
             let pair = element.schema.fields
             if pair.map(\.name) == ["key", "value"], element.schema.name?.hasSuffix("Entry") == true
             {
-                // A map key is never null. With a required string key, other formats can also write the value as a map.
+                // Make the key required where possible, because other formats write native maps only for required
+                // string keys.
                 let keys = pair[0].schema.modified {
                     $0.isOptional = types.message(of: field)?.fields[0].hasPresence == true
                 }

@@ -26,7 +26,7 @@ extension JSONValue {
         self = JSONNumber(text: text).map(Self.number) ?? .string(text)
     }
 
-    /// An estimate of the work to convert this JSON value. The work is repeated for each use of a named type.
+    /// An estimate of the cost of converting this JSON value, which counts towards the schema expansion limit.
     var weight: Int {
         switch self {
         case .array(let elements): elements.reduce(1) { $0 + $1.weight }

@@ -17,8 +17,7 @@ protocol RegistryFormat: SendableMetatype {
     /// Returns the payload for a value that is not null.
     func payload(for data: SchemaAndValue, writer: WriterSchema) throws(ConnectError) -> [UInt8]
     func makeReader(for record: FramedPayload) throws(ConnectError) -> Reader
-    /// Returns the size of a reader's Connect schemas, as `SchemaExpansionLimit` counts it.
-    /// `read` may increase the size.
+    /// Returns the number of nodes in a reader's Connect schemas. The number may grow with each call of `read`.
     func nodeCount(of reader: Reader) -> Int
     func read(_ payload: ArraySlice<UInt8>, with reader: Reader) throws(ConnectError)
         -> SchemaAndValue
@@ -138,7 +137,8 @@ extension ConnectError {
             self.init(
                 .fatal, error.description,
                 remedy: "Check the converter's registry credentials, and the ACLs of that user.")
-        // A proxy without a backend responds with a plain HTTP status such as 404. The registry's own code is 40403.
+        // An HTTP 404 or 5xx may come from a proxy while the registry is down. The registry itself uses codes like
+        // 40403.
         case .rejected(let code) where code == 404 || (500..<600).contains(code):
             self.init(
                 .retriable, error.description,

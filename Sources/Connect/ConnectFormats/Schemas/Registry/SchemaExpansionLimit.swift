@@ -35,8 +35,8 @@ struct ValueExpansionLimit {
         }
     }
 
-    /// Rescales a decimal to its schema's scale, unless that needs rounding. The added digits count towards the limit,
-    /// because a large scale turns a short number into many digits, and converting them takes quadratic time.
+    /// Rescales a decimal to `scale`, unless the number would need rounding. The added digits count towards the size
+    /// limit, because a large scale adds many digits, and the time to convert them is quadratic.
     mutating func rescaled(_ number: BigDecimal, to scale: Int32) throws(ConnectError) -> Value {
         let added = min(max(Int(scale) - Int(number.scale), 0), BigDecimal.digitsMax)
         try add(added / 32 + added * added / 4_096)

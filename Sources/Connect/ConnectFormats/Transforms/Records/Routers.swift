@@ -44,7 +44,7 @@ struct TopicMatcher {
 }
 
 extension ConfigKey<String> {
-    /// Limits the length of a template, because each of its placeholders expands to a whole topic name.
+    /// Limits a topic name template to 1,000 bytes, because each placeholder in it expands to a whole topic name.
     fileprivate func limitedAsTopicTemplate() -> Self {
         require("The value must have at most 1000 bytes.") { $0.utf8.count <= 1_000 }
     }

@@ -11,7 +11,7 @@ final class ValueToKey: Transformation {
         .transformation { ValueToKey($0) })
 
     private let fields: [String]
-    /// The fields of a schemaless key in Kafka's order, so that the key has the same bytes and partition as in Kafka.
+    /// The field order of a schemaless key. It matches Kafka's order, so that the key maps to the same partition.
     private let schemalessFields: [String]
     private let replacesNull: Bool
     private var selections = SchemaCache<FieldSelection>()
