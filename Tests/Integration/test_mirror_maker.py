@@ -503,7 +503,7 @@ class InvalidFiles(unittest.TestCase):
             ({"clusters": None}, [], 'Missing required configuration "clusters"'),
             ({"clusters": "A"}, [], "There is no replication flow to run."),
             ({"A.bootstrap.servers": None}, [], "Set A.bootstrap.servers."),
-            ({}, ["--clusters", "C"], "--clusters names 'C'"),
+            ({}, ["--clusters", "C"], "The cluster 'C' in --clusters"),
             ({"A->B.topics": "orders("}, [], "A->B: Invalid value orders( for configuration topics"),
             ({"replication.factor": 70000}, [], "configuration replication.factor"),
             ({"replication.policy.class": "com.example.Policy"}, [], "Martlet cannot load Java classes."),

@@ -172,7 +172,7 @@ final class PostgresTableReader: CapturedTableReader {
         while true {
             // The reader is one row ahead, so its cursor holds the key of the row whose event the next call writes.
             let key = reader.progress?.cursor?.key ?? []
-            let step = try reader.readNextRow(waiting: Self.readTimeout)
+            let step = try reader.readNextRow(timeout: Self.readTimeout)
             if let event = writer.records.popLast()?.record {
                 try receive(
                     event, "(\(key.map(SQLProduct.postgres.literal).joined(separator: ", ")))")

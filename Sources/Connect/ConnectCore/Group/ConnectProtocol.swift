@@ -58,9 +58,9 @@ public struct WorkerAssignment: Hashable, Sendable {
         writer.writeShortString(leader)
         writer.writeShortString(leaderURL)
         writer.int64(configOffset)
-        writer.writeJobs(added)
+        writer.writeConnectorsAndTasks(added)
         guard groupProtocol != .eager else { return writer.finish() }
-        writer.writeJobs(revoked)
+        writer.writeConnectorsAndTasks(revoked)
         writer.int32(Int32(clamping: delay.inMilliseconds))
         return writer.finish()
     }
@@ -72,9 +72,9 @@ public struct WorkerAssignment: Hashable, Sendable {
         leader = try reader.readShortString()
         leaderURL = try reader.readShortString()
         configOffset = try reader.int64()
-        added = try reader.readJobs()
+        added = try reader.readConnectorsAndTasks()
         guard version != GroupProtocol.eager.version else { return }
-        revoked = try reader.readJobs()
+        revoked = try reader.readConnectorsAndTasks()
         delay = .milliseconds(max(0, try reader.int32()))
     }
 }
@@ -123,7 +123,7 @@ extension ByteWriter {
     }
 
     /// Writes each connector's name followed by its task numbers. The number -1 stands for the connector itself.
-    fileprivate mutating func writeJobs(_ jobs: [Job]) {
+    fileprivate mutating func writeConnectorsAndTasks(_ jobs: [Job]) {
         let groups = Dictionary(grouping: jobs, by: \.connector).sorted { $0.key < $1.key }
         int32(Int32(groups.count))
         for (connector, jobs) in groups {
@@ -139,7 +139,7 @@ extension ByteReader {
         try string(max(0, Int(try int16())))
     }
 
-    fileprivate mutating func readJobs() throws(DecodeError) -> [Job] {
+    fileprivate mutating func readConnectorsAndTasks() throws(DecodeError) -> [Job] {
         var jobs: [Job] = []
         for _ in 0..<max(0, try int32()) {
             let connector = try readShortString()

@@ -45,7 +45,7 @@ enum CloudEventsSettings {
     )
     static let addsExtensions = ConfigKey.boolean(
         "extension.attributes.enable", default: true,
-        "Whether the operation, the source and the transaction become attributes with the prefix iodebezium."
+        "Whether the change event's op, source and transaction fields are added as CloudEvent extension attributes."
     )
     static let addsTracing = ConfigKey.boolean(
         "opentelemetry.tracing.attributes.enable", default: false,

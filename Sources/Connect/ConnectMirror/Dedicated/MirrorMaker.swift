@@ -34,7 +34,7 @@ public enum MirrorMaker {
         if let unknown = targets.first(where: { !config.clusters.contains($0) }) {
             throw ConnectError(
                 .config,
-                "--clusters names '\(unknown)', which the setting 'clusters' does not list.",
+                "The cluster '\(unknown)' in --clusters is not in the setting 'clusters'.",
                 remedy: "Use one of: \(config.clusters.joined(separator: ", ")).")
         }
         guard !flows.isEmpty else {

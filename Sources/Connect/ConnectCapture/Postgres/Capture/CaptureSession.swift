@@ -257,7 +257,7 @@ final class CaptureSession {
         _ reader: SnapshotReader, position: inout CapturePosition, waiting limit: Duration
     ) throws -> Step {
         do {
-            switch try reader.readNextRow(waiting: limit) {
+            switch try reader.readNextRow(timeout: limit) {
             case .row(let bytes): return .handled(bytes: bytes)
             case .waiting: return .idle
             case .finished:

@@ -6,7 +6,7 @@ internal import SQLClient
 ///
 /// The reader reads one row ahead, to mark a table's last row and to report the key at which a restart resumes.
 final class SnapshotReader {
-    enum Step {
+    enum ReadResult {
         /// The reader has read a row. `bytes` is the size of the row.
         case row(bytes: Int)
         case waiting
@@ -113,10 +113,10 @@ final class SnapshotReader {
         return progress
     }
 
-    /// Reads one row and writes the event of the previous row. Waits at most `limit` for the server.
-    func readNextRow(waiting limit: Duration) throws -> Step {
+    /// Reads one row and writes the event of the previous row. Waits at most `timeout` for the server.
+    func readNextRow(timeout: Duration) throws -> ReadResult {
         guard let scan else { return try startNextTable() }
-        switch try catalog.connection.readCopyData(into: &incoming.bytes, waiting: limit) {
+        switch try catalog.connection.readCopyData(into: &incoming.bytes, waiting: timeout) {
         case .pending: return .waiting
         case .ended:
             self.scan = nil
@@ -162,13 +162,13 @@ final class SnapshotReader {
     }
 
     /// Commits the transaction. If `writesHeldRow` is false, the row that was read ahead is left for the next chunk.
-    private func commitSnapshot(writesHeldRow: Bool) throws -> Step {
+    private func commitSnapshot(writesHeldRow: Bool) throws -> ReadResult {
         if writesHeldRow { try writeHeldRow(ending: .last) }
         try catalog.connection.executeScript("COMMIT")
         return .finished
     }
 
-    private func startNextTable() throws -> Step {
+    private func startNextTable() throws -> ReadResult {
         guard let table = remaining.first else { return try commitSnapshot(writesHeldRow: true) }
         let definition = try catalog.definition(ofTable: table.id)
         var relation = Relation(

@@ -64,7 +64,7 @@ struct ProtobufValueWriter {
                 guard let field = message.field(named: options.protobufIdentifier(name)) else {
                     throw ConnectError(
                         .data,
-                        "The Protobuf message \(message.fullName) has no field with that name.")
+                        "The Protobuf message \(message.fullName) has no field named '\(name)'.")
                 }
                 fields[field.number] = try self.fieldValue(value, of: field)
             } catch {
