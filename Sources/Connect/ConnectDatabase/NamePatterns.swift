@@ -39,7 +39,7 @@ package struct NamePatterns: Sendable {
 
     /// Returns the expressions that match none of `names`.
     package func expressions(matchingNoneOf names: [String]) throws -> [String] {
-        // Most expressions are plain names, so a set lookup avoids matching each expression against every name.
+        // Look up plain names in a set first. Most expressions are plain names, and matching every pair would be slow.
         let literals = Set(names)
         return try zip(texts, patterns).filter { text, pattern in
             try !literals.contains(text.filter { $0 != "\\" })

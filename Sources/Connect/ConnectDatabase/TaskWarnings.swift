@@ -7,7 +7,7 @@ package final class TaskWarnings {
         var entries: [(subject: String, text: String)] = []
     }
 
-    /// The maximum number of subjects per kind of warning. At the limit, a new subject replaces the oldest subject.
+    /// The maximum number of stored warnings of one kind. At the limit, a new warning replaces the oldest warning.
     private static let subjectsMax = 1_000
 
     package let log: PluginLog

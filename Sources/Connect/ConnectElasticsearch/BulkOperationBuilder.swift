@@ -168,7 +168,7 @@ struct BulkOperationBuilder {
             name = String(name.prefix(Self.indexNameBytesMax))
             if name.hasPrefix("-") || name.hasPrefix("_") { name.removeFirst() }
         }
-        // In a URL, a name such as `_all` or `a*` would refer to other indices.
+        // Reject invalid names here, because a name such as `_all` or `a*` would address other indices in a URL.
         guard let first = name.utf8.first, !"_-+".utf8.contains(first), name != ".", name != "..",
             name.utf8.count <= Self.indexNameBytesMax,
             !name.utf8.contains(where: #"\/*?"<>| ,#:"#.utf8.contains)

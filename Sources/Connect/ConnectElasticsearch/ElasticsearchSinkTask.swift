@@ -13,7 +13,7 @@ final class ElasticsearchSinkTask: SinkTask {
         var body = ""
     }
 
-    /// The maximum number of cached destination index names. `TimestampRouter` produces new names without limit.
+    /// The maximum number of cached index names. A transform such as `TimestampRouter` keeps producing new names.
     private static let preparedTargetsMax = 10_000
     private static let conflictRemedy =
         "This happens if a topic was recreated, if its keys moved to other partitions, or if the index has another "
@@ -135,7 +135,7 @@ final class ElasticsearchSinkTask: SinkTask {
                     remedy: "Create the resource, or correct topic.to.external.resource.mapping.")
             }
             try client.createIndexOrDataStream(target, isDataStream: builder.writesDataStreams)
-            // An index template may have given the new target a mapping.
+            // Fetch the state again, because an index template may have given the new index a mapping.
             state = try client.fetchMappingState(of: target)
         }
         if state != .withMapping {

@@ -18,7 +18,7 @@ final class HTTPSinkTask: SinkTask {
 
     /// The format of dates in HTTP headers (RFC 9110, section 5.6.7).
     private static let dateFormat = DateFormat(constant: "EEE, dd MMM yyyy HH:mm:ss 'GMT'")
-    /// The maximum URL length in bytes. libcurl reports a far longer URL as a network error, which would be retried.
+    /// The maximum URL length in bytes. libcurl would report a very long URL as a network error, causing retries.
     private static let urlLengthMax = 64 << 10
 
     private let context: any SinkTaskContext

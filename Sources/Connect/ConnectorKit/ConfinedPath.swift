@@ -56,7 +56,7 @@ package struct ConfinedPath {
         !fileSystem.exists(path) || fileSystem.isRegularFile(path) || !fileSystem.exists(path)
     }
 
-    /// Returns the canonical path, or nil if the path cannot be resolved. The cause is dropped so that it cannot leak.
+    /// Returns the canonical path, or nil on failure. The error is dropped, because it could reveal other files.
     private func canonicalPath(_ path: String) -> String? {
         do { return try fileSystem.canonicalPath(path) } catch { return nil }
     }

@@ -5,8 +5,7 @@ public struct SettingUsage: Sendable {
     public struct Rule: Sendable {
         let names: [String]
         let reason: String
-        /// True if the settings are not implemented. A prefix in `names` then skips the settings that the plug-in
-        /// reads.
+        /// True if the settings are not implemented. A prefix in `names` then matches only unknown settings.
         var isUnsupported = false
         /// The value that causes no warning, because the plug-in always behaves as this value requests.
         var harmlessValue: String?

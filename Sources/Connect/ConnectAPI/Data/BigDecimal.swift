@@ -37,7 +37,7 @@ public struct BigDecimal: Hashable, Sendable {
 
     /// Decodes a big-endian two's-complement integer. Returns nil if `bytes` is empty or exceeds `digitsMax` digits.
     public init?(unscaledBytes bytes: [UInt8], scale: Int32) {
-        // One byte holds about 2.4 decimal digits.
+        // Limit the length by `digitsMax`, given that one byte holds about 2.4 decimal digits.
         guard let first = bytes.first, bytes.count <= Self.digitsMax * 5 / 12,
             scale.magnitude <= Self.digitsMax
         else { return nil }
@@ -125,7 +125,7 @@ public struct BigDecimal: Hashable, Sendable {
     public var truncatedInt64: Int64 {
         let whole = digits.utf8.dropLast(max(Int(scale), 0))
         var low = whole.reduce(0 as Int64) { $0 &* 10 &+ Int64($1 - UInt8(ascii: "0")) }
-        // After 64 factors of ten, the low 64 bits are zero.
+        // Stop after 64 multiplications by ten, because the low 64 bits are then zero.
         for _ in 0..<min(max(-Int(scale), 0), 64) { low &*= 10 }
         return isNegative ? 0 &- low : low
     }

@@ -7,7 +7,7 @@ private import Synchronization
 package final class NullReplacementRecorder: Sendable {
     @TaskLocal private static var current: NullReplacementRecorder?
 
-    /// True if `fieldName` is set. The flag avoids a lock for each record that has no replacement.
+    /// True if `fieldName` is set. Checking this flag avoids taking the lock for records without a replacement.
     private let hasFieldName = Atomic(false)
     private let fieldName = Mutex<String?>(nil)
 

@@ -5,8 +5,7 @@ public struct ConnectError: Error, Hashable, Sendable, CustomStringConvertible {
     public enum Kind: Hashable, Sendable {
         /// The configuration is invalid. A restart does not help.
         case config
-        /// One record cannot be processed. `errors.tolerance=all` skips the record after a converter or transform
-        /// error.
+        /// One record cannot be processed. `errors.tolerance=all` skips records that fail in a converter or transform.
         case data
         /// The same call may succeed later, for example after a database has restarted.
         case retriable

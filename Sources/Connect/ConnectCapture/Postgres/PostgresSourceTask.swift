@@ -142,7 +142,7 @@ final class PostgresSourceTask: SourceTask {
     }
 
     /// Returns the batch's events, followed by the current offset. If there are no events, this method periodically
-    /// returns only the offset, so that the server can remove WAL while no captured table changes.
+    /// returns only the offset, so that the slot advances even while the captured tables are idle.
     private func finishBatch() -> [SourceRecord] {
         let isUrgent = session?.isServerWaiting == true
         session?.isServerWaiting = false

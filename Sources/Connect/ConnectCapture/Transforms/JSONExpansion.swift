@@ -56,7 +56,7 @@ struct JSONExpansion {
         }
     }
 
-    /// Returns a schema that accepts the values of both `a` and `b`. Here, a bytes schema stands for a JSON null.
+    /// Returns a schema that accepts the values of both `a` and `b`. A bytes schema represents a JSON null here.
     private func mergeSchemas(_ a: Schema, _ b: Schema) throws(InferenceFailure) -> Schema {
         if a == b || b.kind == .bytes { return a }
         if a.kind == .bytes { return b }

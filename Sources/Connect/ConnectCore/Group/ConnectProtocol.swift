@@ -10,8 +10,7 @@ public enum GroupProtocol: String, CaseIterable, Sendable {
     /// Like `compatible`, but Kafka's workers also verify the signatures of internal requests (KIP-507).
     case sessioned
 
-    /// This protocol and all older protocols, in order of preference. The group uses the first protocol that all
-    /// members offer.
+    /// This protocol followed by all older protocols. The group uses the first protocol that all members offer.
     public var withFallbacks: [GroupProtocol] {
         Self.allCases.filter { $0.version <= version }.reversed()
     }

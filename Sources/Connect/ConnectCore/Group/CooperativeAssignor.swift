@@ -17,15 +17,14 @@ public struct CooperativeAssignor: Sendable {
     /// Discards the previous assignment, which is out of date once another worker has been the leader.
     public mutating func reset() { (previousOwners, delayEndsAt) = ([:], nil) }
 
-    /// Returns an assignment for each of `members`, which must not be empty. Each result starts as a copy of
-    /// `template`.
+    /// Returns an assignment for each of `members`, which must not be empty. Each assignment is based on `template`.
     public mutating func assign(
         _ jobs: [Job], to members: [WorkerMetadata], template: WorkerAssignment, now: Instant
     ) -> [WorkerAssignment] {
         var results = members.map { _ in template }
         var claims = Dictionary(uniqueKeysWithValues: jobs.map { ($0, 0) })
         for member in members { for job in Set(member.jobs) { claims[job]? += 1 } }
-        // If two members claim the same job, revoke it from both, because the leader cannot tell which claim is stale.
+        // If two members claim the same job, revoke it from both, because either claim may be the stale claim.
         var kept = members.map { Set($0.jobs).filter { claims[$0] == 1 }.sorted() }
         for index in members.indices {
             results[index].revoked = Set(members[index].jobs).subtracting(kept[index]).sorted()
@@ -96,8 +95,8 @@ public struct CooperativeAssignor: Sendable {
         }
     }
 
-    /// Returns the index of the job to revoke. The job belongs to the connector with the most jobs on this worker, so
-    /// that each connector's tasks spread over the workers.
+    /// Returns the index of the job to revoke. The job is chosen from the connector that has the most jobs on this
+    /// worker, so that each connector's tasks are spread over the workers.
     private static func indexToRevoke(from jobs: [Job], isTask: Bool) -> Int? {
         let candidates = jobs.indices.filter { jobs[$0].isTask == isTask }
         let counts = Dictionary(candidates.map { (jobs[$0].connector, 1) }, uniquingKeysWith: +)

@@ -13,7 +13,7 @@ public struct ConnectorAndTaskSupervisor: Sendable {
         case setPaused(RunID, Bool)
         /// Writes a job's status. A nil state deletes the status.
         case report(Job, ConnectorOrTaskStatus.State?, trace: String?)
-        /// Asks the leader to write a connector's task configurations. The driver must then call `publicationEnded`.
+        /// Sends a connector's task configurations to the leader. The driver must then call `publicationEnded`.
         case publishTasks(String, [JobSettings])
     }
 
@@ -210,8 +210,8 @@ public struct ConnectorAndTaskSupervisor: Sendable {
         effects.append(.report(job, state, trace: trace))
     }
 
-    /// Sends a connector's task configurations to the leader if they have changed. They are also sent if only the
-    /// connector's settings have changed, because tasks take their converters and transforms from those settings.
+    /// Sends a connector's task configurations to the leader if they or the connector's settings have changed. The
+    /// connector's settings matter because they define the tasks' converters and transforms.
     private mutating func publishTasks(
         _ entry: inout SupervisedJob, _ name: String, _ connector: ClusterConfigState.Connector,
         _ target: TargetState, now: Instant

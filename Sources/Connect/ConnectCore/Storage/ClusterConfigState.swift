@@ -22,8 +22,8 @@ public struct ClusterConfigState: Sendable {
     /// The value of `offset` after the last record that added or removed a connector or task.
     public private(set) var jobsChangedAt: Int64 = -1
     public private(set) var sessionKey: SessionKey?
-    /// The task count of each connector's last fencing record. The count is kept after a connector is deleted, because
-    /// the connector's tasks may still be running.
+    /// The number of tasks in each connector's last fencing record. The number is kept after a connector is deleted,
+    /// because the connector's tasks may still be running.
     public private(set) var fencedTaskCounts: [String: Int] = [:]
     /// The target state of each connector. A target state may be written before its connector exists (KIP-980).
     private var targetStates: [String: TargetState] = [:]

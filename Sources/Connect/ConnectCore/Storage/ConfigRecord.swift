@@ -73,7 +73,8 @@ public enum ConfigRecord: Hashable, Sendable {
 
     /// Decodes a record. Returns nil if its key is unknown or its value is malformed.
     public init?(_ entry: LogEntry) {
-        // Ignore a key that is too long for the 16-bit name length in an assignment. It would fail every rebalance.
+        // Ignore a key that is too long. An assignment stores the length of a connector's name in 16 bits, so a longer
+        // name would make every rebalance fail.
         guard entry.key.count <= Int16.max, let key = entry.keyText else { return nil }
         let record: ConfigRecord?
         if let bytes = entry.value {

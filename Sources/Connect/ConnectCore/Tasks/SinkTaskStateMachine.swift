@@ -53,7 +53,7 @@ public struct SinkTaskStateMachine: Sendable {
     private struct PartitionPosition {
         /// The offset after the last record that the task has accepted or that was skipped.
         var consumed: Int64
-        /// The offset from which records must be consumed again if the task loses its buffered records.
+        /// The offset to which the consumer rewinds if the task loses its buffered records.
         var safe: Int64
     }
 
@@ -291,8 +291,8 @@ public struct SinkTaskStateMachine: Sendable {
         agenda.first { if case .step(.close) = $0 { true } else { false } }
     }
 
-    /// Replaces the pending work with the final commit. If a release of partitions was interrupted, they are only
-    /// closed.
+    /// Replaces the pending work with the final commit. Partitions that were already being released are closed without
+    /// another commit.
     private mutating func shutDown(_ error: ConnectError?) {
         isShuttingDown = true
         agenda = (pendingClose.map { [$0] } ?? []) + [.releaseAllPartitions, .step(.finish(error))]

@@ -184,14 +184,14 @@ public struct SourceTaskStateMachine: Sendable {
         case .poll where error.isRetriable:
             prepend([.warn("pollFailed", error), .sleep(.taskRetryBackoff(failures: failures))])
             failures += 1
-        // The offsets stay in `unstoredOffsets`, so the next commit includes them.
+        // Only warn, because the offsets stay in `unstoredOffsets` and the next commit includes them.
         case .storeOffsets where error.isRetriable: prepend([.warn("offsetCommitFailed", error)])
         case .confirmOffsets where error.isRetriable: prepend([.warn("taskCommitFailed", error)])
         case .confirmOffsets where isInterruption: break
         case .flushOnShutdown: prepend([.warn("flushFailed", error)])
         case .abortOnShutdown: prepend([.warn("transactionAbortFailed", error)])
         case _ where isShuttingDown:
-            // A failed final commit is only logged, because the next run of the task repeats the records.
+            // Only log a failed final commit, because the restarted task produces the uncommitted records again.
             agenda = (isInterruption ? [] : [.step(.warn("finalCommitFailed", error))]) + [.finish]
         case _: shutDown(error, isBetweenPolls: currentStep == .poll && isInterruption)
         }
@@ -223,8 +223,8 @@ public struct SourceTaskStateMachine: Sendable {
         }
     }
 
-    /// Schedules the sending of records. A stopping task sends them too, as the poll's offset may be in its last
-    /// record.
+    /// Schedules the sending of records. A task that is stopping still sends all records of its last poll, because only
+    /// the last record may carry the source offset.
     private mutating func scheduleSend(
         _ records: ArraySlice<SourceRecord>, _ signals: TaskStopSignals
     ) {

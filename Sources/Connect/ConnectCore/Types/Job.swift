@@ -18,7 +18,7 @@ public struct Job: Hashable, Comparable, Sendable, CustomStringConvertible {
 
     public var isTask: Bool { task != nil }
 
-    /// The connector's name, followed by a dash and the number for a task.
+    /// The connector's name, or `name-3` for task 3 of the connector.
     public var description: String { task.map { "\(connector)-\($0)" } ?? connector }
 
     public static func < (a: Self, b: Self) -> Bool {

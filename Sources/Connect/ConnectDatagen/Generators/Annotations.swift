@@ -56,6 +56,6 @@ struct TypeAnnotations {
         return shortest...(end - 1)
     }
 
-    /// The size of the range of generated lengths if the annotation `length` has a `min` but no `max`.
+    /// The number of possible lengths if the annotation `length` has a `min` but no `max`.
     private static let defaultLengthSpan = 16
 }

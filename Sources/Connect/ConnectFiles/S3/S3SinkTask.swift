@@ -113,7 +113,7 @@ final class S3SinkTask: SinkTask {
     private func enforceMemoryLimit(now: Int64) throws(ConnectError) {
         var isOverLimit: Bool { writers.values.reduce(0) { $0 + $1.memorySize } > bufferMax }
         guard isOverLimit else { return }
-        // During a `put`, other partitions may still hold full batches. Completing these batches frees memory.
+        // First complete the batches that are due, because other partitions may still hold full batches during a `put`.
         for writer in sortedWriters { try writer.rotateIfDue(now: now) }
         guard isOverLimit else { return }
         let largestFirst = sortedWriters.sorted { $0.memorySize > $1.memorySize }

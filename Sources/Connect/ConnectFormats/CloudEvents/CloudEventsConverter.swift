@@ -73,7 +73,7 @@ final class CloudEventsConverter: Converter {
         eventConverter = isAvroEvent ? dataConverter : JSONConverter(schemasEnabled: false)
     }
 
-    /// Returns the topic name for registering the schema of `data`. It must differ from the name for an Avro envelope.
+    /// Returns the topic for registering the schema of `data`. An Avro CloudEvent uses `topic` for its own schema.
     private func dataTopic(_ topic: String) -> String { isAvroEvent ? topic + "-data" : topic }
 
     // MARK: Encoding

@@ -11,7 +11,7 @@ enum CloudEventsSettings {
     }
 
     struct MetadataSource {
-        /// Whether `source`, `op` and `transaction` are headers, as they are after the outbox event router.
+        /// Whether the fields `source`, `op` and `transaction` are read from record headers instead of from the value.
         let isInHeaders: Bool
         /// The attributes that are read from the header with the same name, instead of being generated.
         private(set) var headerAttributes: Set<String>

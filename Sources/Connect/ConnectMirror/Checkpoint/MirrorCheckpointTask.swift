@@ -47,8 +47,7 @@ final class MirrorCheckpointTask: SourceTask {
         let reader = try InternalTopicReader<MirrorCheckpoint>(
             flow.checkpointsTopic, in: target, context: context)
         do { try reader.readToEnd { checkpoints[$0.group]?[$0.partition] = $0 } } catch {
-            // A retriable error, such as a missing ACL, is only logged, because the task also works without old
-            // checkpoints.
+            // Only log a retriable error, because the task also works without the stored checkpoints.
             guard error.isRetriable else { throw error }
             context.log.warn(
                 "checkpointsNotLoaded", ["topic": flow.checkpointsTopic, "cause": error])
@@ -63,7 +62,7 @@ final class MirrorCheckpointTask: SourceTask {
         try emission.runIfDue(context) { () throws(ConnectError) in
             try emitCheckpoints(into: &records)
         }
-        // Return new checkpoints before any call that can fail. They count as emitted, so an error would lose them.
+        // Return the new records now. `checkpoints` already contains them, so an error below would lose them.
         guard records.isEmpty else { return records }
         try groupSync.runIfDue(context, commitOffsetsInTarget)
         try syncReader.poll(for: flow.pollTimeout, addOffsetSync)
@@ -84,8 +83,8 @@ final class MirrorCheckpointTask: SourceTask {
             .contradicts(upstream: checkpoint.upstream, downstream: checkpoint.downstream) ?? false
     }
 
-    /// Updates `targetEnds`, and discards the offset syncs beyond the end offsets. Until a recreated target partition
-    /// receives a record and a new offset sync, its end offset is the only sign that it was recreated.
+    /// Updates `targetEnds`, and discards the offset syncs beyond those end offsets. A recreated target partition that
+    /// has no new offset sync yet can be detected only by its lower end offset.
     private func readTargetEndOffsets(of partitions: Set<TopicPartition>) throws(ConnectError) {
         targetEnds = partitions.isEmpty ? [:] : try target.endOffsets(of: partitions.sorted())
         for (partition, end) in targetEnds {
@@ -100,7 +99,7 @@ final class MirrorCheckpointTask: SourceTask {
         let results = try source.performEach("read group offsets", for: Array(checkpoints.keys)) {
             try await $0.listGroupOffsets($1)
         }
-        // A later sync can invalidate earlier syncs, so the task reads the offset-syncs topic to its end.
+        // Read the offset-syncs topic to its end, because a later sync can invalidate earlier syncs.
         try syncReader.readToEnd(addOffsetSync)
         var consumed: Set<TopicPartition> = []
         for case (_, .success(let offsets)) in results {

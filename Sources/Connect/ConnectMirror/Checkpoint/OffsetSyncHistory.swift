@@ -19,7 +19,7 @@ struct OffsetSyncHistory {
     /// Adds the next sync from the offset-syncs topic. A sync with a negative or overflowing offset is ignored.
     mutating func add(upstream: Int64, downstream: Int64) {
         guard upstream >= 0, (0..<Int64.max).contains(downstream) else { return }
-        // Offsets go backwards after a task restart or a topic recreation, so syncs with higher offsets are invalid.
+        // Remove syncs with higher offsets. They are invalid, because the task has restarted or a topic was recreated.
         while let last = syncs.last, last.upstream >= upstream || last.downstream >= downstream {
             syncs.removeLast()
         }

@@ -92,7 +92,7 @@ extension MirrorSettingScope {
         ]
         var names = Set(tables.flatMap(\.entries).map(\.name))
         names.formUnion(clientSettingNames() + clientSettingNames(after: "override."))
-        // Treat `producer.` settings as unknown. Users expect them to affect mirrored records, which they do not.
+        // Warn about `producer.` settings, which apply only to offset syncs and not to the mirrored records.
         names.subtract(producerNames.map { "producer.\($0)" })
         for side in MirrorSetting.Side.allCases {
             names.formUnion(clientSettingNames(before: "\(side)."))

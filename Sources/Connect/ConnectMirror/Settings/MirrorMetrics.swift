@@ -20,7 +20,6 @@ extension PluginMetric.Family {
 }
 
 extension ReplicationFlow {
-    /// Returns the metric labels of a partition in the target cluster.
     func metricLabels(topic: String, partition: Int32) -> [PluginMetric.Label] {
         [
             ("source", sourceAlias), ("target", targetAlias), ("topic", topic),

@@ -37,7 +37,7 @@ struct ReplicationPolicy: Sendable {
     func wasMirrored(from alias: String, _ topic: String) -> Bool {
         let aliases = splitAliases(of: topic).aliases
         guard !aliases.isEmpty else { return false }
-        // An alias may contain the separator, and then spans several parts of the name.
+        // Split the alias too, because an alias that contains the separator spans several parts of the topic name.
         let parts = alias.split(separator: separator, omittingEmptySubsequences: false)
         return aliases.indices.contains { aliases[$0...].starts(with: parts) }
     }

@@ -11,7 +11,7 @@ internal import Records
 /// As in Kafka, the stored offset of a partition is the offset of the last mirrored record. The topic ID is stored too,
 /// because the offsets of a deleted topic do not apply to a new topic with the same name (decision 0135).
 final class MirrorSourceTask: SourceTask {
-    /// The interval at which the task writes an offset sync for each partition's last record. Commits also write syncs.
+    /// The interval between offset syncs for each partition's last record. The task also writes syncs at each commit.
     private static let syncInterval = Duration.seconds(10)
     private static let metricsInterval = Duration.seconds(1)
     /// The longest time without fetched data after which the task checks that the source cluster responds.

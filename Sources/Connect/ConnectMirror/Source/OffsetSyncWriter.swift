@@ -27,7 +27,6 @@ struct OffsetSyncSelector {
         return true
     }
 
-    /// Records that the last mirrored record now has an offset sync.
     mutating func markSynced() {
         lastSyncedDownstream = previous?.downstream ?? 0
         unsynced = nil

@@ -6,7 +6,7 @@ internal import Model
 /// other partitions, and shows these errors as warnings in its status.
 struct SourcePartitionErrors {
     private static let countMax = 20
-    /// An error counts as resolved if it has not recurred for this long. A persistent error recurs far more often.
+    /// The time after which an error that has not recurred counts as resolved. A persistent error recurs much sooner.
     private static let lifetime = Duration.seconds(15)
 
     private let context: any TaskContext

@@ -22,7 +22,6 @@ final class TopicSynchronizer {
     /// For each source topic, the number of partitions that exist in both clusters. Tasks copy only these partitions,
     /// because a missing target partition would stall the task's other partitions.
     private(set) var mirrored: [Identifier: Int] = [:]
-    /// The warnings that the current call of `refreshTopics` or `syncConfigs` has collected.
     private var warnings: [String] = []
 
     init(_ flow: ReplicationFlow, context: any PluginContext) throws(ConnectError) {
@@ -110,7 +109,7 @@ final class TopicSynchronizer {
         for (topic, result) in results {
             switch result {
             case .success: created[topic.source] = counts[topic.source]
-            // The topic exists, but the topic list came from a broker with stale metadata. The next refresh finds it.
+            // The topic was missing from the list only because a broker had stale metadata. The next refresh finds it.
             case .failure(ClientError.rejected(.topicAlreadyExists, _)):
                 created[topic.source] = mirrored[topic.source]
             case .failure(let error):

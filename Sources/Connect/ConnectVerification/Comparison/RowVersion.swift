@@ -7,7 +7,7 @@ struct RowVersion: Equatable {
         case topic(TopicRecordOrigin)
     }
 
-    /// A row key together with the number of its comparison group, which distinguishes equal keys of unrelated tables.
+    /// A row key and the number of its comparison group. The number distinguishes equal keys of unrelated tables.
     struct QualifiedKey: Hashable {
         let group: Int
         let key: RowKey

@@ -28,7 +28,7 @@ package struct TableComparisonResult {
     private(set) var counts: [Finding: Int64] = [:]
     /// The example findings that the result shows, which are the findings with the lowest keys.
     private(set) var examples: [Example] = []
-    /// The rows that a new snapshot would repair in the topic. The dictionary's key is the table's index in `tables`.
+    /// For each index in `tables`, the rows whose records a new snapshot would repair.
     package internal(set) var repairableRows: [Int: RowSelection] = [:]
     package var isSnapshotRequested = false
 

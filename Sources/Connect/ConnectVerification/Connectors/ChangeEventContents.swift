@@ -5,7 +5,7 @@ package import ConnectAPI
 package enum ChangeEventContents {
     /// The fields of an event's `source` that are the same in all events of a table.
     private static let constantSourceFields = ["connector", "name", "db", "schema", "table"]
-    /// An increment that is large enough to change a timestamp of any unit, even if a transform keeps only the date.
+    /// The amount added to a timestamp to change it. The amount exceeds a day in every unit, so the date changes too.
     private static let largeIncrement: Int64 = 100_000_000_000_001
 
     /// Returns the write, deletion or truncation that a change event represents, or nil if a required key is missing.

@@ -51,7 +51,7 @@ package protocol CapturedTableReader: AnyObject {
     func requestSnapshot(of table: String, rows: RowSelection) throws(ConnectError)
 }
 
-/// A set of rows of one table. To limit its memory, a large set provides only its first row and its last row.
+/// A set of rows of one table. To limit memory use, a large set keeps only its first row and its last row.
 package struct RowSelection {
     private static let locatorsMax = 100
 

@@ -34,7 +34,7 @@ package struct BlockingAdmin: Sendable {
         return try promise.waitForResult(operation, within: timeout, interruption).get()
     }
 
-    /// Creates a topic unless it exists. An existing topic needs no permission to create topics.
+    /// Creates a topic unless it exists. If the topic exists, the client needs no permission to create topics.
     func ensureTopic(_ topic: NewTopic) throws(ConnectError) {
         try perform("create topic \(topic.name)") { try await $0.ensureTopic(topic) }
     }

@@ -17,7 +17,7 @@ final class ConnectorOffsets {
 
     deinit { own?.close() }
 
-    /// The authoritative store: the connector's own topic if it has such a topic, and otherwise the shared store.
+    /// The store that takes precedence: the connector's own offsets topic if any, and otherwise the shared store.
     var primary: OffsetStore { own ?? shared }
 
     func read(_ interruption: Interruption?) throws(ConnectError) -> [SourcePartition: SourceOffset]

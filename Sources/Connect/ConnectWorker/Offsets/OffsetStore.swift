@@ -35,7 +35,7 @@ final class OffsetStore: Sendable {
                     + "connectors start from the beginning."
             )
         }
-        // Writing now detects a directory that is missing or read-only before any record is produced.
+        // Write the file now, so that a missing or read-only directory is detected before any record is produced.
         try writeFile(path, entries)
     }
 

@@ -81,7 +81,7 @@ struct ConnectorValidation {
             let found = ConfigProblem(prefix + problem.name, message)
             if !problems.contains(found) { problems.append(found) }
         }
-        // A parse error would only repeat the problems that were just added.
+        // Discard a parse error, because the loop above has already reported the same problems.
         do { return try definition.parse(own) } catch { return nil }
     }
 

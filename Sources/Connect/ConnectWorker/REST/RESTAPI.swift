@@ -145,7 +145,7 @@ final class RESTAPI: Sendable {
         return try herderSnapshot()
     }
 
-    /// Returns an interruption that ends a call to a plug-in before the request times out.
+    /// Returns an `Interruption` that cancels a call to a plug-in before the REST request times out.
     func makeTimeoutInterruption() -> Interruption {
         let (interruption, loop) = (Interruption(), herder.loop)
         loop.post { loop.scheduleTimer(at: loop.now + .seconds(80)) { interruption.request() } }

@@ -91,7 +91,7 @@ package struct ClientSettings: Sendable {
     func consumerConfiguration() throws(ConnectError) -> (
         settings: ConsumerConfiguration, batchSize: Int
     ) {
-        // The session timeout is short, so that a dead worker's consumer leaves its group by the time that the task
+        // Use a short session timeout, so that a dead worker's consumer has left its group by the time that the task
         // restarts on another worker.
         let properties = mergedProperties(
             .consumer, defaults: ["auto.offset.reset": "earliest", "session.timeout.ms": "10000"])

@@ -59,7 +59,7 @@ struct ResolvedSettings: Sendable {
             [$0] + $0.split(whereSeparator: Self.separators.contains).map(String.init)
         }
         let texts = Array(whole) + parts.flatMap { [$0, $0.lowercased(), $0.uppercased()] }
-        // Settings are trimmed before they are used, and a provided file usually ends with a line break.
+        // Trim the secrets as settings are trimmed, because a value from a file usually ends with a line break.
         return Set(texts.map(\.trimmedAsInJava)).filter { $0.utf8.count >= Self.maskedLengthMin }
             .sorted { ($0.utf8.count, $0) > ($1.utf8.count, $1) }
     }

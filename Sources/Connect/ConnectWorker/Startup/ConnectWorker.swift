@@ -60,7 +60,7 @@ public enum ConnectWorker {
     ) throws {
         let (writer, shutdown) = try prepareProcess()
         let logging = Logging(clock: { SystemClock.wall() }, sink: { writer.write($0) })
-        // The loggers of connectors are created now, because the REST API can set the level only of existing loggers.
+        // Create the connectors' loggers now, because the REST API can only change the level of a logger that exists.
         for plugin in plugins.plugins where plugin.connectorType != nil {
             _ = logging.log(plugin.descriptor.className)
         }

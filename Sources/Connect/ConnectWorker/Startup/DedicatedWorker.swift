@@ -78,7 +78,7 @@ package final class DedicatedWorker: Sendable {
             logging.reportSuppressed()
             for worker in workers { worker.api.worker.logging.reportSuppressed() }
         }
-        // The long wait is safe, because each worker's thread applies its own shutdown timeout.
+        // This wait ends much earlier in practice, because each worker's thread has its own shutdown timeout.
         if let failure = failures.compactMap({ $0.wait(for: .hours(1)) ?? nil }).first {
             throw failure
         }
@@ -140,8 +140,8 @@ package final class DedicatedWorker: Sendable {
         var isConfigured = false
         while !shutdown.isRequested {
             do {
-                // A worker writes the connectors only when it becomes the leader, so that nodes with different files do
-                // not keep overwriting each other's settings.
+                // Write the connectors' settings only when this worker becomes the leader. Otherwise, nodes with
+                // different properties files would keep overwriting each other's settings.
                 let membership = try api.herderSnapshot().membership
                 if membership?.isStable == true {
                     let isLeader = membership?.isLeader == true

@@ -47,7 +47,6 @@ final class NullReplacementWarnings {
         self.onWarning = onWarning
     }
 
-    /// Creates a reporter that writes its warnings to the log and to the task's status.
     convenience init(_ services: PluginServices) {
         self.init { subject, warning in
             services.log.warn("nullReplaced", ["warning": warning])

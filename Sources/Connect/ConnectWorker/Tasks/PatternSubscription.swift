@@ -8,7 +8,7 @@ internal import Patterns
 /// The task's thread evaluates the regular expression, with Java's syntax and a limit on backtracking. The consumer's
 /// own pattern subscription is not used, because it has no such limit and runs on an event loop that connectors share.
 struct PatternSubscription {
-    /// The timeout for listing the topics. This value also limits the interval between listings while no topic matches.
+    /// The timeout for listing the topics, and the longest interval between listings while no topic matches.
     private static let retryInterval = Duration.seconds(10)
 
     private let pattern: CapturingPattern

@@ -118,7 +118,7 @@ private final class RecordAppender {
 
     init(_ producer: LoopProducer, _ state: ConditionMonitor<TaskProducer.State>) {
         (self.producer, self.state) = (producer, state)
-        // Wait for buffer space without a time limit, because by default the delivery of a record has no limit either.
+        // Wait for buffer space without a time limit, because by default the producer has no delivery timeout either.
         producer.queueTimeout = .milliseconds(Int32.max)
         producer.onDelivery = { [weak self] in self?.handleDelivery($0) }
     }
@@ -156,7 +156,7 @@ private final class RecordAppender {
     private func handleFailure(_ tokens: [UInt64], _ error: ClientError) {
         guard !hasFailed else { return }
         state.changeAndWakeAll { state in
-            // Skip a rejected batch only if it has one record, because the error does not say which record is invalid.
+            // Skip a rejected batch only if it has one record, because the error does not identify the record.
             guard error.rejectsRecord, tokens.count == 1, let onSkipped = state.options.onSkipped
             else {
                 (state.failure, hasFailed) = (state.failure ?? error, true)

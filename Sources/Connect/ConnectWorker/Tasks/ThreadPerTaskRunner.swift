@@ -23,7 +23,7 @@ final class ThreadPerTaskRunner: ConnectorAndTaskRunner {
     }
 
     func pluginVersion(_ settings: JobSettings) -> String? {
-        // The error can be ignored here, because a connector with an unknown class fails at its start and reports it.
+        // Ignore an unknown connector class here, because the connector reports that error when it starts.
         do { return try worker.plugin(for: settings).descriptor.version ?? workerVersion } catch {
             return nil
         }

@@ -6,8 +6,8 @@ internal import Ports
 /// The driver that runs a connector on the connector's thread and collects its task configurations. This type
 /// corresponds to Kafka's `WorkerConnector`.
 struct WorkerConnector {
-    /// The limits on the settings of one task and of all tasks, in bytes. The leader writes the configurations of all
-    /// tasks at once, each as one record of the config topic.
+    /// The maximum size in bytes of one task's settings, and of all tasks' settings together. Each task's settings must
+    /// fit in one record of the config topic, and the leader writes all these records at once.
     private static let sizeMax = (task: 1_040_000, total: 30 << 20)
 
     private let control: TaskThreadControl

@@ -204,7 +204,7 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
     private func handleNotice(_ notice: ConsumerNotice) {
         services.report(notice, as: "sink")
         guard case .topicRecreated(let partition, _, _) = notice else { return }
-        // The offsets of the deleted topic must not be committed for the new topic.
+        // Discard the positions in the deleted topic, so that they are not committed for the recreated topic.
         stateMachine.forgetPositions(of: [SinkPartition(partition)])
     }
 

@@ -231,8 +231,8 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
         return false
     }
 
-    /// Reports a stalled producer in the log and in the task's status. The producer retries without a limit, so there
-    /// is no other sign of a missing topic.
+    /// Reports a stalled producer in the log and in the task's status. Without this warning, a problem such as a
+    /// missing topic would go unnoticed, because the producer retries forever.
     private func warnIfStalled() {
         guard producer.stallTime > Self.stallTimeout else {
             if stall.take() != nil { services.reportRetryCause(nil) }

@@ -16,8 +16,8 @@ final class SinkVerification {
     private let session: VerificationSession
     private let reader: any WrittenTableReader
     private let nullSource: NullReplacementWarnings.Source
-    /// Maps each selected table to the number of its group in `TableComparison`. A table is included only if the topics
-    /// had records for the table before the table scan.
+    /// The group number in `TableComparison` of each selected table. A table is included only if the topics had records
+    /// for the table before the table scan.
     private var groups: [String: Int] = [:]
     /// The number of records that a converter or a transform has rejected, and the error of the first such record.
     /// These records cannot be assigned to a table.

@@ -36,7 +36,7 @@ struct CapturePosition: Equatable {
     var generation: Int64 = 0
     /// The last transaction that the server has sent, or nil if the offset does not record it.
     var lastTransaction: LastSentTransaction?
-    /// The publication name and the pgoutput options that were in use when the server sent `lastTransaction`.
+    /// The publication name and the pgoutput options with which `lastTransaction` was streamed.
     var streamOptions = ""
     /// The WAL position of the latest snapshot that has returned rows.
     var snapshotLSN = LSN.zero

@@ -37,9 +37,9 @@ final class CaptureSession {
     private var recentTransactions: [UInt32] = []
     /// The check that the server's WAL is unchanged. The value is nil once the stream has reached the offset.
     private var replay: WALReplayCheck?
-    /// True if the server was a standby at the last check. Only a standby changes its timeline during a connection.
+    /// True if the server was a standby at the last check. Only a standby can change its timeline while streaming.
     private var isStandby = false
-    /// The names of the tables and partitions that the current snapshot reads completely.
+    /// The tables that the current snapshot reads in full, and whose missing events the snapshot therefore repairs.
     private var repairedTables: [String] = []
 
     private var snapshotCatalog: PostgresCatalog?
@@ -183,11 +183,10 @@ final class CaptureSession {
                     try LastSentTransaction(lsn: fields.readLSN(), time: fields.readTimestamp()))
                 if verdict == .passed { try decodeMessage(at: lsn, position: &position) }
             case "M" where lsn > position.commit ?? .zero:
-                // This non-transactional message lies after the offset. Like a keep-alive, it shows how far the WAL was
-                // sent.
+                // This message is non-transactional, so its LSN shows the server's progress as a keep-alive does.
                 verdict = replay?.keepAliveReceived(lsn)
                 if verdict == .passed { try decodeMessage(at: lsn, position: &position) }
-            // The server describes each table only once, so the decoder needs the description for later changes.
+            // Decode Relation messages even during the replay, because the server describes each table only once.
             case "R": try decodeMessage(at: lsn, position: &position)
             default: break
             }
@@ -299,7 +298,7 @@ final class CaptureSession {
             request, tables: snapshotTables(of: request, position: &position), exported: exported,
             catalog: connection,
             writer: writer)
-        // The snapshot's rows must not be older than a change event that the task has already written.
+        // Retry a snapshot that misses a streamed transaction, because its rows would be older than the task's events.
         guard recentTransactions.allSatisfy(reader.visibility.contains) else {
             nextSnapshotAttempt = context.uptime + Self.snapshotRetryDelay
             return try abandonSnapshot()

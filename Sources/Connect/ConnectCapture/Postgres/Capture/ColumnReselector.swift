@@ -37,7 +37,7 @@ final class ColumnReselector {
         guard try waitUntilVisible(transactionID) else {
             return .unavailable("The transaction is not yet visible to other connections.")
         }
-        // The table may have been renamed since the change.
+        // Look up the table's current name, because the table may have been renamed since the change.
         let name: SQLStatement = """
             SELECT CASE relkind WHEN 'p' THEN '' ELSE 'ONLY ' END || oid::regclass FROM pg_class
             WHERE oid = \(Int64(id))

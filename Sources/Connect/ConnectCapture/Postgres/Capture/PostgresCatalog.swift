@@ -37,7 +37,7 @@ final class PostgresCatalog {
         self.settings = settings
         self.warnings = warnings
         connection = try PostgresConnection(settings.address, cancellation: cancellation)
-        // The user's statements run first, so that they cannot change the formats that the decoders expect.
+        // Run the user's statements first, so that they cannot override the output formats that the decoders expect.
         try connection.executeScript(settings[PostgresKeys.initialStatements])
         try connection.executeScript(connection.sessionSettingsSQL(isLocal: false))
         let scale = try connection.row("SELECT scale(0::money::numeric)", count: 1)[0].integer ?? 2
@@ -151,7 +151,7 @@ final class PostgresCatalog {
             WHERE c.oid = ANY (ARRAY(SELECT relid::oid FROM pg_partition_tree(\(id)::oid)) || \(id)::oid)
             """
         do {
-            // LOCK TABLE would need a privilege for the whole table, rather than for the captured columns.
+            // Lock the table with a query, because LOCK TABLE would need privileges on more than the captured columns.
             try explainingReadPermissionErrors(table) {
                 try connection.executeScript("SELECT FROM \(table.relationSQL) LIMIT 0")
             }
@@ -224,7 +224,7 @@ extension PostgresConnection {
     /// - Parameter isLocal: true for the current transaction only. A connection pooler may run each transaction in
     ///   another session, so every transaction that reads rows repeats the settings.
     func sessionSettingsSQL(isLocal: Bool) -> String {
-        // Timeouts would abort a long snapshot or close an idle connection.
+        // Disable the server's timeouts, because they would abort a long snapshot or close an idle connection.
         var settings = [
             "statement_timeout = 0", "idle_in_transaction_session_timeout = 0",
             "quote_all_identifiers = off",

@@ -53,7 +53,8 @@ struct ReplicationSetup {
         try settings.address.explainingPermissionErrors {
             let connection = try PostgresConnection(
                 settings.replicationAddress, cancellation: cancellation)
-            // A short server default for `wal_sender_timeout` could expire between two of the task's status updates.
+            // Override `wal_sender_timeout`, because a short timeout could expire between two of the task's status
+            // updates.
             try connection.executeScript(
                 connection.sessionSettingsSQL(isLocal: false) + "; SET wal_sender_timeout = '60s'"
             )
@@ -234,7 +235,7 @@ struct ReplicationSetup {
             throw ConnectError(
                 .retriable, "Another connection is still creating the replication slot \(slot).")
         }
-        // `trust_slot` is for a slot that pg_upgrade has carried over to a new cluster.
+        // With `trust_slot`, accept the slot of a different cluster, because pg_upgrade may have carried the slot over.
         if position.wal?.systemID != history.identity.systemID, position.wal != nil, state != nil,
             settings[Keys.mismatchStrategy] == .trustSlot
         {

@@ -13,7 +13,7 @@ struct TableLedger: Equatable {
         case earlierRows = "earlier_rows"
         /// The table has left the publication, or its publication has been altered.
         case republished
-        /// Another table has replaced the captured table under the same name.
+        /// Another table has taken the name of the captured table.
         case replaced
         /// An ALTER TABLE statement has rewritten all rows of the table.
         case rewritten

@@ -10,7 +10,7 @@ struct TableDefinition {
 
     /// The columns, except for generated columns, which pgoutput omits.
     var columns: [Column] = []
-    /// The columns of the primary key, or else of the replica identity or of another unique index.
+    /// The primary key's columns. A table without a primary key uses its replica identity or another unique index.
     var key: [String] = []
 
     subscript(name: String) -> Column? { columns.first { $0.column.name == name } }

@@ -249,7 +249,7 @@ final class CapturedTable {
             let configured = try names.filter(rule.columns.matches)
             if !configured.isEmpty { return configured }
         }
-        // The Relation message lists the key columns at the time of the change, but only the catalog has their order.
+        // The Relation message has the key columns at the time of the change. Only the catalog has their order.
         let identity =
             relation.hasDefaultIdentity
             ? relation.columns.filter(\.isInReplicaIdentity).map(\.name) : []

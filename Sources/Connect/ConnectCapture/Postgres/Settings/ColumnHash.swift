@@ -16,7 +16,7 @@ struct ColumnHash {
     var length = Int.max
     private let algorithm: HashAlgorithm
     private let salt: [UInt8]
-    /// Version 1 hashes the text in Java's object serialization format, and version 2 hashes its UTF-8.
+    /// True for version 2, which hashes the text's UTF-8 bytes. Version 1 hashes the text's Java serialization.
     private let isVersion2: Bool
 
     init(settingName: String) throws(InvalidValue) {

@@ -64,7 +64,7 @@ final class GroupDriver {
         onEvent()
     }
 
-    /// Leaves the group, so that the other workers take this worker's jobs over at once.
+    /// Leaves the group, so that the other workers immediately take over this worker's connectors and tasks.
     func leave(then: @escaping () -> Void) {
         groupMember.leave(
             membership,

@@ -19,7 +19,7 @@ struct LeaderOperationQueue {
     var operations: [Operation] = []
     var isOperationRunning = false
     var nextKeyCheck = Instant.zero
-    /// The callers that wait for the fencing of each connector's tasks.
+    /// For each connector, the completion handlers that are waiting for its earlier tasks to be fenced.
     var fencings: [String: [Herder.Completion]] = [:]
 }
 

@@ -16,8 +16,7 @@ struct DatabaseCalendar {
     private static let julianEpochOffset: Int64 = 719_470
     /// 1900-01-01 in days since 1970. For earlier times, Java applies the zone's current standard offset.
     private static let zoneHistoryStart: Int64 = -25_567
-    /// 2030-01-01 and 2030-07-01 in milliseconds since 1970. In any time zone, at least one of them is in standard
-    /// time.
+    /// 2030-01-01 and 2030-07-01 in epoch milliseconds. Every time zone is on standard time on one of these days.
     private static let winterAndSummer: [Int64] = [1_893_456_000_000, 1_909_094_400_000]
 
     let zone: TimeZone
@@ -71,7 +70,7 @@ struct DatabaseCalendar {
         ).daysSince1970
     }
 
-    /// Converts a time of day to or from UTC with the zone's offset on 1970-01-01. The result wraps at midnight.
+    /// Converts a time of day to or from UTC, using the zone's UTC offset on 1970-01-01. The result wraps at midnight.
     func convertTimeOfDay(_ time: SQLDateTime, toUTC: Bool) -> SQLDateTime {
         let offset = zone.offset(atMillis: 0)
         guard offset != 0 else { return time }

@@ -12,7 +12,7 @@ struct RowChange {
 }
 
 /// A reader that decides whether a record writes a row, deletes a row or truncates the table. The reader unwraps change
-/// events only if the connector is configured as Debezium's sink.
+/// events only if the user has configured Debezium's JDBC sink connector.
 final class RowChangeReader {
     private let debezium: DebeziumSinkSettings?
     private let warnings: TaskWarnings

@@ -62,7 +62,8 @@ final class SQLSinkTask: SinkTask {
                 do {
                     if let writer { return try write(records, with: writer) }
                 } catch let error as SQLError where error.kind == .connection {
-                    // Servers close idle connections, so the first reconnection does not count as a retry.
+                    // Reconnect at once without counting a retry, because the server may only have closed an idle
+                    // connection.
                     context.log.warn("databaseConnectionLost", ["error": error])
                     writer = nil
                 }

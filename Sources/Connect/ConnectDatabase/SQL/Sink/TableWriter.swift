@@ -29,7 +29,7 @@ final class TableWriter {
 
     /// Writes records in one transaction. After an error of the kind `data`, nothing has been written.
     func write(_ records: [SinkRecord]) throws {
-        // MariaDB commits at every DDL statement, so tables are created and altered before the transaction begins.
+        // Create and alter tables before the transaction begins, because a DDL statement commits in MariaDB.
         let rows = try records.compactMap(reader.change).compactMap { change in
             try writePlan(for: RecordShape(change)).map { ($0, try $0.encodeRow(change.record)) }
         }
@@ -63,7 +63,8 @@ final class TableWriter {
         }
         var (batch, keys, bytes): ([[SQLValue]], Set<ArraySlice<SQLValue>>, Int) = ([], [], 0)
         for (next, row) in rows.prefix(plan.rowsMax) {
-            // PostgreSQL rejects an upsert statement in which two rows have the same key.
+            // End the statement before a repeated key, because PostgreSQL rejects an upsert with two rows for the same
+            // key.
             guard next === plan, bytes < Self.statementBytesMax, row.unchanged.isEmpty,
                 plan.operation != .upsert || keys.insert(row.values[..<plan.keyCount]).inserted
             else { break }
@@ -244,14 +245,14 @@ final class TableWriter {
                 "Run ALTER TABLE \(table.sql(.postgres)) OWNER TO \($0), or have the owner run \(sql)."
             }
         } catch let error as SQLError where error.kind == .statement {
-            // Report a data error, because only the records that have this field are affected. Other records still fit.
+            // Report a data error, because the sink can still write the records that do not have this field.
             throw ConnectError(
                 .data, "The column '\(field.name)' cannot be added to \(table). \(error)",
                 remedy: "Rename or remove the field with a transform.")
         }
     }
 
-    /// Runs DDL and returns the table's columns. An error is ignored if another task has made the same change.
+    /// Runs a DDL statement and returns the table's columns. A failure is ignored if another task made the same change.
     private func runDDL(_ table: SQLTable, _ sql: String, isDone: ([TableColumn]) -> Bool) throws
         -> [TableColumn]
     {

@@ -4,7 +4,7 @@ internal import TextFormats
 
 /// An encoder that maps Connect schemas to SQL column types, and Connect values to statement parameters.
 struct ValueEncoder {
-    /// For each of Debezium's temporal types, the fraction that converts a value to microseconds.
+    /// The multiplier and the divisor that convert each of Debezium's time types to microseconds.
     private static let debeziumUnits: [String: (multiplier: Int128, divisor: Int128)] = [
         "io.debezium.time.Date": (86_400_000_000, 1), "io.debezium.time.Time": (1_000, 1),
         "io.debezium.time.Timestamp": (1_000, 1), "io.debezium.time.MicroTime": (1, 1),
@@ -21,7 +21,7 @@ struct ValueEncoder {
     static let zonedTimestamp = "io.debezium.time.ZonedTimestamp"
 
     let calendar: DatabaseCalendar
-    /// True if new columns have the SQL types of Debezium's logical types, and times of day ignore the time zone.
+    /// True for Debezium's sink, which has its own column types and does not apply the time zone to times of day.
     let isDebeziumSink: Bool
     /// True if the sink shifts dates from UTC to `db.timezone`, as `date.timezone=DB_TIMEZONE` specifies.
     let shiftsDates: Bool

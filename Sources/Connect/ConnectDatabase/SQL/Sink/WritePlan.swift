@@ -34,7 +34,7 @@ final class WritePlan {
     private let encoder: ValueEncoder
     private let usesDefaults: Bool
     private let placeholder: ToastPlaceholder?
-    /// The clause that lets an INSERT set an identity column, as Debezium's sink does.
+    /// The SQL clause that allows an INSERT to write to an identity column. Debezium's sink uses the same clause.
     private let overriding: String
     private let fieldsSetting: String
 
@@ -93,7 +93,7 @@ final class WritePlan {
 
     var columnNames: [String] { columns.map(\.target.name) }
 
-    /// Runs statements of this plan in the session time zone that the plan's values need.
+    /// Runs `run` with the session's time zone set to UTC if this plan needs UTC, and then restores the time zone.
     func inSessionTimeZone<Output>(of connection: any SQLConnection, _ run: () throws -> Output)
         throws -> Output
     {

@@ -124,7 +124,7 @@ struct RowConverter {
     )
         -> Schema
     {
-        // PostgreSQL's JDBC driver reads a negative scale as an unsigned number of 11 bits.
+        // Add 2,048 to a negative scale, as PostgreSQL's JDBC driver does by reading the scale as 11 unsigned bits.
         let scale = precision == 0 ? unconstrainedScale : declared < 0 ? declared + 2_048 : declared
         let (mapping, fits) = (settings.effectiveNumericMapping, (1...18).contains(precision))
         if mapping != .decimal, fits, scale == 0 {

@@ -9,7 +9,7 @@ final class TablePoller {
     private struct RunningQuery {
         var converter: RowConverter
         let incrementingIndex: Int?
-        /// The type of the extra timestamp column that the query appends to each row in the timestamp modes.
+        /// The type of the extra timestamp column that the query selects if the `mode` setting uses a timestamp.
         let timestampKind: SQLColumn.Kind?
         /// The timestamp of the last row. It is not stored in the offset until all rows with this timestamp are read.
         var pendingTimestamp: SQLDateTime?
@@ -67,7 +67,7 @@ final class TablePoller {
 
     var isRunning: Bool { scan != nil }
 
-    /// The table or the query, for use in messages.
+    /// The text that names the polled table or query in messages.
     private var subject: String { table.map { "table \($0)" } ?? "query" }
 
     /// Returns the source offset of the last returned row, or nil if the offset is unchanged since the previous call.

@@ -101,7 +101,7 @@ final class ObjectUpload {
             buffer += try avro?.flush() ?? []
             try parquet?.finish(to: &buffer)
         } catch { throw encodingError(error) }
-        // This method runs again after a retriable error, and must not write a second footer.
+        // Release the writer, so that a retry of this method does not write a second Parquet footer.
         parquet = nil
         guard let uploadID else { return try client.putObject(key, SharedBytes(buffer)) }
         try uploadPart(ifAtLeast: 1)

@@ -183,7 +183,7 @@ final class PartitionWriter {
     }
 
     private func shouldRotate(_ batch: OpenBatch, before next: EncodedRecord, now: Int64) -> Bool {
-        // Offsets go backwards after the topic was truncated or recreated.
+        // End the batch if the offset goes backwards, which happens after the topic was truncated or recreated.
         if batch.recordCount > 0, next.source.offset <= batch.lastOffset { return true }
         // A schema change always ends the batch, because an Avro or Parquet file can have only one schema.
         if next.source.record.value.schema != batch.first.source.record.value.schema { return true }

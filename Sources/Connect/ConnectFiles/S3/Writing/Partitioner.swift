@@ -30,7 +30,7 @@ struct Partitioner {
     private let rule: PartitioningRule
     private let timePath: [String]
     private let delimiter: String
-    /// The start and the directory of the most recently used time span, which are cached to avoid formatting.
+    /// The start time and the directory of the most recent time partition. Caching them avoids formatting a date.
     private var cachedSpan: (start: Int64, directory: String)?
 
     init(_ config: Config) throws(ConnectError) {

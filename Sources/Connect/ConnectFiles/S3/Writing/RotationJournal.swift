@@ -15,8 +15,8 @@ struct RotationJournal {
         let time: Int64
     }
 
-    /// The maximum number of batches in the journal. More are not needed, as the task requests a commit after each
-    /// batch.
+    /// The maximum number of batches in the journal. Only uncommitted batches can be replayed, and the task requests a
+    /// commit after each batch.
     private static let entriesMax = 500
 
     private static let remedy =

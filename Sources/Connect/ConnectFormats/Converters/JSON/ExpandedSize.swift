@@ -1,6 +1,6 @@
 package import ConnectAPI
 
-/// The size that a decoded record has once a converter or a connector writes it with its field names and defaults.
+/// The estimated size of a decoded record when it is written again with all field names and default values.
 ///
 /// Field names and defaults repeat for each element of an array, and the scale of a decimal can imply many digits.
 /// Without a limit on this size, a small record could exhaust the worker's memory in a later step.
@@ -18,8 +18,7 @@ package struct ExpandedSize {
         case .string(let text): try add(bytes: text.utf8.count)
         case .bytes(let bytes): try add(bytes: bytes.count)
         case .decimal(let number):
-            // Count the digits that rescaling may add. The cost is quadratic, because so is the time to convert the
-            // digits.
+            // Count the digits that rescaling may add. Converting a decimal takes time that is quadratic in its digits.
             var digits = number.unscaledInt64 == nil ? number.unscaledBytes.count * 5 / 2 : 0
             if case .decimal(let scale) = schema?.logicalType {
                 digits += min(max(Int(scale) - Int(number.scale), 0), BigDecimal.digitsMax)

@@ -4,7 +4,7 @@ internal import ConnectAPI
 /// The precomputed JSON fragments, such as field names, that are the same for all values of a schema.
 final class JSONLayout {
     let schema: Schema
-    /// The envelope bytes before the payload. The array is empty for a nested schema or if schemas are disabled.
+    /// The bytes of the envelope that precede the payload. The array is empty for a nested schema or without schemas.
     let envelope: [UInt8]
     /// For each field, the bytes before its value, such as `,"id":`, and the layout of the value.
     let fields: [(prefix: SharedBytes, layout: JSONLayout)]

@@ -4,7 +4,7 @@ package import SchemaFormats
 
 /// The format of `io.confluent.connect.avro.AvroConverter`.
 struct AvroFormat: RegistryFormat {
-    /// An Avro schema with its value reader and the reader's node count. The reader is nil for schemaless data.
+    /// An Avro schema, the reader of its values (nil for schemaless data), and the reader's number of schema nodes.
     typealias Reader = (avro: AvroSchema, values: AvroReader?, nodeCount: Int)
 
     static var type: SchemaType { .avro }

@@ -12,7 +12,7 @@ struct AvroReader {
         /// An array of records that represents a map.
         case entries(key: AvroReader, value: AvroReader)
         case fields([AvroReader])
-        /// For each branch of a union, the position of its field in the struct, or nil for null.
+        /// A union. The first array maps each branch to its field index in the Connect struct, or to nil for null.
         case union([Int?], fields: [AvroReader])
     }
 

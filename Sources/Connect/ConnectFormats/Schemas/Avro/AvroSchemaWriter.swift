@@ -54,7 +54,7 @@ struct AvroSchemaWriter {
             guard schema.isOptional else { return branches[0] }
         }
         guard schema.isOptional else { return .array(branches) }
-        // Before Avro 1.12, the default of a union had to belong to the union's first branch.
+        // Put null last if there is a default, because before Avro 1.12 a default had to match a union's first branch.
         return .array(schema.defaultValue.isNull ? [null] + branches : branches + [null])
     }
 
@@ -99,7 +99,8 @@ struct AvroSchemaWriter {
         let isFixed = schema.kind == .bytes && schema.parameter(AvroOptions.fixedSize) != nil
         guard schema.kind == .struct || isFixed else { return nil }
         let name = avroTypeName(of: schema, default: AvroOptions.unnamedRecord)
-        // Avro allows one type per name, and all decimals have the same name. Only the first can be a fixed type.
+        // All decimal schemas have the same name, but an Avro name can define only one type. A decimal that differs
+        // from the first decimal therefore cannot become a named fixed type.
         if schema.logicalType != nil, let other = definitions[name],
             other != Self.typeIdentity(of: schema)
         {

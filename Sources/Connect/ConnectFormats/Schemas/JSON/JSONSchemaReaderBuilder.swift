@@ -18,7 +18,7 @@ struct JSONSchemaReaderBuilder {
 
     /// The referenced documents, by the name of the reference.
     private let documents: [String: JSONValue]
-    /// The referenced documents by file name, for a `$ref` whose URL differs from the name of its reference.
+    /// The referenced documents by file name. They resolve a `$ref` whose URL matches no reference name exactly.
     private let documentsByFileName: [Substring: JSONValue]
     private let makesNonRequiredOptional: Bool
     private(set) var expansion = SchemaExpansionLimit()

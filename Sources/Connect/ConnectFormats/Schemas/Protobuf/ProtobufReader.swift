@@ -209,8 +209,8 @@ struct ProtobufReaderBuilder {
             let pair = element.schema.fields
             if pair.map(\.name) == ["key", "value"], element.schema.name?.hasSuffix("Entry") == true
             {
-                // Make the key required where possible, because other formats write native maps only for required
-                // string keys.
+                // Make the key required where possible, so that formats such as Avro can write the value as a native
+                // map.
                 let keys = pair[0].schema.modified {
                     $0.isOptional = types.message(of: field)?.fields[0].hasPresence == true
                 }

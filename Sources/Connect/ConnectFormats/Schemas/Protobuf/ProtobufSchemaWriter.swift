@@ -3,7 +3,6 @@ internal import ConnectAPI
 /// The derivation of a .proto file from a Connect schema. A struct becomes a message that is nested in the message
 /// which uses it, and fields are numbered in order unless they have a tag parameter.
 struct ProtobufSchemaWriter {
-    /// The contents of the message that is being written.
     private struct MessageContents {
         var fields: [String] = []
         var declarations: [String] = []

@@ -40,7 +40,7 @@ final class RegistryConverter<Format: RegistryFormat>: Converter {
     private let cacheSize: Int
     private var localSchemas: SchemaCache<LocalSchema>
     private var schemaless: LocalSchema?
-    /// The cached readers. A failure to derive a reader is cached too, so that each record does not repeat the work.
+    /// The cached readers. Failures are cached too, so that an invalid schema is not processed again for each record.
     private var readers: [ReaderKey: Result<Format.Reader, ConnectError>] = [:]
     private var cachedNodes = 0
 
@@ -163,7 +163,7 @@ extension ConnectError {
 
 }
 
-/// Runs an operation on a payload, and reports its failure as an error of one record.
+/// Runs `body`, and converts a `PayloadError` into a data error, which affects only the current record.
 func mappingPayloadError<Result>(_ body: () throws(PayloadError) -> Result) throws(ConnectError)
     -> Result
 {

@@ -7,7 +7,8 @@ struct Flatten: KeyOrValueTransformation {
     static let descriptor = PluginDescriptor(
         transform: "Flatten", "Flattens nested structs or maps.", [delimiter])
 
-    /// The maximum length of a name prefix in bytes. Each nested field repeats the prefix, which could exhaust memory.
+    /// The maximum length in bytes of a field name prefix. Every nested field repeats the prefix, so long prefixes
+    /// could exhaust memory.
     private static let prefixLengthMax = 1_024
 
     private let delimiter: String

@@ -51,7 +51,7 @@ struct MaskField: KeyOrValueTransformation {
             case .int8, .int16, .int32, .int64, .float32, .float64:
                 number.flatMap { number in value.kind.flatMap(Value.decimal(number).convertedNumber)
                 }
-            // The mask keeps the scale, because converters reject a decimal whose scale differs from the schema's.
+            // Keep the original scale, because converters reject a decimal whose scale differs from its schema's scale.
             case .decimal(let original):
                 number.map { .decimal($0.rescaled(to: original.scale) ?? $0) }
             case _ where replacement != nil: nil
