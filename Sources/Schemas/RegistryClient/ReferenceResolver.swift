@@ -13,8 +13,7 @@ struct ReferenceResolver {
     /// The resolved references. Each reference comes after the references that it depends on.
     private(set) var resolved: [ResolvedReference] = []
     private var bytes = 0
-    /// The names that are resolved or in progress. The first reference with a name takes precedence, which also ends
-    /// a cycle.
+    /// The reference names that are resolved or being resolved. Skipping a repeated name also breaks reference cycles.
     private var names: Set<String> = []
 
     init(fetch: @escaping Fetch) { self.fetch = fetch }

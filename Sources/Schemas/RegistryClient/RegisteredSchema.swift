@@ -49,7 +49,7 @@ public struct SchemaDefinition: Hashable, Sendable {
 /// `LocalSchema` only once.
 public final class LocalSchema: Hashable, Sendable {
     public let definition: SchemaDefinition
-    /// The name that the record name strategies use instead of the schema's `fullName`, or nil to use `fullName`.
+    /// A name that replaces the schema's `fullName` in the record name strategies, or nil to use `fullName`.
     let recordName: String?
 
     public init(_ definition: SchemaDefinition, recordName: String? = nil) {

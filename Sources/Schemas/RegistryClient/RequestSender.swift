@@ -11,7 +11,7 @@ final class RequestSender: Sendable {
     private static let contentType = "application/vnd.schemaregistry.v1+json"
     private static let retriableStatuses = [408, 429, 500, 502, 503, 504]
     private static let responseBytesMax = 64 << 20
-    /// The maximum nesting of a response, which may be a bare schema.
+    /// The maximum JSON nesting depth of a response. The limit is high because the response may be a schema.
     private static let responseDepthMax = 256
 
     private let configuration: RegistryClientConfiguration

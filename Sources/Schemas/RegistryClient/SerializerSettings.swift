@@ -46,7 +46,7 @@ public struct SerializerSettings: Sendable {
     public var subjectNameStrategy: SubjectNameStrategy
     /// Whether the registry normalizes the schema when it registers it or looks it up (`normalize.schemas`).
     public var normalizes = false
-    /// For `latest` and `id`, whether the selected schema must be able to read the application's schema
+    /// Whether a schema selected by `latest` or `id` must be able to read data of the application's schema
     /// (`latest.compatibility.strict`, `id.compatibility.strict`).
     public var requiresCompatibility = true
     /// How long a serializer caches the subject's latest version (`latest.cache.ttl.sec`). With nil, the serializer

@@ -5,7 +5,7 @@ package enum ToolDefaults {
     /// The default URL, which is the same as in Confluent's tools.
     package static let url = "http://localhost:8081"
 
-    /// Returns the serializer properties, completed from the environment. An empty variable counts as unset.
+    /// Returns the serializer properties with defaults from environment variables. An empty variable counts as unset.
     package static func addingEnvironmentDefaults(
         _ given: [String: String], from environment: [String: String]
     )

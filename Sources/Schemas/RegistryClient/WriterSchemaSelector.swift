@@ -4,14 +4,14 @@ public import SchemaFormats
 public struct WriterSchema: Sendable {
     public let id: Int32
     public let schema: AnySchema
-    /// The application's own schema, or nil if `schema` is the application's schema.
+    /// The application's own schema if the serializer writes with a different schema, and nil otherwise.
     public let local: AnySchema?
     /// The bytes that precede the payload.
     public let prefix: [UInt8]
 }
 
-/// The part of a serializer that is the same for all formats: it determines the subject, and registers or fetches the
-/// schema. The selector is thread-safe, and blocks only for the first record with a schema in a topic.
+/// The format-independent part of a serializer, which determines the subject and registers or fetches the schema. The
+/// selector is thread-safe. It blocks the caller only when a schema is first used for a topic.
 public final class WriterSchemaSelector: Sendable {
     private struct Key: Hashable {
         let local: LocalSchema?
@@ -63,7 +63,7 @@ public final class WriterSchemaSelector: Sendable {
         }
     }
 
-    /// Returns the selected schema ID, and whether that ID belongs to `definition`.
+    /// Returns the schema ID to write with. `isLocal` is true if the ID identifies the application's own schema.
     private func selectSchemaID(
         _ definition: SchemaDefinition?, subject: String
     ) throws(RegistryClientError) -> (id: Int32, isLocal: Bool) {

@@ -33,7 +33,7 @@ public final class BrokerHostedRegistry: Sendable {
         (self.log, self.metrics) = (log, metrics)
     }
 
-    /// Serves an unread connection of the listener with this index. The caller still owns `descriptor`.
+    /// Serves a connection that the node accepted on the given listener. The caller still owns `descriptor`.
     public func adopt(_ descriptor: Int32, listener: Int) {
         let cause: String
         do {
@@ -122,7 +122,7 @@ struct BrokerDefaults {
     /// The hosts of all advertised listeners.
     let advertisedHosts: [String]
     let replicationFactor: Int
-    /// True if the broker authenticates or authorizes its clients, so that the registry must not be open to all.
+    /// True if the broker authenticates or authorizes its clients, in which case the registry must also do so.
     let isProtected: Bool
     /// The broker's password mechanisms. The mechanisms of the client listeners come first.
     let logins: [RegistryServiceConfiguration.Login]

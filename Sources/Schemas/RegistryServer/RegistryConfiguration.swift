@@ -98,7 +98,7 @@ public struct RegistryConfiguration: Sendable {
         }
     }
 
-    /// Returns the checks of `Host` and `Origin` for a listener. This method may wait for the name server.
+    /// Returns the policy for a listener's `Host` and `Origin` headers. This method may block on a DNS look-up.
     func originPolicy(of listener: Listener) -> OriginPolicy {
         OriginPolicy(
             for: .programs, boundHost: listener.host,

@@ -85,7 +85,7 @@ public final class RegistryInstance: Sendable {
         }
     }
 
-    /// Serves an unread connection that a node has accepted for a listener. See `HTTPServer.adopt`.
+    /// Serves a connection that a node has accepted on the given listener. See `HTTPServer.adopt`.
     func adopt(_ descriptor: Int32, listener index: Int) -> Bool {
         servers[index].adopt(descriptor)
     }
@@ -100,7 +100,7 @@ public final class RegistryInstance: Sendable {
         _ configuration: RegistryConfiguration, log: Log, handler: @escaping HTTPHandler
     ) throws(ClientSetupError) -> [HTTPServer] {
         var limits = HTTPServer.Limits()
-        // The body limit is generous, so that most oversized schemas get Confluent's error code from the registry.
+        // The body limit is high, so that the registry itself rejects most oversized schemas with Confluent's code.
         (limits.bodyBytesMax, limits.bufferedBytesMax) = (40 << 20, 128 << 20)
         if let memory = configuration.childMemoryBytesMax { limits.fit(into: memory) }
         let bindsPorts = configuration.childMemoryBytesMax == nil
@@ -127,8 +127,8 @@ public final class RegistryInstance: Sendable {
     }
 }
 
-/// A service that is created after its listeners, because its URL contains their ports. The service is confined to one
-/// event loop.
+/// A holder that queues calls until the `RegistryService` exists. The service is created after the listeners, because
+/// its URL contains their ports. The holder is confined to one event loop.
 final class DeferredRegistryService {
     private var service: RegistryService?
     /// The calls that arrived before the service was created. The connection limit bounds their number.

@@ -5,7 +5,6 @@ internal import RegistryCore
 internal import Settings
 internal import TextFormats
 
-/// The methods that read the schema registry's settings from a properties file.
 extension SettingsReader {
     /// The known setting names that are not in the table of `RegistrySettings`.
     private static let otherNames = [
@@ -23,7 +22,7 @@ extension SettingsReader {
         "authentication.ssl.",
         "config.providers.",
     ]
-    /// The settings that are common in files for Confluent's registry, and that need no warning.
+    /// The settings that are common in Confluent's configuration files and that are ignored without a warning.
     private static let namesWithoutEffect = [
         "debug", "kafkastore.timeout.ms", "kafkastore.init.timeout.ms", "kafkastore.group.id",
         "authentication.realm",
@@ -74,7 +73,6 @@ extension SettingsReader {
         }
     }
 
-    /// Reads the TLS settings of the HTTPS listeners.
     func serverTLS() throws(ConfigError) -> TLSSettings {
         var values = allValues
         let clientAuth = (self["ssl.client.authentication"] ?? self["ssl.client.auth"])?
@@ -117,7 +115,7 @@ extension SettingsReader {
 }
 
 extension RegistrySettings {
-    /// The registry's settings. A current name comes after its deprecated name, so that the current name wins.
+    /// The registry's settings. Each deprecated name is listed before its replacement, so that the replacement wins.
     static let table: [FieldSetting<Self>] = [
         .init(\.topic, .identifier("kafkastore.topic")),
         .init(\.groupID, .identifier("group.id")),

@@ -1,6 +1,6 @@
 public import TextFormats
 
-/// A schema of any supported type. Its members have the meaning that `ParsedSchema` describes.
+/// A schema of any supported type. See `ParsedSchema` for the meaning of its properties and methods.
 public enum AnySchema: Sendable {
     case avro(AvroSchema)
     case json(JSONSchema)

@@ -26,7 +26,7 @@ final class EvidenceCollector: Sendable {
         }
     }
 
-    /// Returns the result of `body`. If `body` fails, this method records `what` as missing evidence and returns nil.
+    /// Returns the result of `body`. If `body` fails, this method adds `what` to the missing evidence and returns nil.
     func fetchOrRecordMissing<Output>(_ what: String, _ body: () async throws -> Output) async
         -> Output?
     {
@@ -65,7 +65,7 @@ final class EvidenceCollector: Sendable {
         }
     }
 
-    /// Observes the partitions of `topics`, and optionally a group that reads them, for at most `observation`.
+    /// Samples the partitions of `topics`, and optionally a group that reads them, for at most `observation`.
     func collectEvidence(
         _ topics: [TopicDescription], group: (id: Identifier, sample: GroupSample)?,
         for observation: Duration
@@ -100,7 +100,7 @@ final class EvidenceCollector: Sendable {
 
     // MARK: Brokers and topics
 
-    /// Returns a snapshot with only these topics and the brokers that have their replicas.
+    /// Returns a cluster snapshot that contains only `topics` and the brokers that host their replicas.
     private func snapshot(of topics: [TopicDescription]) async throws(ClientError)
         -> (ClusterSnapshot, throttled: Set<Identifier>)
     {
@@ -142,7 +142,7 @@ final class EvidenceCollector: Sendable {
         return (snapshot, Set(throttled.keys))
     }
 
-    /// Adds the state of the quorum, of reassignments and of log directories, which can explain missing replicas.
+    /// Adds the state of the quorum, the reassignments and the log directories, which can explain a missing replica.
     private func addOutageCauses(to snapshot: inout ClusterSnapshot) async {
         do {
             snapshot.quorum = .success(

@@ -67,7 +67,7 @@ public struct Explainer: Sendable {
         }
     }
 
-    /// Returns the description of a partition's topic, without its other partitions.
+    /// Returns a topic description that contains only the given partition.
     private func describePartition(_ partition: TopicPartition) async throws(ClientError)
         -> TopicDescription
     {

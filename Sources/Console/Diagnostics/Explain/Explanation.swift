@@ -38,7 +38,7 @@ public struct Explanation: Sendable {
         /// Clients cannot read or write some partition, or the group has no coordinator.
         case unavailable
         case rebalancing
-        /// Records that were written before the observation were still unread, or unreadable, at its end.
+        /// Records that existed when the observation began were still unconsumed or unreadable when it ended.
         case lagging
         /// The topic, partition or group works, but has a problem such as a missing replica.
         case degraded
@@ -106,8 +106,8 @@ package func counted(_ count: some BinaryInteger, _ noun: String) -> String {
 }
 
 extension Identifier {
-    /// The name as one word of a shell command. Clients choose group and transactional IDs, and operators paste
-    /// remedies into a shell.
+    /// The name, quoted as a single shell argument. Quoting prevents command injection, because clients choose group
+    /// IDs and transactional IDs, and operators paste the suggested commands into a shell.
     private var shellWord: String {
         let isPlain = text.unicodeScalars.allSatisfy {
             $0.isASCII
@@ -117,11 +117,11 @@ extension Identifier {
         return "'" + text.unicodeScalars.map { $0 == "'" ? #"'\''"# : String($0) }.joined() + "'"
     }
 
-    /// The name as the value of an option. A separate word that starts with a dash would be parsed as another option.
+    /// Returns `--option name`. If the name starts with a dash, the form `--option=name` keeps it from being an option.
     func formattedAsShellOption(_ option: String) -> String {
         "--\(option)\(text.hasPrefix("-") ? "=" : " ")\(shellWord)"
     }
 
-    /// The name as the last, positional argument of a command.
+    /// The name as the last argument of a shell command, preceded by `--` if the name starts with a dash.
     var shellOperand: String { (text.hasPrefix("-") ? "-- " : "") + shellWord }
 }

@@ -2,7 +2,7 @@ internal import ClientRuntime
 internal import Model
 
 extension ExplanationChecks {
-    /// The age up to which a rebalance counts as recent, and the number of recent rebalances that causes a warning.
+    /// How long a rebalance counts as recent (`age`), and how many recent rebalances cause a warning (`limit`).
     private static let recentRebalances = (age: Duration.minutes(10), limit: 5)
 
     static func groupFindings(_ evidence: ExplanationEvidence, group id: Identifier)
@@ -113,8 +113,8 @@ extension ExplanationChecks {
         ]
     }
 
-    /// Reports committed offsets that the log has not reached, for example after a truncation. The lag of such a group
-    /// would otherwise appear as zero.
+    /// Reports committed offsets that are beyond the end of the log, for example after a truncation. Without this
+    /// finding, such a group would appear to have no lag.
     private static func offsetBeyondEndFindings(_ evidence: ExplanationEvidence) -> [HealthFinding]
     {
         // The committed offsets of the first sample were read before the high watermarks, so a valid offset cannot
@@ -170,7 +170,7 @@ extension ExplanationChecks {
     private static func groupLagFindings(_ evidence: ExplanationEvidence, _ group: GroupSample)
         -> [HealthFinding]
     {
-        // A lag of one offset may be only a final transaction marker, which some clients never commit past.
+        // Ignore a lag of one offset, which may be only a transaction marker that the consumer never commits.
         let lagging = evidence.laggingPartitions.filter {
             evidence.oldestUnread[$0] != nil || GroupProgress([$0], evidence).lag > 1
         }

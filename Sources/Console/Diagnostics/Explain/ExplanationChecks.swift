@@ -1,8 +1,8 @@
 internal import ClientRuntime
 internal import Model
 
-/// The pure functions from evidence to findings. These functions extend the checks of `martlet doctor` with measured
-/// progress.
+/// The checks of `martlet explain`. Each check is a pure function that derives findings from the collected evidence,
+/// including the progress that was measured during the observation.
 enum ExplanationChecks {
     /// The maximum number of members, replicas or transactions that are reported individually.
     static let mentionsMax = 5

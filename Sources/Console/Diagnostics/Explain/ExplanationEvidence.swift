@@ -7,7 +7,7 @@ struct ProgressSample: Sendable {
     var highWatermarks: [TopicPartition: Int64] = [:]
     /// The last stable offsets, up to which `read_committed` consumers can read.
     var stableOffsets: [TopicPartition: Int64] = [:]
-    /// The end offsets of some replicas that are not in the ISR.
+    /// The log end offsets of the out-of-sync replicas that were examined.
     var followers: [PartitionReplicaID: Int64] = [:]
     var group: GroupSample?
 }
@@ -100,11 +100,11 @@ struct GroupSample: Sendable {
     }
 }
 
-/// The transaction that holds back a partition's last stable offset.
+/// An open transaction that prevents a partition's last stable offset from advancing.
 struct BlockingTransaction: Sendable {
     let partition: TopicPartition
     let producer: ProducerDescription
-    /// The coordinator's state, or nil if no transactional ID that the client may describe has this producer.
+    /// The transaction as its coordinator describes it, or nil if the client cannot find or describe the transaction.
     var transaction: TransactionDescription?
 }
 

@@ -21,7 +21,7 @@ extension ClusterChecks {
             + checkBrokerHealthReports(snapshot)
     }
 
-    /// Reports bootstrap servers of another cluster. `checkListeners` reports the advertised addresses.
+    /// Reports bootstrap servers that belong to another cluster. Advertised addresses are left to `checkListeners`.
     private static func checkClusterIDs(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         let advertised = snapshot.unfencedBrokers.map(\.address)
         let foreign = snapshot.views.filter {
@@ -76,10 +76,11 @@ extension ClusterChecks {
                     .error, "metadata-divergence",
                     "Nodes \(first.brokerID.rawValue) and \(other.brokerID.rawValue) have different metadata logs.",
                     evidence:
-                        "the nodes' topics or broker registrations differ at offset \(first.metadataOffset.rawValue)",
+                        "the nodes' topics or broker registrations differ at offset \(first.metadataOffset.rawValue)"
+                        + ", possibly because most controllers were reformatted or restored from a backup",
                     remedy:
-                        "a majority of the controllers may have been formatted again or restored; stop the "
-                        + "nodes that lack your topics, and do not delete any directory")
+                        "list the topics on each node, and stop the nodes on which topics are missing; "
+                        + "do not delete any data directory")
             ]
         }
         return []
@@ -141,11 +142,11 @@ extension QuorumDescription {
     /// How long a fetching voter may stay behind the high watermark before it is reported, in milliseconds.
     private static let lagTimeoutMs: Int64 = 5_000
 
-    /// The voters that fetch, but that have not been caught up for `lagTimeoutMs`.
+    /// The voters that are still fetching, but have been behind the leader for longer than `lagTimeoutMs`.
     package var laggingVoters: [QuorumReplica] {
         let absent = absentVoters
         return voters.filter { voter in
-            // The server may send negative timestamps, so they are replaced before any arithmetic.
+            // Clamp the timestamps to zero, because a negative value from the server could overflow the subtraction.
             voter.id != leaderID && !absent.contains(voter.id) && voter.logEndOffset < highWatermark
                 && max(voter.lastFetch.rawValue, 0) - max(voter.lastCaughtUp.rawValue, 0)
                     > Self.lagTimeoutMs

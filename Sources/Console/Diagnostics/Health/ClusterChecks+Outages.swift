@@ -122,7 +122,7 @@ extension QuorumDescription {
     /// The time since a voter or observer last fetched, by the leader's clock, or nil if that time is unknown.
     func timeSinceFetch(of id: BrokerID) -> Duration? {
         let replicas = voters + observers
-        // The server may send negative timestamps, so they are dropped before any arithmetic.
+        // Ignore negative timestamps, because such a value from the server could overflow the subtraction.
         let times = replicas.filter { $0.lastFetch.rawValue >= 0 }
         guard let now = times.map(\.lastFetch).max(),
             let last = times.filter({ $0.id == id }).map(\.lastFetch).max()

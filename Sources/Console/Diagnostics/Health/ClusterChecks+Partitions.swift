@@ -106,8 +106,8 @@ extension ClusterChecks {
         }
     }
 
-    /// Reports partitions whose eligible replica is running, but is not elected before the controller has compared its
-    /// log with the logs of the `absent` brokers (decision 0138).
+    /// Reports partitions that have no leader although an eligible replica is running. The controller delays the
+    /// election until it has compared that replica's log with the logs of the `absent` brokers (decision 0138).
     private static func logComparisonFinding(
         _ partitions: [TopicPartition], awaiting absent: [BrokerID]
     ) -> HealthFinding {
@@ -167,7 +167,7 @@ extension ClusterChecks {
             }
             let needed = min(topic.minInSync ?? 1, partition.replicas.count)
             guard inSync.count < needed else { continue }
-            // Adding a replica raises the required ISR size if there were fewer replicas than min.insync.replicas.
+            // A reassignment that adds replicas can raise the required ISR size before the new replicas are in sync.
             let absent = Set(partition.replicas).subtracting(inSync)
             if absent.allSatisfy({ addingReplicas.contains($0) && known[$0]?.isFenced == false }) {
                 awaitingCopy.append(id)

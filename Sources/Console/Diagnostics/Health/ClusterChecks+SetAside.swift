@@ -1,7 +1,7 @@
 package import ClientRuntime
 package import Model
 
-/// One broker's response to a query for the records that it removed from its logs and set aside for recovery.
+/// One broker's list of the records that it has removed from its logs and set aside for recovery.
 package struct BrokerSetAsideRecords: Sendable {
     package let broker: BrokerID
     package let result: Result<[SetAsideSummary], ClientError>

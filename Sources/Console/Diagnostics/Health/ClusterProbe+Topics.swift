@@ -38,8 +38,8 @@ extension ClusterProbe {
         }
     }
 
-    /// Adds the ongoing reassignments if a running replica is out of sync, because a replica that is being added is
-    /// expected to lag. If the request fails, such a replica is reported as lagging.
+    /// Adds the ongoing reassignments to the snapshot, so that a replica that is still being added is not reported as
+    /// lagging. The request is sent only if a running replica is out of sync.
     private func addReassignments(to snapshot: inout ClusterSnapshot, from source: ServerAddress)
         async
     {

@@ -95,7 +95,7 @@ package actor ClusterProbe {
                 quorumTimeout: Self.quorumRetryTimeout)
         }
         let now = SystemClock.monotonic()
-        // A newly failed server counts as failing since the start of the round, even if it failed by a timeout.
+        // Record the start of this round as the time of each new failure, even if the failure was a timeout.
         failingSince = Dictionary(
             uniqueKeysWithValues: round.failures.map {
                 ($0.address, failingSince[$0.address] ?? start)
@@ -109,7 +109,7 @@ package actor ClusterProbe {
         }
         knownBrokers = round.requiredAddresses
         guard !round.isControllers else {
-            // Clients do not need to reach every controller, so only the quorum's state matters.
+            // An unreachable controller is not a problem for clients as long as the quorum has a leader.
             if !snapshot.isQuorumLost { snapshot.reachability = [:] }
             return .snapshot(snapshot)
         }
@@ -219,8 +219,8 @@ package actor ClusterProbe {
     private func describeQuorum(
         _ admin: Admin, at address: ServerAddress, _ timeout: Duration
     ) async -> ProbeResponse {
-        // Reuse an earlier authorization error unless a broker is failing. Only the controller checks the ACL, so the
-        // request can reveal a lost quorum (by a timeout) even if the client lacks the permission.
+        // Do not repeat a denied request while all brokers respond. If a broker is failing, send the request anyway,
+        // because a timeout reveals a lost quorum even to a client that lacks the permission.
         if let quorumDenial, !knownBrokers.contains(where: { failingSince[$0] != nil }) {
             return .quorum(address, .failure(quorumDenial))
         }

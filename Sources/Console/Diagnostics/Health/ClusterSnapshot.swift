@@ -74,11 +74,11 @@ package struct ClusterSnapshot: Sendable {
         "share.coordinator.state.topic.min.isr",
     ]
 
-    /// The age of the metadata in this snapshot, as the broker that supplied it reports. Nil if the broker runs Apache
-    /// Kafka, or if it has never confirmed its metadata with a controller.
+    /// The age of this snapshot's metadata, according to the broker that supplied the metadata. The age is nil if that
+    /// broker runs Apache Kafka or has never confirmed its metadata with a controller.
     package var metadataAge: Duration? { cluster.healthReport?.metadataAge }
 
-    /// A line that states the source and the age of the metadata, or nil if the source runs Apache Kafka.
+    /// A line of text that names the broker that supplied the metadata and its age, or nil for Apache Kafka.
     package var metadataSummary: String? {
         guard let report = cluster.healthReport else { return nil }
         let age = report.metadataAge.map { "\($0.tenthsOfSeconds) s old" } ?? "of unknown age"

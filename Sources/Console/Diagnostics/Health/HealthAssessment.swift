@@ -1,7 +1,7 @@
 internal import ClientRuntime
 internal import Model
 
-/// The findings of one probe round, classified by how soon a tool reports them.
+/// The findings of one probe round, divided into suspected failures and failures that the controller has confirmed.
 package struct HealthAssessment: Sendable {
     /// Failures that the probe inferred from connection errors and timeouts. A normal failover briefly causes the same
     /// errors, so a tool reports these failures only if they persist.

@@ -25,7 +25,7 @@ package struct ProbeRound: Sendable {
     /// The DescribeQuorum result of each server that described its cluster.
     var quorums: [ServerAddress: Result<QuorumDescription, ClientError>] = [:]
 
-    /// The servers that responded, excluding the servers whose cluster ID differs from the first server's cluster ID.
+    /// The servers that responded and that have the same cluster ID as the first server that responded.
     var responsive: [(address: ServerAddress, cluster: ClusterDescription)] {
         var found: [(address: ServerAddress, cluster: ClusterDescription)] = []
         for address in addresses {
@@ -55,8 +55,8 @@ package struct ProbeRound: Sendable {
         }
     }
 
-    /// The server to read metadata from, because its metadata is the most recent. The order of preference is the quorum
-    /// leader if it is a broker, a server that can reach the quorum, and any other server.
+    /// The server that is expected to have the most recent metadata. The first choice is the quorum leader if it is
+    /// also a broker, the second choice is a server that can reach the quorum, and the last choice is any other server.
     var source: (address: ServerAddress, cluster: ClusterDescription)? {
         let all = responsive
         let connected = all.filter { quorumLeader(through: $0.address) != nil }
@@ -72,8 +72,8 @@ package struct ProbeRound: Sendable {
         (source?.cluster.nodes ?? []).filter { !$0.isFenced }.prefix(Self.brokersMax).map(\.address)
     }
 
-    /// True once the in-flight requests cannot change the probe round's result. A hung bootstrap server that is already
-    /// fenced therefore does not delay the round.
+    /// True if the requests that are still in flight cannot change the result of the probe round. For example, the
+    /// round does not wait for a hung bootstrap server that is already fenced.
     var isComplete: Bool {
         guard let source else { return false }
         if isControllers, quorumLeader(through: source.address) != nil { return true }

@@ -21,7 +21,7 @@ struct LoginRequest: Sendable {
     /// The password, the token, or the private key and its certificates in PEM format.
     private let secret: String
 
-    /// The name of the user for a password login. The value is nil for tokens and keys, which cannot be guessed.
+    /// The user name if this is a password login, or nil for a login with a token or a private key.
     var passwordUser: Identifier? {
         guard case .password? = methods.first else { return nil }
         return Identifier(name)
@@ -65,8 +65,8 @@ struct LoginRequest: Sendable {
         }
     }
 
-    /// Returns the user's name, and the client configurations to try. The name is trustworthy only once the cluster has
-    /// accepted one of the configurations.
+    /// Returns the user's name and the client configurations with which to attempt the login. The name is unverified
+    /// until the cluster has accepted one of the configurations.
     ///
     /// - Throws: `login_failed` for an unknown delegation token, and for an invalid or untrusted certificate.
     func resolveCredentials(
@@ -126,7 +126,7 @@ struct LoginRequest: Sendable {
         return subject
     }
 
-    /// Returns the user name in a claim of the JWT. The name in the login form is unverified, so it is not used.
+    /// Returns the user name from the given claim of the JWT. The name in the login form is unverified and is ignored.
     private func tokenSubject(in claim: String) -> Identifier {
         let payload = secret.split(separator: ".").dropFirst().first.flatMap {
             SharedBytes(base64URL: $0)?.utf8

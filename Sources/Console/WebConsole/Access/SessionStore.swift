@@ -94,7 +94,7 @@ actor SessionStore {
             do {
                 guard try await clusterAcceptsCredentials(client) else { continue }
             } catch {
-                // The cluster is unavailable. The login counts as failed only if a broker rejected the password.
+                // The cluster is unavailable. Do not count a failed login unless an earlier attempt was rejected.
                 if index == 0 { throttle.withdraw(counters) }
                 throw error
             }
@@ -155,12 +155,12 @@ actor SessionStore {
             deviceToken: throttle.deviceToken(of: user, fresh: Self.randomToken()))
     }
 
-    /// Returns the user's identity with these credentials. Creating an identity may end the sessions of the user's
-    /// least recently used identity.
+    /// Returns the user's `ClientIdentity` for these credentials, and creates it if necessary. If the user has too many
+    /// identities, this method ends the sessions of the least recently used identity.
     private func findOrCreateIdentity(of user: Identifier, _ client: ClientConfiguration)
         -> ClientIdentity
     {
-        // Filter by the exact bytes of the user name, because credentials treat Unicode-equivalent names as equal.
+        // Compare the user name byte by byte, because comparing credentials treats Unicode-equivalent names as equal.
         let own = distinctIdentities(in: entries.values.filter { $0.session.user == user }).map(
             \.session.identity)
         let existing = own.first {
@@ -173,7 +173,7 @@ actor SessionStore {
         return ClientIdentity(client, runtime: runtime, settings)
     }
 
-    /// Returns the most recently used entry of each identity, most recent first.
+    /// Returns the most recently used session of each `ClientIdentity`, with the most recent session first.
     private func distinctIdentities(in all: [StoredSession]) -> [StoredSession] {
         var seen: Set<ObjectIdentifier> = []
         return all.sorted { $0.lastUse > $1.lastUse }.filter {
@@ -193,8 +193,8 @@ actor SessionStore {
         }
     }
 
-    /// Ends the sessions that have expired or whose credentials were revoked. Brokers do not close the connections of
-    /// such credentials, unless `connections.max.reauth.ms` is set.
+    /// Periodically ends the sessions that have expired or whose credentials were revoked. The console must check this
+    /// itself, because brokers keep such connections open unless `connections.max.reauth.ms` is set.
     private func verifySessionsPeriodically() async {
         while !entries.isEmpty {
             do { try await Task.sleep(for: Self.verificationInterval) } catch { break }
@@ -209,7 +209,7 @@ actor SessionStore {
         verifier = nil
     }
 
-    /// Returns true if the cluster now rejects the session's credentials. An unavailable cluster revokes no session,
+    /// Returns true if the cluster now rejects the session's credentials. Returns false if the cluster is unavailable,
     /// because operators need the console most during an outage.
     private func hasRevokedCredentials(_ entry: StoredSession) async -> Bool {
         let client = entry.session.identity.view.configuration

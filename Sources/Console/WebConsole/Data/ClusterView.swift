@@ -82,8 +82,8 @@ final class ClusterView: Sendable {
 
     /// Returns the topology to show, and the observed state of its brokers.
     ///
-    /// While the metadata is stale, no controller corrects it. The brokers that do not respond are then removed from
-    /// the leaders and ISRs, so that no page shows their replicas as healthy.
+    /// If the metadata is stale, this method removes the unresponsive brokers from the leaders and ISRs, as an active
+    /// controller would. Otherwise the pages would show the replicas of these brokers as healthy.
     func observedTopology() async throws(ClientError) -> (
         topology: Topology, brokers: BrokerObservations
     ) {

@@ -12,9 +12,9 @@ extension Parameters {
     private static let targets = ["name", "id", "topic", "principal", "subject"]
     private static let nestedScalarsMax = 100
 
-    /// Returns the name of the resource that the request is about.
+    /// Returns the name of the resource that the request applies to.
     ///
-    /// - Parameter hasSucceeded: False if the route may have failed before it read that name.
+    /// - Parameter hasSucceeded: False if the request failed, in which case the route may not have read the name.
     func auditTarget(hasSucceeded: Bool) -> String {
         let candidates =
             Self.targets.filter(namesRead.contains) + (hasSucceeded ? [] : Self.targets)
@@ -31,8 +31,7 @@ extension Parameters {
         }
     }
 
-    /// Shortens the strings and numbers in a value, so that a long element does not push the others out of the log
-    /// field.
+    /// Shortens each string and number in a value, so that one long element cannot fill the whole log field.
     private static func abbreviated(_ value: JSONValue) -> JSONValue {
         if let elements = value.array { return .array(elements.map(abbreviated)) }
         if let members = value.members {

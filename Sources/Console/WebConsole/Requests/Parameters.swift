@@ -123,7 +123,7 @@ struct Parameters: Sendable {
         try arrayElements(name).map(Parameters.init)
     }
 
-    /// Returns the members of an object, with strings for numbers and Booleans. An absent object is empty.
+    /// Returns the members of an object parameter, with numbers and Booleans as strings. An absent object is empty.
     func objectMembers(_ name: String) throws(APIError) -> [(name: String, value: String?)] {
         guard let value = lookUpParameter(name) else { return [] }
         guard let members = value.members else { throw invalidValueError(name, "an object") }

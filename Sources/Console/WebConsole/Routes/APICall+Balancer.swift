@@ -7,10 +7,9 @@ internal import WireMessages
 
 /// The API route for the controller's partition balancer, which stores its requests and state in broker configs.
 extension APICall {
-    /// A config that identifies a Martlet broker, because Apache Kafka brokers do not report this config.
+    /// A config that only Martlet brokers report, which distinguishes them from Apache Kafka brokers.
     private static let balancerEnableKey = "balancer.enable"
-    /// The maximum number of brokers that a request tries in order to find a Martlet broker, which has the balancer's
-    /// configs.
+    /// The maximum number of brokers that the console queries to find a Martlet broker with the balancer's configs.
     private static let balancerBrokersMax = 3
 
     func describeBalancer() async throws -> JSONValue {

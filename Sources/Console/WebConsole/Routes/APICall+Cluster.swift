@@ -8,7 +8,6 @@ internal import TextFormats
 internal import Wire
 internal import WireMessages
 
-/// The API routes that describe the cluster and its brokers.
 extension APICall {
     private static let catchUpMax = 200
 
@@ -125,7 +124,7 @@ extension APICall {
         } else {
             log = await view.changes.log
         }
-        // The node's change log is not filtered by ACLs. A broker lists the deleted topics that the user may describe.
+        // The node's change log is not filtered by ACLs, so ask a broker which deleted topics the user may describe.
         let describable = try await view.deletedTopics.describableDeletedTopics(in: log)
         var timeline = Timeline(limit: limit) { name in
             name == topic ?? name && (describable.contains(name) || topology[name] != nil)

@@ -2,10 +2,10 @@ internal import ClientRuntime
 internal import Model
 internal import TextFormats
 
-/// The routes about Connect. These routes call the REST API of the configured workers and no other URL.
+/// The API routes for Kafka Connect. These routes call only the REST API of the configured workers.
 ///
-/// Connect has no ACLs of its own, so these routes require an ACL on the Kafka cluster: Describe and
-/// DescribeConfigs to read, and Alter to change a connector.
+/// Connect has no ACLs of its own, so these routes require an ACL on the Kafka cluster: Describe and DescribeConfigs to
+/// read, and Alter to change a connector.
 extension APICall {
     func listConnectors() async throws -> JSONValue {
         var clusters: [JSONValue] = []
@@ -111,7 +111,7 @@ extension APICall {
     func requireClusterPermission(_ operation: AclOperation, in topology: Topology) throws(APIError)
     {
         guard !topology.allowsOnCluster(operation) else { return }
-        // Name Describe too, because brokers report authorized operations only to users with Describe (or Alter).
+        // The message also mentions Describe, because brokers report a user's permissions only if the user has it.
         let names =
             operation == .alter ? "Alter permission" : "Describe and DescribeConfigs permissions"
         throw APIError(.forbidden, "The request requires the \(names) on the cluster.")
@@ -125,7 +125,7 @@ extension APICall {
                 "No Connect worker is configured. Set console.connect.urls, or pass --connect-url to "
                     + "martlet console.")
         }
-        // Reload the permissions before a change, because the console, not a broker, authorizes this request.
+        // Reload the user's permissions before a change, because no broker will authorize this request.
         if operation == .alter { await view.topology.invalidate() }
         try requireClusterPermission(operation, in: try await view.topology.value())
         return settings.connectURLs.map {
@@ -135,7 +135,7 @@ extension APICall {
         }
     }
 
-    /// Describes a connector and its tasks. The secrets that the worker's messages quote are masked.
+    /// Describes a connector and its tasks. Any secrets in the worker's messages are masked.
     private static func connectorJSON(
         _ name: String, status: JSONValue?, config: [String: String], secrets: ConnectorSecrets
     ) -> JSONValue {

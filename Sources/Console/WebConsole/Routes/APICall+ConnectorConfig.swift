@@ -29,7 +29,7 @@ extension APICall {
             }
         }
 
-        /// Sets a setting, or removes it if `value` is nil. A value that equals the masked current value is ignored.
+        /// Changes a setting, or removes it if `value` is nil. The masked form of the current value changes nothing.
         mutating func applySetting(_ name: String, to value: String?) {
             if let current = before[name], value == secrets.maskedValue(name, current) { return }
             if value?.contains(ConnectorSecrets.mask) == true {
@@ -39,8 +39,7 @@ extension APICall {
             after[name] = value
         }
 
-        /// Sends a request with the new configuration. Stored secrets that the worker quotes in an error message are
-        /// masked.
+        /// Sends the new configuration to the worker, and masks any stored secrets in the worker's error message.
         func sendMaskingSecrets(
             _ method: String, _ path: [String], _ body: JSONValue, to worker: ConnectWorker
         ) async throws(APIError) -> JSONValue {

@@ -6,7 +6,6 @@ internal import TextFormats
 internal import Wire
 internal import WireMessages
 
-/// The routes that describe groups.
 extension APICall {
     /// The fields of a group description that are common to all group types.
     struct GroupState {
@@ -39,7 +38,7 @@ extension APICall {
         listing.type.isEmpty ? "Classic" : listing.type
     }
 
-    /// Returns the group's type. If the group is not listed, this method describes it and throws any broker error.
+    /// Returns the group's type from the cached ListGroups result, or asks the coordinator if the group is not cached.
     func type(ofGroup id: Identifier) async throws -> String {
         if let found = try await view.groups.value().first(where: { $0.listing.id == id }) {
             return Self.groupType(of: found.listing)

@@ -8,7 +8,6 @@ internal import Ports
 internal import Records
 internal import TextFormats
 
-/// The routes that read and write records.
 extension APICall {
     private static let patternBytesMax = 1_000
     /// The pause before each read while a page tails a topic. The pause limits the cost of tailing a busy topic.

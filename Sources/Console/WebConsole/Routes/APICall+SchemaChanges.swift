@@ -5,7 +5,6 @@ internal import SchemaFormats
 internal import TextFormats
 internal import WireMessages
 
-/// The routes that check and register a schema version.
 extension APICall {
     private static let schemaBytesMax = 1 << 20
     private static let referencesMax = 100
@@ -56,7 +55,7 @@ extension APICall {
 
     /// Requires the Write permission on the subject's topic, or the Alter permission on the cluster.
     private func requireWritePermission(on subject: String) async throws {
-        // Reload the permissions before a change, because the console, not a broker, authorizes this request.
+        // Reload the user's permissions before a change, because no broker will authorize this request.
         await view.topology.invalidate()
         if try await view.topology.value().allowsOnCluster(.alter) { return }
         if let name = Self.topicName(of: subject) {

@@ -3,7 +3,7 @@ internal import RegistryClient
 internal import SchemaFormats
 internal import TextFormats
 
-/// The routes about the schema registry.
+/// The API routes for the schema registry.
 ///
 /// The registry receives the user's credentials. The registry may have no authorization of its own, so the console also
 /// requires the Describe permission on a subject's topic or on the cluster.

@@ -4,7 +4,6 @@ internal import Model
 internal import Ports
 internal import TextFormats
 
-/// The API routes that manage ACLs, SCRAM users and quotas.
 extension APICall {
     private static var resourceTypes: KeyValuePairs<String, AclResourceType> {
         [

@@ -63,7 +63,7 @@ extension APICall {
         ])
     }
 
-    /// Returns the groups that exist now and that the user may describe. A sample may be several seconds old.
+    /// Returns the groups that the user may describe. This list is more current than the groups of a usage sample.
     private func visibleGroups() async -> [Identifier: GroupListing] {
         let listed = await view.groups.value(
             waitingAtMost: .milliseconds(300), staleMax: .seconds(30))

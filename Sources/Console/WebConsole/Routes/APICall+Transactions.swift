@@ -3,7 +3,6 @@ internal import ClientRuntime
 internal import Model
 internal import TextFormats
 
-/// The API routes for transactions and partition reassignments.
 extension APICall {
     private static let describedTransactionsMax = 200
 

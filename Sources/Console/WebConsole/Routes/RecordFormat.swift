@@ -81,7 +81,7 @@ enum RecordFormat {
         do {
             let value = try JSONValue(parsing: text, options: .init(depthMax: 24))
             let indented = value.text(layout: .pretty)
-            // Indentation can make deeply nested JSON 25 times larger, so such a text is not indented.
+            // Return the original text if indentation makes it much larger, as it does for deeply nested JSON.
             let bytesMax: Int = 4 * text.utf8.count + 512
             return indented.utf8.count <= bytesMax ? indented : text
         } catch {

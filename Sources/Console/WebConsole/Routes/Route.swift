@@ -15,7 +15,7 @@ struct APICall: Sendable {
     var view: ClusterView { identity.view }
     var admin: Admin { identity.view.admin }
 
-    /// Returns the topic. If the topic is missing or hidden, this method throws the broker's error.
+    /// Returns the named topic. Throws the broker's error if the topic does not exist or the user may not describe it.
     func topic(named name: Identifier) async throws -> Topology.Topic {
         var topology = try await view.topology.value()
         if topology[name] == nil {
@@ -44,7 +44,7 @@ struct Route: Sendable {
         /// confirmation is needed.
         case destructive(@Sendable (Parameters) throws(APIError) -> String?)
 
-        /// Returns a destructive effect that the user confirms by typing the value of the parameter `name`.
+        /// Returns a `destructive` effect that the user must confirm by typing the value of the parameter `name`.
         static func confirming(_ name: String) -> Effect {
             .destructive { parameters throws(APIError) in try parameters.text(name) }
         }
@@ -140,7 +140,7 @@ struct Route: Sendable {
         addPostRoute("reassignments/cancel", .confirming("topic")) {
             try await $0.cancelReassignment()
         }
-        // Validation counts as a write, because the worker connects to the systems that the configuration names.
+        // Validation counts as a write, because the worker connects to the external systems in the configuration.
         router.addJSONRoute("POST", "connectors/validate", .write) {
             try await $0.validateConnector()
         }

@@ -27,7 +27,7 @@ struct ConnectWorker: Sendable {
         var request = HTTPClientRequest(
             method: method,
             url: url + (url.hasSuffix("/") ? "" : "/") + target + (query.map { "?" + $0 } ?? ""))
-        // A worker validates a configuration by connecting to the connector's external system.
+        // A request with a body gets a longer timeout, because validation connects to the external system.
         (request.tls, request.connectTimeout) = (tls, .seconds(3))
         request.timeout = .seconds(body == nil ? 15 : 25)
         if let body {

@@ -13,13 +13,13 @@ struct ConnectorSecrets {
         "name", "connector.class", "tasks.max", "topics", "topics.regex", "key.converter",
         "value.converter", "header.converter",
     ]
-    /// The minimum length of a secret that is masked in messages. Shorter values also occur in ordinary words.
+    /// The minimum length of a secret that is masked in messages. Masking shorter values would garble ordinary words.
     private static let quotedLengthMin = 4
 
     /// The settings that the connector's plug-in declares with the type PASSWORD.
     let passwords: Set<String>
 
-    /// Returns the rules for a plug-in whose definitions are unknown, so that any setting may be a password.
+    /// Returns rules that treat every setting as a possible secret, for a plug-in whose setting types are unknown.
     static func withUnknownTypes(of config: [String: String]) -> ConnectorSecrets {
         ConnectorSecrets(passwords: Set(config.keys).subtracting(frameworkSettings))
     }

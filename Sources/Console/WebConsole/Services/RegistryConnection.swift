@@ -76,8 +76,8 @@ final class RegistryConnection: Sendable {
     }
 }
 
-/// A schema-aware decoder for the records of one read. Binary data can resemble a schema ID, so the number of registry
-/// look-ups is limited.
+/// A decoder that uses registered schemas for the records of one read. The number of registry look-ups is limited,
+/// because arbitrary binary data can look like a schema ID.
 @RecordScanActor private final class TopicSchemaDecoder {
     private static let failuresMax = 10
     private static let lookUpsMax = 200
@@ -128,8 +128,8 @@ final class RegistryConnection: Sendable {
         }
     }
 
-    /// Decodes a payload to JSON text. Returns nil if the value would use too much memory, which a payload of a few
-    /// bytes can cause.
+    /// Decodes a payload to JSON text. Returns nil if the decoded value would use too much memory. Even a payload of a
+    /// few bytes can expand to a huge value.
     private func decodeToJSON(of payload: ArraySlice<UInt8>, _ schema: AnySchema)
         throws(PayloadError)
         -> String?

@@ -22,8 +22,8 @@ public struct ConsoleSettings: Sendable {
     /// Returns the console's connection settings for the cluster. The console calls this function again every few
     /// seconds.
     public var cluster: @Sendable () async -> ClusterAccess
-    /// Whether users may change the cluster. With nil, changes are allowed if users must log in or if
-    /// `isBoundToLoopback` is true.
+    /// Whether users may change the cluster. If this value is nil, changes are allowed only if the console requires a
+    /// login or is bound to a loopback address.
     public var allowsWrites: Bool?
     /// The host names that the `Host` and `Origin` headers may contain. IP addresses and `localhost` need no entry.
     public var allowedHosts: [String] = []
@@ -83,9 +83,9 @@ public enum ClusterAccess: Sendable {
     case shared(ClientConfiguration)
     /// Each user logs in with one of the methods. The configuration contains no credentials.
     case login(ClientConfiguration, methods: [LoginMethod])
-    /// The cluster authenticates its clients, but no login method is usable. The text states why, and what to do.
+    /// The cluster requires authentication, but no login method is usable. The text gives the cause and a remedy.
     case loginUnavailable(String)
-    /// The console cannot connect. The text states why, and what to do.
+    /// The console cannot connect to the cluster. The text gives the cause and a remedy.
     case unavailable(String)
 
     /// The SASL mechanisms with which a browser can log in, in order of preference.

@@ -2,10 +2,10 @@ internal import ClientRuntime
 internal import Configuration
 internal import Model
 
-/// The selection of the broker listener to which a node's console connects.
+/// The rules that choose the broker listener to which a node's console connects.
 ///
-/// If any listener authenticates its clients, the console never uses a listener that does not. An unauthenticated
-/// inter-broker listener usually belongs to a super user, so it would bypass every ACL.
+/// If any listener authenticates its clients, the console never uses an unauthenticated listener. Clients of an
+/// unauthenticated inter-broker listener are usually super users, so the console would bypass every ACL.
 struct ListenerSelection {
     let node: NodeConfiguration
     let trustStore: TLSSettings.Store?
@@ -124,7 +124,7 @@ struct ListenerSelection {
 
     private func clientTLS(of endpoint: Endpoint) throws(ConfigError) -> TLSSettings {
         var tls = try node.tlsSettings(of: endpoint.listener)
-        // Keep the key store only for a SASL listener that requires certificates, where SASL determines the principal.
+        // Present the node's certificate only to a SASL listener that requires it, as SASL then sets the principal.
         if !endpoint.securityProtocol.usesSASL || tls.clientCertificate != .required {
             (tls.keyStore, tls.keyPassword) = (nil, nil)
         }

@@ -129,7 +129,6 @@ public struct RegistryRequest: Sendable {
 
     func isParameterTrue(_ name: String) -> Bool { queryParameter(name)?.lowercased() == "true" }
 
-    /// Parses the body, which must be a JSON object.
     func parseJSONBody() throws(RegistryError) -> JSONValue {
         guard let text = bodyText else {
             throw RegistryError(.badRequest, "The request body is not UTF-8.")

@@ -74,8 +74,8 @@ extension RequestHandler {
         let guid = UUID(guidText: request.parameters[0])
         let ids = Set(guid.flatMap { store.idsByGUID[$0] } ?? [])
         let found = ids.flatMap { store.registrations[$0] ?? [] }.filter { $0.schema.guid == guid }
-        // A GUID is derived from the schema's content. A hidden schema therefore gets the same error as an unknown
-        // schema, or else a client could confirm a guess about its content.
+        // Return the same error for an unauthorized schema as for an unknown schema. A GUID is a hash of the schema, so
+        // a different error would let a client confirm a guess about the schema's content.
         let visible = found.filter(isVisible)
         guard !visible.isEmpty else { throw RegistryError(.schemaNotFound, "Schema not found") }
         return visible.sorted { ($0.context, $0.schema.id) < ($1.context, $1.schema.id) }
@@ -90,8 +90,8 @@ extension RequestHandler {
     private var invisibleSchema: RegistryError {
         RegistryError(
             .forbidden,
-            "User is denied access to this schema. The user needs an ACL that allows Describe on the "
-                + "topic of a subject that has the schema.")
+            "User is denied access to this schema. Grant the user the Describe permission on a "
+                + "topic that uses the schema.")
     }
 
     private func visibleVersionsWithRequestedID() throws(RegistryError) -> [StoredVersion] {
@@ -196,7 +196,6 @@ extension RequestHandler {
         }.sorted()
     }
 
-    /// Returns the subject version that the request path specifies.
     private func requestedStoredVersion(includingDeleted: Bool) throws(RegistryError)
         -> StoredVersion
     {

@@ -55,8 +55,8 @@ extension RequestHandler {
             content, under: subject, id: id.flatMap { $0 >= 0 ? $0 : nil }, version: version ?? 0)
     }
 
-    /// Registers a schema in READWRITE mode. `version` is the version that the client expects: 0 for any version, and
-    /// -1 for the latest version or a new version.
+    /// Registers a schema in READWRITE mode. `version` is the version number that the client expects the schema to get.
+    /// The value 0 accepts any version, and -1 accepts the latest version or a new version.
     private func registerInReadWriteMode(
         _ content: SchemaContent, under subject: Subject, id: Int32?, version: Int32
     ) throws(RegistryError) -> EndpointReply {
@@ -257,7 +257,7 @@ extension RequestHandler {
         return content
     }
 
-    /// Returns the latest of `versions` that has the candidate's content, even if its text was printed differently.
+    /// Returns the latest of `versions` that has the same schema as the candidate, ignoring formatting differences.
     private func findMatchingVersion(
         _ candidate: CandidateSchema, in versions: [StoredVersion],
         ignoresMetadataAndRules: Bool = false

@@ -93,7 +93,7 @@ extension RequestHandler {
                 .invalidMode,
                 "Invalid mode. Valid values are READWRITE, READONLY, READONLY_OVERRIDE and IMPORT.")
         }
-        // In IMPORT mode the client chooses schema IDs, which all subjects of the context share.
+        // IMPORT mode needs permission on the whole context, because all its subjects share the schema IDs.
         if mode == .import { try authorize(.alterConfigs, on: scope.contextScope) }
         try checkModeIsMutable()
         var records: [RegistryRecord] = []
@@ -106,7 +106,7 @@ extension RequestHandler {
                     .operationNotPermitted,
                     "Cannot import since found existing subjects. Set force=true to import anyway.")
             }
-            // Soft-deleted schemas would conflict with the imported IDs.
+            // Permanently delete the soft-deleted schemas, because their IDs could conflict with the imported IDs.
             records = versions.map { .schema($0.place, nil) }
         }
         return EndpointReply(modeJSON(of: mode), writing: records + [.mode(scope, mode)])

@@ -20,7 +20,7 @@ extension RequestHandler {
                 try authorize(.describe, on: denied.subject)
             }
             level = level.filter { visited.insert($0).inserted }.flatMap { place in
-                // For a reference to `latest`, follow both the latest live version and the latest version overall.
+                // For a reference to `latest`, check the latest version both with and without soft-deleted versions.
                 [true, false].prefix(place.version == SchemaStore.latest ? 2 : 1).flatMap {
                     store.version(place.version, of: place.subject, includingDeleted: $0)?
                         .referencedVersions ?? []

@@ -34,7 +34,7 @@ public struct RegistrySettings: Hashable, Sendable {
 /// The operations that a client is authorized to perform on each topic, as the bit sets of KIP-430.
 public typealias TopicPermissions = [Identifier: Int32]
 
-/// The outcome of a request against one revision of the store.
+/// The result of evaluating a request against one revision of the schema store.
 public enum RegistryDecision: Hashable, Sendable {
     /// The status and the body of a successful response.
     public struct Success: Hashable, Sendable {
@@ -87,8 +87,8 @@ public enum RegistryDecision: Hashable, Sendable {
 }
 
 extension SchemaStore {
-    /// Returns the records that preserve each context's highest schema ID, which compaction would otherwise lose when
-    /// `records` remove a schema.
+    /// Returns the records that store each context's highest schema ID. If `records` delete the schema with that ID,
+    /// compaction would otherwise remove the only record of the ID.
     fileprivate func highestIDRecords(before records: [RegistryRecord]) -> [RegistryRecord] {
         var contexts = unrecordedContexts
         for case .schema(let place, let schema) in records {
@@ -121,7 +121,7 @@ final class RequestHandler {
     let store: SchemaStore
     let settings: RegistrySettings
     private let permissions: TopicPermissions?
-    /// The topics for which the handler needed permissions that have not been loaded. If this set is not empty, the
+    /// The topics whose permissions the handler needed but that have not been loaded yet. If this set is not empty, the
     /// handler's result is discarded.
     fileprivate private(set) var unknownTopics: Set<Identifier> = []
 
@@ -183,7 +183,7 @@ final class RequestHandler {
         if checksPermissions, aclTopic(of: subject) != aclTopic(of: scope) {
             // Responses reveal the alias's target, so the client needs permission to describe the alias.
             try authorize(.describe, on: scope)
-            // A deletion ignores the alias. Otherwise the alias's owner could redirect a privileged user's deletion.
+            // Do not follow an alias for a deletion, or the alias's owner could redirect another user's deletion.
             if operation == .delete { subject = scope }
         }
         try authorize(operation, on: subject)

@@ -1,7 +1,6 @@
 internal import TextFormats
 
 extension JSONValue {
-    /// Returns a JSON array of `elements`, or nil if `elements` is empty.
     static func nonEmpty(_ elements: [JSONValue]) -> JSONValue? {
         elements.isEmpty ? nil : .array(elements)
     }

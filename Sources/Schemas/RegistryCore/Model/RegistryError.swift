@@ -19,7 +19,7 @@ public struct RegistryError: Error, Hashable, Sendable, CustomStringConvertible 
         case subjectHasNoMode = 40409
         case methodNotAllowed = 405
         case notAcceptable = 406
-        /// Confluent 8 returns 40901 instead. Clients that compare the code expect 409.
+        /// Confluent Platform 8 returns 40901, but this registry returns 409 because clients check for that code.
         case incompatibleSchema = 409
         case unsupportedMediaType = 415
         case unprocessable = 422

@@ -1,11 +1,11 @@
 public import Model
 
-/// A subject and its context. An empty name denotes the context itself, as the scope of a configuration or a mode.
+/// A subject name and its context. If the name is empty, the value stands for the whole context.
 public struct Subject: Hashable, Comparable, Sendable, CustomStringConvertible {
     static let defaultContext: Identifier = "."
     /// The context whose configuration and mode are the defaults of all contexts. This context has no subjects.
     static let globalContext: Identifier = ".__GLOBAL"
-    /// The default context as a scope. `/config` and `/mode` without a subject apply to this scope.
+    /// The scope of the whole default context. Requests to `/config` and `/mode` without a subject apply to this scope.
     static let root = Subject(context: defaultContext, name: "")
 
     /// The name of the context, which starts with a dot.

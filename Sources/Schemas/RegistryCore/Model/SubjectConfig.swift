@@ -1,7 +1,7 @@
 internal import SchemaFormats
 internal import TextFormats
 
-/// A compatibility level, which determines the versions that a new schema is checked against, and in which direction.
+/// A compatibility level, which determines which versions a new schema is checked against and in which direction.
 public enum CompatibilityLevel: String, CaseIterable, Sendable {
     case none = "NONE"
     case backward = "BACKWARD"
@@ -29,7 +29,7 @@ public enum CompatibilityLevel: String, CaseIterable, Sendable {
 enum SubjectMode: String, Sendable {
     case readWrite = "READWRITE"
     case readOnly = "READONLY"
-    /// Read-only mode that also overrides the modes of the enclosed subjects.
+    /// A read-only mode for a context that also overrides the modes of the context's subjects.
     case readOnlyOverride = "READONLY_OVERRIDE"
     /// The client chooses IDs and versions, and compatibility is not checked.
     case `import` = "IMPORT"
@@ -39,7 +39,7 @@ enum SubjectMode: String, Sendable {
 
 /// The configuration of a subject or a context. A nil member is inherited from the enclosing scope.
 struct SubjectConfig: Hashable, Sendable {
-    /// The subject that requests for this subject are redirected to. The alias is not inherited.
+    /// The target subject to which requests for this subject are redirected. An alias is never inherited.
     var alias: String?
     var normalize: Bool?
     /// Whether the property `confluent:reserved` is enforced.

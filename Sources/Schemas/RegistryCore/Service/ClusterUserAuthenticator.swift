@@ -36,8 +36,8 @@ final class ClusterUserAuthenticator {
         }
         if let session = sessions[credentials], session.isUsable { return then(.accepted(session)) }
         guard pending[credentials] != nil || pending.count < Self.pendingLoginsMax else {
-            // This attempt counts as a failed login. Otherwise an attacker could test passwords against the cached
-            // sessions above without any limit.
+            // Count this attempt as a failed login. Otherwise an attacker could guess passwords without limit by
+            // testing them against the cached sessions above.
             return then(
                 .unavailable(
                     cause: "Too many logins are in progress. Retry later.", countsAsFailure: true))
@@ -103,7 +103,7 @@ final class UserSession {
     private static let cacheLifetime = Duration.seconds(1)
 
     let createdAt: Instant
-    /// False after a request on this connection has failed, so that the user's next request logs in again.
+    /// False if a request on this connection has failed. The user's next request then logs in again.
     private(set) var isUsable = true
     private let client: LoopAdmin
     private var cache = TopicPermissions()

@@ -6,7 +6,7 @@ internal import Synchronization
 
 /// An HTTP request that awaits its response. The object is confined to the service's event loop.
 final class PendingRequest {
-    /// The header that marks a forwarded request, which is not forwarded again. The header grants no permissions.
+    /// The header that marks a forwarded request, so that it is not forwarded again. The header grants no permissions.
     static let forwardedHeader = "X-Forward"
 
     /// A Boolean flag that the event loop sets and that the parser threads read.
@@ -21,7 +21,7 @@ final class PendingRequest {
     var session: UserSession?
     /// The client's permissions as far as they are known, or nil if authentication is off.
     var permissions: TopicPermissions?
-    /// The error to return if the deadline passes. Each stage of the request sets an error that names what it awaits.
+    /// The error to return if the request times out. Each processing stage replaces it with a more specific error.
     var timeoutError = RegistryError(
         .timeout,
         "The request timed out. Check that the brokers are reachable, and retry the request.")

@@ -10,7 +10,7 @@ internal import TextFormats
 
 extension RegistryService {
     private static let retryBackoff = Duration.milliseconds(100)
-    /// The size in bytes up to which the records of a change share a batch, and are thus written atomically.
+    /// The maximum size in bytes of a batch. The records of a change are written atomically if they fit in one batch.
     private static let batchBytesMax = 512 << 10
 
     /// Queues a change if this instance is the writer, and otherwise forwards its request or waits for an election.
@@ -87,8 +87,8 @@ extension RegistryService {
 // MARK: - Writing
 
 extension RegistryService {
-    /// Advances the first change in the write queue. The change's records are appended only if this instance holds the
-    /// fence and the store has not changed since the records were computed.
+    /// Processes the first change in the write queue. The change's records are appended only if this instance holds the
+    /// writer fence and the store has not changed since the records were computed.
     private func processNextWrite() {
         writeQueue.removeFirst(writeQueue.prefix { $0.request.isDone }.count)
         guard let (pending, change) = writeQueue.first else { return }
@@ -120,7 +120,7 @@ extension RegistryService {
         }
     }
 
-    /// Continues in a later step of the event loop, so that a long queue does not grow the stack.
+    /// Processes the next write in a later iteration of the event loop, so that a long queue does not grow the stack.
     private func scheduleNextWrite(after delay: Duration = .zero) {
         loop.scheduleTimer(at: loop.now + delay) { self.processNextWrite() }
     }
@@ -168,7 +168,7 @@ extension RegistryService {
             guard let error else {
                 return appendInBatches(records.dropFirst(next.count), of: change, for: pending)
             }
-            // Retry an idempotent request after a fencing error. The next claim reveals whether the batch was written.
+            // Retry an idempotent request after a fencing error. The retry first checks whether the write succeeded.
             guard error.isFencing, pending.request.isIdempotent else {
                 return finishCurrentWrite { pending.fail(registryErrorForFailedWrite(error)) }
             }

@@ -14,7 +14,7 @@ public final class RegistryService {
     /// Runs work on another thread, so that it does not delay look-ups. Returns false if too much work is pending.
     public typealias Offload = (@escaping @Sendable () -> Void) -> Bool
 
-    /// The time for which a read waits for the cluster before it is served from a store that may be outdated.
+    /// How long a read request waits for the store to catch up before it is served from possibly outdated data.
     private static let staleReadDelay = Duration.seconds(2)
 
     let configuration: RegistryServiceConfiguration
@@ -162,7 +162,7 @@ public final class RegistryService {
         return HTTPResponse(status: status, headers: [type], body: .bytes(body))
     }
 
-    /// Evaluates a request after a short wait for the latest records. A look-up by ID waits only if the ID is unknown.
+    /// Waits briefly for the store to catch up, and then evaluates the request. A look-up of a known ID does not wait.
     private func evaluateAfterCatchUp(_ pending: PendingRequest) {
         guard !pending.request.isProbe else { return evaluateAndRespond(pending, isCurrent: true) }
         guard topicReader.hasLoaded else { return evaluateWhenStoreIsCurrent(pending) }

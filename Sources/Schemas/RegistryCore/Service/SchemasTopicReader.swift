@@ -181,7 +181,7 @@ final class SchemasTopicReader {
         guard waiters.values.contains(where: { $0.offset.map { $0 <= offset } == true }) else {
             return
         }
-        // Complete the waiters in a later step, after the remaining fetched records have been applied.
+        // Defer the callbacks until the remaining records of this fetch have been applied.
         loop.scheduleTimer(at: loop.now) { [self] in
             completeWaiters(nil) { $1.offset.map { $0 <= offset } == true }
         }

@@ -13,7 +13,7 @@ public struct EncodedRecord: Hashable, Sendable {
 
 /// An instance's claim to be the only writer. See `WriterFence`.
 struct WriterClaim: Hashable, Sendable {
-    /// The value at which fencing tokens wrap around, so that the producer ID derived from a token stays in range.
+    /// The value at which fencing tokens wrap around. Wrapping keeps the producer ID of every token in the valid range.
     static let tokenLimit: Int64 = 1 << 40
 
     /// The fencing token, which increases with each claim.
@@ -22,15 +22,15 @@ struct WriterClaim: Hashable, Sendable {
     let nonce: UInt64
 }
 
-/// A record of the schemas topic, in Confluent's format. An optional value is nil in a tombstone.
+/// A record of the schemas topic, in Confluent's format. An optional associated value is nil for a tombstone.
 ///
-/// Confluent's registry ignores the values of NOOP records, so Martlet's two additions use that key type.
+/// Martlet stores writer claims and highest schema IDs as NOOP records, whose values Confluent's registry ignores.
 enum RegistryRecord: Hashable, Sendable {
     struct Schema: Hashable, Sendable {
         var id: Int32
         var content: SchemaContent
         var isDeleted = false
-        /// The GUID of a decoded record. The GUID is not written, because it is derived from the content.
+        /// The schema's GUID, which is computed from the content when the record is decoded and is never written.
         var guid: UUID?
     }
 
@@ -39,11 +39,11 @@ enum RegistryRecord: Hashable, Sendable {
     case mode(Subject, SubjectMode?)
     /// Soft-deletes the versions of a subject up to and including `through`.
     case deleteSubject(Subject, through: Int32)
-    /// Removes the soft-deleted versions of a subject or a context. Martlet writes tombstones instead.
+    /// Removes the soft-deleted versions of a subject or a context. Martlet reads this record but never writes it.
     case clearSubject(Subject)
     case context(Identifier, exists: Bool)
     case claim(WriterClaim)
-    /// The highest schema ID that a context has used. This record survives the compaction of hard-deleted schemas.
+    /// The highest schema ID that a context has used. This record preserves the ID after its schema is compacted away.
     case highestID(context: Identifier, Int32)
 
     /// The encoded record. Compaction compares keys byte by byte, so their members are in Confluent's order.
@@ -128,7 +128,7 @@ extension RegistryRecord {
             guard key["subject"]?.string?.isEmpty == false else {
                 return json.flatMap(decodeClaim(in:))
             }
-            // Read a tombstone as the highest ID 0, because compaction lets the tombstone replace the earlier record.
+            // Treat a tombstone as a highest ID of 0, because compaction will remove the earlier record with this key.
             return subject.name.isEmpty
                 ? .highestID(context: subject.context, json?["maxId"]?.int32 ?? 0) : nil
         }

@@ -4,10 +4,10 @@ internal import TextFormats
 
 /// A record of the schemas topic that is ready to be replayed. Decoding is a separate step, so that it needs no lock.
 public struct ReplayableRecord: Sendable {
-    /// The highest schema ID that is reserved when it is found in a corrupt record. Higher IDs would exhaust the range.
+    /// The highest ID that is recovered from a corrupt record. Reserving a higher ID could exhaust the ID range.
     private static let salvagedIDMax: Int32 = 1 << 30
 
-    /// The record, which is nil if it has no effect, or the reason why it is corrupt.
+    /// The decoded record, or the error if the record is corrupt. The record is nil if it has no effect.
     let result: Result<RegistryRecord?, RegistryError>
     /// The schema ID found in a corrupt record. Clients may already use this ID, so it must not be assigned again.
     private(set) var salvagedID: (id: Int32, context: Identifier)?

@@ -21,7 +21,7 @@ extension SchemaStore {
         }
     }
 
-    /// Returns the text by which look-ups compare a stored schema, or its stored text if it cannot be parsed.
+    /// Returns the text with which look-ups compare a schema. If parsing fails, the stored text is returned.
     func comparisonText(of version: StoredVersion, isNormalized: Bool) -> Identifier {
         let schema = version.schema
         if let known = schema.comparisonTexts.withLock({ $0[isNormalized] }) { return known }
@@ -45,7 +45,7 @@ extension SchemaStore {
 private struct ReferenceResolver {
     private static let depthMax = 100
     private static let countMax = 1_000
-    /// The limit on the references that are followed, including the references whose name has already been resolved.
+    /// The maximum number of references to visit. A reference counts even if its name has already been resolved.
     private static let linksMax = 50_000
     private static let bytesMax = 16 << 20
 

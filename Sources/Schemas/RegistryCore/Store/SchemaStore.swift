@@ -7,8 +7,8 @@ final class StoredSchema: Sendable {
     let id: Int32
     let content: SchemaContent
     let guid: UUID?
-    /// A cache of the text by which look-ups compare this schema. The key is true for the normalized text. The stored
-    /// text is not sufficient, because another registry may have printed it differently.
+    /// The cached texts with which look-ups compare this schema, keyed by whether the text is normalized. Look-ups
+    /// cannot use the stored text, because another registry may have formatted it differently.
     let comparisonTexts = Mutex<[Bool: Identifier]>([:])
 
     init(id: Int32, content: SchemaContent, guid: UUID? = nil) {
@@ -40,11 +40,11 @@ public struct SchemaStore: Sendable {
         let content: SchemaContent
     }
 
-    /// The highest value to which one record can raise the ID counter of a context. The 134 million IDs above this
-    /// value remain for registration, whatever a forged record or an import contains (decision 0163).
+    /// The highest value to which a single record can raise a context's ID counter. This limit leaves 134 million IDs
+    /// for new schemas, even after a forged record or an import with a very high ID (decision 0163).
     static let counterJumpMax = Int32.max - (1 << 27)
 
-    /// The number of applied records, excluding writer claims. The state is unchanged while the revision is unchanged.
+    /// The number of applied records, excluding writer claims. Equal revisions imply that the schemas are unchanged.
     public private(set) var revision = 0
     /// The versions of each subject in ascending order, including soft-deleted versions. No list is empty.
     private(set) var subjects = ShardedDictionary<Subject, [StoredVersion]>()
@@ -118,7 +118,7 @@ public struct SchemaStore: Sendable {
         return (highest + 1...Int32.max).first { registration(of: $0, in: context) == nil }
     }
 
-    /// Raises the ID counter of a context to `id`. Returns false if the counter must not jump that far.
+    /// Raises the ID counter of a context to `id`. Returns false if `id` is too high (see `counterJumpMax`).
     @discardableResult
     private mutating func reserveID(_ id: Int32, in context: Identifier) -> Bool {
         let highest = highestIDs[context] ?? 0
@@ -127,8 +127,8 @@ public struct SchemaStore: Sendable {
         return true
     }
 
-    /// Applies a record that stores a context's highest schema ID. Compaction retains only the last such record, so if
-    /// the stored ID is wrong, the next change writes a corrected record.
+    /// Applies a record that stores a context's highest schema ID. If the ID in the record is wrong, the context is
+    /// marked so that the next write corrects it, because compaction retains only the last such record.
     private mutating func recordHighestID(_ id: Int32, of context: Identifier) throws(RegistryError)
     {
         let isAccepted = id <= 0 || reserveID(id, in: context)
@@ -219,7 +219,7 @@ extension StoredVersion {
 }
 
 extension SubjectVersion {
-    /// Creates the target of a reference. An unqualified subject is in the context of the referring schema.
+    /// Creates the subject version that a reference points to. An unqualified subject belongs to `context`.
     init(_ reference: SchemaReference, in context: Identifier) {
         self.init(subject: Subject(reference.subject, in: context), version: reference.version)
     }

@@ -3,7 +3,6 @@
 struct ShardedDictionary<Key: Hashable & Sendable, Value: Sendable>: Sendable {
     private var shards = [[Key: Value]](repeating: [:], count: 256)
 
-    /// The entries in no particular order.
     var entries: FlattenSequence<[[Key: Value]]> { shards.joined() }
 
     var count: Int { shards.reduce(0) { $0 + $1.count } }

@@ -8,8 +8,8 @@ internal import TextFormats
 public struct WriterElection: Sendable {
     /// The protocol type of Confluent's registry.
     public static let protocolType: Identifier = "sr"
-    /// A protocol that Confluent's registry does not offer. The coordinator therefore never admits instances of
-    /// both implementations to the same group.
+    /// A group protocol name that Confluent's registry does not use. The group coordinator therefore never admits
+    /// Martlet and Confluent instances to the same group.
     public static let protocolName: Identifier = "martlet-v1"
 
     /// The election settings of one registry instance.
@@ -33,8 +33,8 @@ public struct WriterElection: Sendable {
         /// Closes the connection to the previous coordinator, and looks up the current coordinator.
         case findCoordinator
         case join(metadata: SharedBytes)
-        /// Sends SyncGroup with the same assignment for each of `members`, which is empty unless this instance is the
-        /// group leader.
+        /// Sends a SyncGroup request that gives all `members` the same assignment. `members` is empty unless this
+        /// instance is the group leader.
         case sync(members: [Identifier], assignment: SharedBytes)
         case heartbeat
     }

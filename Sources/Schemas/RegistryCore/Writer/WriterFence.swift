@@ -27,13 +27,13 @@ public struct WriterFence: Sendable {
     /// This instance's last claim, or nil if it has none or may have lost it.
     private var claim: WriterClaim?
     private var nextSequence: Int32 = 0
-    /// The last claim that this instance had read from the topic when it made its own latest claim.
+    /// The newest claim in the schemas topic at the time when this instance made its latest claim.
     private var lastSeen: WriterClaim?
     private var nextToken: Int64 = 0
 
     public init() {}
 
-    /// Returns true if this instance may append the records that it derives from `store`.
+    /// Returns true if this instance holds the latest claim in `store`, and may therefore append records.
     public func isHeld(in store: SchemaStore) -> Bool {
         guard let claim, claim == store.claim else { return false }
         return !Self.isLastEpoch(claim.token)
@@ -55,10 +55,10 @@ public struct WriterFence: Sendable {
     /// duplicate.
     public mutating func claimAcknowledged() { nextToken = Self.token(after: nextToken) }
 
-    /// Handles the broker's rejection of a claim's epoch or sequence number.
+    /// Handles a claim that the broker rejected because of its epoch or sequence number.
     ///
-    /// The response does not contain the current epoch. Unless the log reveals that epoch, the next claim uses the
-    /// producer ID's last epoch.
+    /// The response does not contain the current epoch. Unless the log reveals that epoch, the next claim skips ahead
+    /// to the highest epoch of the producer ID.
     public mutating func claimRejected() {
         nextToken = Self.isLastEpoch(nextToken) ? Self.token(after: nextToken) : nextToken | 0x7fff
     }

@@ -72,7 +72,6 @@ struct AvroBinaryInput {
     }
 }
 
-/// The decoder of Avro's binary encoding.
 struct AvroBinaryDecoder {
     private let types: [AvroType]
     private var input: AvroBinaryInput

@@ -135,9 +135,9 @@ struct AvroCompatibilityChecker {
 
     // MARK: Reporting
 
-    /// Reports a difference in the current pair.
+    /// Reports a difference between the two types that are being compared.
     ///
-    /// - Parameter value: A value of the writer's type that shows the difference, or nil if every value shows it.
+    /// - Parameter value: An example value that the difference affects, or nil if it affects every value.
     private mutating func reportDifference(_ difference: AvroDifference, value: AvroValue? = nil) {
         guard (difference.severity == .error ? errors : warnings).count < Self.findingsMax else {
             return

@@ -5,11 +5,11 @@ enum AvroDifference {
     case missingBranch(writer: AvroType)
     case fixedSize(reader: Int, writer: Int)
     case missingSymbols([String])
-    /// The writer lacks a field that has no default in the reader's schema. `proposal` is a suggested default, and
-    /// `formerName` is a field of the same type that only the writer has.
+    /// The reader's schema has a field without a default that the writer's schema lacks. `proposal` is a suggested
+    /// default. `formerName` is a writer's field of the same type, which may have been renamed.
     case missingDefault(field: String, position: Int, proposal: String?, formerName: String?)
-    /// The writer lacks a field whose default is invalid, which is possible only in a stored schema. Confluent's
-    /// registry accepts such a default.
+    /// The reader's schema has a field with an invalid default that the writer's schema lacks. This occurs only in
+    /// stored schemas, because Confluent's registry accepts invalid defaults.
     case invalidDefault(field: String, position: Int)
     case meaning(reader: AvroLogicalType, writer: AvroLogicalType)
     case tooComplex

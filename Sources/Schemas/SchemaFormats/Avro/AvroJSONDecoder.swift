@@ -3,7 +3,7 @@ internal import TextFormats
 /// The decoder of Avro's JSON encoding, and of the similar notation for defaults.
 struct AvroJSONDecoder {
     private let types: [AvroType]
-    /// True for the notation of defaults, in which a value of a union has no label and unknown members are ignored.
+    /// True if the input is a field default, in which union values have no type label and unknown members are ignored.
     private let readsDefaults: Bool
     private(set) var budget: AvroValueBudget
 

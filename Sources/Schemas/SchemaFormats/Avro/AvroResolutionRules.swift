@@ -1,10 +1,10 @@
-/// A type of the reader's schema and the type of the writer's schema that it reads.
+/// A type in the reader's schema and the corresponding type in the writer's schema.
 struct AvroTypePair: Hashable {
     let reader: AvroTypeID
     let writer: AvroTypeID
 }
 
-/// The rules of the specification's "Schema Resolution" that pair the parts of two schemas.
+/// The rules that match the types and fields of two schemas (see "Schema Resolution" in the Avro specification).
 ///
 /// Both `AvroValueResolver` and `AvroCompatibilityChecker` use these rules, so a compatible schema is always readable.
 struct AvroResolutionRules {
@@ -25,15 +25,15 @@ struct AvroResolutionRules {
         return to == from || Self.promotions[from]?.contains(to) == true
     }
 
-    /// Returns true if the types have the same unqualified name or none, or if the reader has a matching alias.
+    /// Returns true if the types are unnamed, have the same unqualified name, or match through a reader's alias.
     func typeNamesMatch(_ pair: AvroTypePair) -> Bool {
         let name = writer[pair.writer.index].name
         return reader[pair.reader.index].name?.name == name?.name
             || reader[pair.reader.index].aliases.contains { $0 == name }
     }
 
-    /// Returns the branch of the reader's union that reads a writer's type which is not a union. The same type takes
-    /// precedence over a type that matches by unqualified name, by alias or by promotion.
+    /// Returns the index of the branch in the reader's union that matches the writer's non-union type. An exact match
+    /// takes precedence over a match by unqualified name, by alias or by type promotion.
     func readerBranchIndex(of pair: AvroTypePair, among branches: [AvroTypeID]) -> Int? {
         let (union, type) = (pair.reader.index, pair.writer.index)
         let keyword = writer[type].kind.keyword
@@ -55,7 +55,7 @@ struct AvroResolutionRules {
         return positions[field.name] ?? field.aliases.compactMap { positions[$0] }.first
     }
 
-    /// Returns the position of the reader's symbol that stands for the writer's `symbol`.
+    /// Returns the index of the symbol in the reader's enum to which the writer's `symbol` resolves.
     func readerSymbolIndex(_ symbol: String, in enumeration: AvroTypeID) -> Int? {
         reader[enumeration.index].positions[symbol] ?? reader[enumeration.index].defaultSymbol
     }

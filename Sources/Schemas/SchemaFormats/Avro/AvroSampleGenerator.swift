@@ -11,7 +11,7 @@ struct AvroSampleGenerator {
 
     /// Returns a small value of the type, or nil if no value fits in the budget.
     mutating func sample(of id: AvroTypeID, depth: Int = 0) -> AvroValue? {
-        // A long type name costs more of the budget, because a sample of a union contains the name of its branch.
+        // Charge more for a long type name, because the JSON form of a union value includes the type name.
         budget -= 1 + types[id.index].label.utf8.count / 32
         guard budget > 0, depth < Self.depthMax else { return nil }
         switch types[id.index].kind {
@@ -33,7 +33,7 @@ struct AvroSampleGenerator {
             return budget > 0 ? .bytes(Array(repeating: UInt8(ascii: "a"), count: size)) : nil
         case .record: return sampleRecord(id, depth: depth)
         case .union(let branches):
-            // Branches that are not records are tried first, because they end a recursive type.
+            // Try the non-record branches first, because choosing a record could recurse without end.
             let candidates = branches.indices.prefix(budget)
             let isRecord = { [types] (branch: Int) in
                 types[branches[branch].index].kind.keyword == "record"

@@ -61,7 +61,7 @@ public struct AvroSchema: ParsedSchema {
         }
     }
 
-    /// Returns the type with an ID that this schema provided.
+    /// Returns the type with this ID. The ID must come from this schema.
     public subscript(id: AvroTypeID) -> AvroType { types[id.index] }
 
     /// Returns the kind of a type. This method is cheaper than copying the whole type.

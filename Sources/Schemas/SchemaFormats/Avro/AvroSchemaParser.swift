@@ -1,8 +1,8 @@
 internal import Bytes
 internal import TextFormats
 
-/// The parser of schema declarations. It accepts the same schemas as Apache Avro's Java parser, because that parser
-/// defines which schemas a registry contains.
+/// A parser of Avro schemas. The parser accepts the same schemas as Apache Avro's Java parser, because existing
+/// registries contain every schema that the Java parser accepts.
 struct AvroSchemaParser {
     private static let typeAttributes: Set = [
         "type", "name", "namespace", "doc", "aliases", "fields", "items", "values", "symbols",
@@ -16,7 +16,7 @@ struct AvroSchemaParser {
     private var definitions: [String: (id: AvroTypeID, json: JSONValue)] = [:]
     private var isImporting = false
     private var validatesNames = false
-    /// The number of aliases in the indexes of all unions.
+    /// The total number of aliases in the look-up tables of all unions.
     private var indexedAliases = 0
     /// The limit on the cost of hashing non-ASCII names. A namespace is written once but is hashed at each use of a
     /// name, so each use counts against the limit.

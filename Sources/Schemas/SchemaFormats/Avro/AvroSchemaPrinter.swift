@@ -18,7 +18,7 @@ struct AvroSchemaPrinter {
         self.inlinesImports = inlinesImports
     }
 
-    /// Returns the schema text, and whether the text is complete. Only inlined imports can exceed the limit on nesting.
+    /// Returns the schema text. `isComplete` is false if inlining the imported types exceeded the nesting limit.
     consuming func text(of root: AvroTypeID) -> (text: String, isComplete: Bool) {
         writeType(root, namespace: nil, depth: 1)
         return (writer.text, !isTooDeep)

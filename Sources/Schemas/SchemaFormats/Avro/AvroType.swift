@@ -51,7 +51,7 @@ public struct AvroType: Sendable {
     /// The logical type, or nil if it is absent, unknown or invalid.
     public internal(set) var logicalType: AvroLogicalType?
 
-    /// The position of the enum symbol that replaces symbols which the reader does not know.
+    /// The index of the enum's default symbol, which a reader uses in place of a symbol that it does not know.
     public internal(set) var defaultSymbol: Int?
     /// True for a record that was declared with the type `error`.
     var isError = false
@@ -62,7 +62,7 @@ public struct AvroType: Sendable {
     /// The positions of a union's named branches, by `BranchKey`.
     var namedBranches: [BranchKey: Int] = [:]
 
-    /// An alternative name (unqualified or an alias) by which a branch of the reader's union can match a writer's type.
+    /// A key by which a union branch can match a writer's type: the branch's unqualified name or one of its aliases.
     enum BranchKey: Hashable {
         case unqualified(keyword: String, name: String)
         case alias(keyword: String, name: AvroName)
@@ -119,7 +119,7 @@ public struct AvroField: Sendable {
     /// The attributes that the specification does not define.
     public internal(set) var properties: [JSONValue.Member] = []
 
-    /// The default as the schema states it.
+    /// The field's default as it is written in the schema's JSON.
     var defaultJSON: JSONValue?
     /// The amount that each use of `defaultValue` takes from an `AvroValueBudget`.
     var defaultCost = 0

@@ -47,8 +47,8 @@ public enum AvroLimits {
     /// many parsed schemas, so this limit is lower than the limit for a record.
     public static func defaultValuesMax(schemaBytes size: Int) -> Int { 20_000 + size }
 
-    /// Returns the maximum number of values in an input of `size` bytes. The length of the input is no limit by
-    /// itself, because nulls, empty records and defaults occupy no bytes.
+    /// Returns the maximum number of values that an input of `size` bytes may decode to. An explicit limit is needed
+    /// because nulls, empty records and defaults occupy no bytes in the input.
     public static func valuesMax(inputBytes size: Int) -> Int { 250_000 + 8 * size }
 }
 

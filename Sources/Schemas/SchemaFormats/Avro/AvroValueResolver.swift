@@ -4,7 +4,7 @@ struct AvroValueResolver {
     /// Whether to reject a conversion that the specification allows but that changes the meaning of the value.
     private let rejectsMisreading: Bool
     private var budget: AvroValueBudget
-    /// For each pair of record types, the position in the writer's record of each field of the reader's record.
+    /// For each pair of record types, a list that maps each reader's field to the index of the writer's field.
     private var sources: [AvroTypePair: [Int?]] = [:]
 
     init(_ rules: AvroResolutionRules, inputBytes: Int, rejectsMisreading: Bool) {

@@ -71,7 +71,7 @@ extension JSONValue {
         return name
     }
 
-    /// Returns the members whose names are not reserved. A repeated member has its first position and its last value.
+    /// Returns the members whose names are not reserved. If a name is repeated, the last value is used.
     func properties(except reserved: Set<String>) -> [Member] {
         var (kept, positions): ([Member], [String: Int]) = ([], [:])
         for member in members ?? [] where !reserved.contains(member.name) {

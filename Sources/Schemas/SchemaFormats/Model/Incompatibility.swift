@@ -4,8 +4,7 @@ public struct Incompatibility: Hashable, Sendable {
     public enum Severity: Hashable, Sendable {
         /// The schemas are incompatible, and the registry rejects the new schema.
         case error
-        /// The format's rules allow the difference, but it changes the meaning of data, as a changed decimal scale
-        /// does.
+        /// The schemas are formally compatible, but the change alters the meaning of data, such as a decimal's scale.
         case warning
     }
 

@@ -24,8 +24,8 @@ public protocol ParsedSchema: Sendable {
     /// The text that the registry stores if normalization is enabled.
     var normalizedText: String { get }
 
-    /// Returns the text by which a look-up compares this schema with the versions of a subject. Clients may print a
-    /// schema in another way before they look it up, so this text omits differences that have no meaning.
+    /// Returns the text with which a look-up compares this schema to the versions of a subject. The text omits
+    /// formatting differences, because clients may reformat a schema before they look it up.
     func comparisonText(isNormalized: Bool) -> String
 
     /// The name for the record name strategies: the Avro full name, the first Protobuf message or the JSON title.

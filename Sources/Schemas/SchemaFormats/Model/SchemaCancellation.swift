@@ -9,7 +9,7 @@ public enum SchemaCancellation {
     /// The error message of a cancelled operation.
     public static let message = "The schema operation was cancelled."
 
-    /// The number of steps of work after which a decoder of records runs the check.
+    /// The number of decoding steps between two cancellation checks.
     public static let stepsPerCheck = 256
 
     /// True if the caller of the current operation no longer needs its result.

@@ -3,7 +3,7 @@
 import { queryString } from './router.js';
 import { redraw } from './view.js';
 
-/** The server limits its own work per request, so a longer wait means that the node is frozen or unreachable. */
+/** The server limits the time that it spends on a request, so a longer wait means that it is frozen or unreachable. */
 const REQUEST_TIMEOUT_MS = 30_000;
 
 /** A failed request. `code` is the server's error code, or `disconnected` if no response arrived. */
@@ -19,7 +19,7 @@ export const session = {};
 
 export const needsLogin = () => session.loginRequired && !session.user;
 
-/** `lostAt` is the time since which the node has not responded, or null. */
+/** The state of the connection to the node. `lostAt` is the time at which the node stopped responding, or null. */
 export const connection = { lostAt: null };
 
 /** Returns the URL of an API route. The URL is relative, so the console also works below a proxy's path prefix. */
@@ -76,8 +76,8 @@ export async function post(path, body = {}) {
     return await attempt();
   } catch (error) {
     if (error.code !== 'csrf') throw error;
-    // The token changes when the node restarts. The rejected request had no effect, so one retry is safe,
-    // unless another tab has meanwhile logged in as a different user.
+    // The CSRF token changes when the node restarts, so reload the session and retry once. Do not retry if another tab
+    // has logged in as a different user in the meantime.
     const { user } = session;
     await loadSession();
     if (session.user !== user) throw error;

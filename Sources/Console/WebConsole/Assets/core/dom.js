@@ -39,7 +39,7 @@ function describeChildren(children) {
     .map((child) => (child instanceof Description ? child : new Description('#text', { text: String(child) }, [])));
 }
 
-/** Returns a function that makes the children of `root` match its argument. `afterEvent` follows each handler. */
+/** Returns a function that updates the children of `root` from a description. `afterEvent` runs after each event. */
 export function createRenderer(root, afterEvent) {
   let previous = [];
   return (content) => {
@@ -76,7 +76,7 @@ function updateChildren(parent, previous, next, update) {
   for (const [identity, description] of after) {
     const old = before.get(identity);
     const node = updateNode(parent, old, description, update);
-    // Moving an element removes its focus. The focused element therefore stays, and its siblings move around it.
+    // Never move the element that has the focus, because it would lose the focus. Move its siblings instead.
     if (node === position || (old && node.contains(document.activeElement))) position = node.nextSibling;
     else parent.insertBefore(node, position);
   }

@@ -2,7 +2,7 @@
 
 export const UNKNOWN = '–';
 
-/** The end of the range of a Date. A producer can set a later timestamp. */
+/** The latest time that a JavaScript Date can represent. A record's timestamp can be later than this time. */
 const LATEST_DATE = 8.64e15;
 
 const integers = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 });
@@ -86,7 +86,7 @@ export const words = withDashIfUnknown((constant) => {
   return text.charAt(0).toUpperCase() + text.slice(1);
 });
 
-/** Adds up `value(item)`. Unknown values count as zero. */
+/** Returns the sum of `value(item)` over all items. Unknown values count as zero. */
 export function sum(items, value) {
   return items.reduce((total, item) => total + (value(item) ?? 0), 0);
 }

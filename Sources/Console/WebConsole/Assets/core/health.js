@@ -1,4 +1,4 @@
-// The health status that shows whether the page's data is up to date. The shell polls the status on every page.
+// Polls the cluster's health on every page, so that the console can warn when a page's data is out of date.
 
 import { connection, get, session } from './api.js';
 import { live } from './resource.js';
@@ -34,12 +34,12 @@ export function watchHealth() {
   });
 }
 
-/** The time since which the node that serves the console has not responded, or null. */
+/** Returns the time at which the node that serves the console stopped responding, or null if it responds. */
 export const silentSince = () => connection.lostAt ?? health.overdueSince;
 
 /** True if the console's server responds, but the broker on the same node is fenced or does not respond. */
 export const isOwnBrokerUnavailable = () => health.unavailableBrokers.includes(session.node?.id);
 
-/** True if the page may show a state that the cluster has already left. */
+/** Returns true if the data on the page may no longer match the state of the cluster. */
 export const isOutOfDate = () =>
   Boolean(silentSince() || health.error || health.metadata?.isStale) || isOwnBrokerUnavailable();

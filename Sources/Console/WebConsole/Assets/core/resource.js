@@ -1,4 +1,4 @@
-// Server data that refreshes itself while a page shows it.
+// Polls the server for data for as long as a page displays that data.
 
 import { apiURL, get } from './api.js';
 import { redraw, retain } from './view.js';

@@ -11,7 +11,7 @@ function decodePathSegment(segment) {
   try {
     return decodeURIComponent(segment);
   } catch {
-    // A truncated link may end within an escape sequence. The page then reports that the name does not exist.
+    // Keep a malformed escape sequence, as in a truncated link. The page then reports an unknown name.
     return segment;
   }
 }

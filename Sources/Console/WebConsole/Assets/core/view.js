@@ -1,4 +1,4 @@
-// The render loop. The whole console is one function from the URL and the server's data to a description of the page.
+// The render loop. Each render computes a description of the whole page from the URL and the server's data.
 
 import { createRenderer } from './dom.js';
 
@@ -31,10 +31,10 @@ export function redraw() {
 }
 
 /**
- * Returns the state named `key`, and calls `create` if it does not exist.
+ * Returns the state that is stored under `key`, and calls `create` if there is no such state.
  *
- * The state lives as long as every render requests it. Afterwards the state's optional `dispose` method is called.
- * Leaving a page therefore stops the page's polling and cancels its requests.
+ * The state is discarded after the first render that does not request it, and its optional `dispose` method is then
+ * called. Leaving a page therefore stops the page's polling and cancels its requests.
  */
 export function retain(key, create) {
   used.add(key);

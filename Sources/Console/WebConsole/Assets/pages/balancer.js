@@ -1,17 +1,16 @@
-// The state of the controller's balancer, which `martlet cluster drain`, `decommission` and `rebalance` start.
+// Shows the state of the partition balancer, which runs `martlet cluster drain`, `decommission` and `rebalance`.
 
 import { get } from '../core/api.js';
 import { h } from '../core/dom.js';
 import { byteRate, bytes, count, words } from '../core/format.js';
 import { live } from '../core/resource.js';
-import { brokerLink, card, figures, topicLink } from '../ui/layout.js';
+import { brokerLink, card, statisticsRow, topicLink } from '../ui/layout.js';
 import { badge, notice } from '../ui/status.js';
 import { table } from '../ui/table.js';
 import { liveCluster } from './cluster/model.js';
 
 const PHASE_TONES = { waiting: 'warning', blocked: 'bad' };
 
-/** The reasons for the balancer's moves. */
 export const MOVE_REASONS = {
   drain: 'Drain',
   replicationFactor: 'Replication factor',
@@ -39,7 +38,7 @@ export function balancerStatus({ data, error }) {
   const { phase, detail, isSelfBalancing, pendingMoves, pendingBytes, throttle, hasSizes } = data.balancer;
   const tone = PHASE_TONES[phase];
   return [
-    figures([
+    statisticsRow([
       { label: 'Balancer', value: words(phase), tone },
       { label: 'Self-balancing', value: isSelfBalancing ? 'On' : 'Off' },
       { label: 'Partitions left', value: count(pendingMoves), note: pendingMoves > 0 && bytes(pendingBytes) },

@@ -7,7 +7,7 @@ import { checkbox } from '../ui/fields.js';
 import { badge } from '../ui/status.js';
 import { table } from '../ui/table.js';
 
-/** Restates a large duration or size in a readable unit. */
+/** Returns a config value that is a large duration or size in a more readable unit, such as hours or GiB. */
 function valueInReadableUnit({ name, value }) {
   const number = Number(value);
   if (!Number.isSafeInteger(number) || number < 1000) return null;

@@ -1,4 +1,4 @@
-// The partition reassignments in progress.
+// The page that lists the partition reassignments that are in progress.
 
 import { post } from '../core/api.js';
 import { h } from '../core/dom.js';
@@ -57,7 +57,7 @@ export default function reassignmentsPage() {
   ];
 }
 
-/** Adds the balancer's reason to each reassignment. Without the balancer's state, the reason is unknown. */
+/** Adds to each reassignment the reason why the balancer started it, if the balancer's state is available. */
 function withBalancerReasons(reassignments, balancer) {
   const moves = new Map(balancer?.moves.map((move) => [`${move.topic} ${move.partition}`, move]));
   return reassignments.map((row) => {

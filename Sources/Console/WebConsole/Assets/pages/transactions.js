@@ -1,4 +1,4 @@
-// The transactional producers, with open transactions first.
+// The page that lists the transactional producers. Producers with an open transaction come first.
 
 import { post } from '../core/api.js';
 import { h } from '../core/dom.js';

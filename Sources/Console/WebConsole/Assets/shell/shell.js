@@ -86,7 +86,7 @@ function resetScrollAndFocus() {
   focusHeading();
 }
 
-/** Returns the most important reason why the page may be out of date, if there is a reason. */
+/** Returns a notice with the most important reason why the page may be out of date, if there is any reason. */
 function healthNotice() {
   const { metadata, error } = health;
   if (silentSince()) {

@@ -5,13 +5,13 @@ import { clock } from '../core/format.js';
 import { currentTheme, token } from '../core/theme.js';
 import { redraw } from '../core/view.js';
 
-/** The distances between the labels of the time axis. */
+/** The possible intervals between the labels of the time axis, in seconds. */
 const TICK_SECONDS = [5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 21_600];
 
 const charts = new WeakMap();
 let isLibraryRequested = false;
 
-/** A line chart of `values` over `times`. `format` formats a value. The axis of a size counts in powers of two. */
+/** Returns a line chart of `values` over `times`. If `isSize` is true, the value axis uses powers of two. */
 export function timeChart({ label, times, values, format, isSize }) {
   if (!isLibraryRequested) import('../vendor/chart.js').then(redraw);
   isLibraryRequested = true;
@@ -44,7 +44,7 @@ function updateChartData(chart, times, values, isSize) {
   chart.update();
 }
 
-/** Places the labels at round times. */
+/** Places the labels of the time axis at round times, such as whole minutes. */
 function placeTimeTicks(axis) {
   const shortest = (axis.max - axis.min) / Math.max(2, axis.chart.width / 110);
   const step = 1000 * (TICK_SECONDS.find((seconds) => seconds * 1000 >= shortest) ?? 86_400);

@@ -18,7 +18,7 @@ export function highlightJSON(text) {
   });
 }
 
-/** A block that can be scrolled with the keyboard. */
+/** Returns a code block that the user can scroll with the keyboard. */
 export function codeBlock(label, content) {
   return h('pre.code', { tabindex: 0, role: 'group', 'aria-label': label }, content);
 }

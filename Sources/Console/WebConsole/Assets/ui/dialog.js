@@ -13,7 +13,7 @@ let nextID = 0;
 
 /** Opens a dialog whose content is `view()`, and closes any other dialog. `kind` is a class for its size. */
 export function openDialog(title, view, kind) {
-  // Closing returns the focus to the control that opened the first dialog, so the next dialog can return it there too.
+  // Close any open dialog first, so that the focus later returns to the control that opened the first dialog.
   document.querySelector('dialog')?.close();
   current = { id: nextID++, title, view, kind };
   redraw();
@@ -27,7 +27,6 @@ export function closeDialog() {
 
 export const isDialogOpen = () => current !== null;
 
-/** Returns the open dialog, or null if no dialog is open. */
 export function dialog() {
   if (!current) return null;
   const { id, title, view, kind } = current;
@@ -50,7 +49,7 @@ export function dialog() {
   );
 }
 
-/** Returns the state of a form, and a submit handler that calls `action(values)` at most once at a time. */
+/** Returns a form's state and a submit handler. The handler calls `action(values)` unless a call is in progress. */
 export function submission(action) {
   const state = { isBusy: false, error: null };
   state.onsubmit = async (event) => {

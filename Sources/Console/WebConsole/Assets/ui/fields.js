@@ -1,5 +1,3 @@
-// Labelled form controls.
-
 import { h } from '../core/dom.js';
 import { icon } from './icons.js';
 

@@ -1,4 +1,4 @@
-// The building blocks of a page: heading, tabs, cards, figures and buttons.
+// The building blocks of a page: heading, tabs, cards, statistics and buttons.
 
 import { session } from '../core/api.js';
 import { h } from '../core/dom.js';
@@ -7,7 +7,7 @@ import { href, param, route } from '../core/router.js';
 import { icon } from './icons.js';
 import { toast } from './toast.js';
 
-/** The link that each row of links was last scrolled to. A row is scrolled again only when its current link changes. */
+/** Maps each navigation bar to the link that it was last scrolled to, so that a redraw does not scroll it again. */
 const revealed = new WeakMap();
 
 /** The heading of a page. `parent` is the `{ label, path }` of the list that contains the page. */
@@ -37,7 +37,7 @@ export function pageHeader({ title, parent, badges, description, actions }) {
   );
 }
 
-/** The attributes of a link in a row that a narrow window scrolls. The link to the current page is kept in view. */
+/** Returns the attributes of a navigation link. In a narrow window, the current link is scrolled into view. */
 export function navigationLink(isCurrent) {
   const reveal = (link) => {
     const row = link.parentElement;
@@ -48,7 +48,7 @@ export function navigationLink(isCurrent) {
   return { 'aria-current': isCurrent ? 'page' : null, updated: reveal };
 }
 
-/** Links that select one of `entries`, each `{ id, label, count, view }`, followed by the selected entry's view. */
+/** Returns a tab bar followed by the view of the selected tab. Each entry is `{ id, label, count, view }`. */
 export function tabs(entries) {
   const available = entries.filter(Boolean);
   const selected = available.find((entry) => entry.id === param('tab')) ?? available[0];
@@ -87,8 +87,8 @@ export function card({ title, description, actions }, ...content) {
   );
 }
 
-/** A row of key figures, each `{ label, value, note, tone }`. */
-export function figures(entries) {
+/** Returns a row of summary statistics, such as counts and rates. Each entry is `{ label, value, note, tone }`. */
+export function statisticsRow(entries) {
   return h(
     'dl.figures',
     entries.map(({ label, value, note, tone }) =>
@@ -123,7 +123,7 @@ export function iconButton(label, symbol, onclick, attributes = {}) {
   );
 }
 
-/** The attributes of a button that changes the cluster. A read-only console disables it and gives the reason. */
+/** Returns the attributes of a button that changes the cluster. The button is disabled in a read-only console. */
 export function writes(attributes = {}) {
   return session.readOnly ? { ...attributes, disabled: true, title: session.readOnlyReason } : attributes;
 }
@@ -140,7 +140,7 @@ export function copyButton(label, text) {
   });
 }
 
-/** Buttons of which exactly one is pressed. `options` maps values to labels. */
+/** Returns a group of buttons in which exactly one button is selected. `options` maps values to labels. */
 export function segmented(label, options, selected, select) {
   return h(
     'div.segmented',

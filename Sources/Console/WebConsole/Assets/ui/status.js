@@ -7,7 +7,7 @@ import { isOutOfDate } from '../core/health.js';
 import { icon } from './icons.js';
 import { button } from './layout.js';
 
-/** The tones of the states of groups, transactions and connectors. Other states are neutral. */
+/** The tone (colour and icon) for each state of a group, transaction or connector. Other states are neutral. */
 const STATE_TONES = {
   good: ['Stable', 'Running', 'Complete commit'],
   info: ['Ongoing', 'Prepare commit'],
@@ -36,8 +36,8 @@ const ERROR_STATES = {
 export const SEVERITY_TONES = { note: 'info', info: 'info', warning: 'warning', error: 'bad' };
 
 /**
- * `tone` is `good`, `info`, `warning`, `bad` or `neutral`. While the page is out of date, a good state is shown as
- * unconfirmed, because nobody has observed that it still holds.
+ * Returns a badge. `tone` is `good`, `info`, `warning`, `bad` or `neutral`. While the page is out of date, a `good`
+ * badge is shown as unconfirmed, because the state may have changed.
  */
 export function badge(tone, label, symbol = tone) {
   if (tone === 'good' && isOutOfDate()) {
@@ -46,7 +46,7 @@ export function badge(tone, label, symbol = tone) {
   return h('span.badge', { class: tone }, icon(symbol), label);
 }
 
-/** A label that describes a kind rather than a status. */
+/** Returns a neutral label for a category, such as a schema type. Use `badge` for a status. */
 export const tag = (label) => h('span.tag', label);
 
 export function stateBadge(state) {
@@ -70,7 +70,7 @@ export function loading() {
 export function whenLoaded(resource, view) {
   const { data, error } = resource;
   if (data) {
-    // The shell reports a lost connection once for the whole page.
+    // Omit the warning for a lost connection, because shell.js shows one notice for the whole page.
     const isStale = error && error.code !== 'disconnected';
     return [isStale && notice('warning', `This data may be out of date. ${error.message}`), view(data)];
   }

@@ -21,7 +21,7 @@ actor CachedValue<Value: Sendable> {
         (self.maxAge, self.isCurrent, self.load) = (maxAge, isCurrent, load)
     }
 
-    /// Returns the value, or throws the error of its load. A result older than `maxAge` is revalidated or reloaded.
+    /// Returns the cached value, and reloads it first if it has expired. Throws the error of a failed load.
     func value() async throws(ClientError) -> Value {
         if let latest, SystemClock.monotonic() - latest.at < maxAge {
             return try latest.result.get()
@@ -34,8 +34,8 @@ actor CachedValue<Value: Sendable> {
         return try await startLoading().value.get()
     }
 
-    /// Returns the value, waiting at most `limit` for a load. If the load takes longer, the previous value is returned,
-    /// provided that it was loaded within `staleMax`. Returns nil if the latest load failed or is too old.
+    /// Returns the value, and waits at most `limit` for a reload. If the reload takes longer, this method returns the
+    /// previous value. Returns nil if the latest load failed or is older than `staleMax`.
     func value(waitingAtMost limit: Duration, staleMax: Duration) async -> Value? {
         let start = SystemClock.monotonic()
         if latest.map({ start - $0.at >= maxAge }) ?? true { startLoading() }

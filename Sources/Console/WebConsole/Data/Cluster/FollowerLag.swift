@@ -11,7 +11,7 @@ enum FollowerLag {
     /// log end offset.
     private static let debuggingReplicaID: Int32 = -2
 
-    /// Returns the lag of each replica in records, or nil if its broker or the leader did not respond.
+    /// Returns each replica's lag in records. An element is nil if the replica's broker or its leader did not respond.
     static func load(
         _ replicas: [(partition: TopicPartition, broker: Int32)], in topology: Topology,
         using admin: Admin

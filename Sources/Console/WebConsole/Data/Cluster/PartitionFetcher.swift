@@ -13,10 +13,10 @@ struct PartitionFetcher: Sendable {
     let topic: Topology.Topic
     var isolation = IsolationLevel.readUncommitted
 
-    /// Fetches from each partition at its offset. Each leader returns at least one batch, even if that exceeds a limit.
+    /// Fetches each partition from the given offset. Each leader returns at least one batch, whatever its size.
     ///
     /// - Parameter bytes: The limit on the total size of all responses.
-    /// - Returns: The result for each partition. The request to a failed leader appears as an error of its partitions.
+    /// - Returns: The result for each partition. If a request fails, all partitions of that leader have the error.
     func fetch(
         _ positions: [(partition: Int32, offset: Int64)], atMost bytes: Int
     ) async -> [Int32: Result<FetchResponse.PartitionData, ClientError>] {

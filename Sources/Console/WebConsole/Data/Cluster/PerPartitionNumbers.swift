@@ -40,7 +40,7 @@ struct PerPartitionNumbers: Sendable {
         return known.isEmpty ? nil : known.reduce(0) { $0.addingSaturating($1) }
     }
 
-    /// Returns how much a topic's values have grown in total since `earlier`, or nil if no partition has both values.
+    /// Returns the total increase of a topic's values since `earlier`, or nil if no partition has a value in both.
     func increase(of topic: Identifier, since earlier: PerPartitionNumbers) -> Int64? {
         var sum: Int64?
         for (new, old) in zip(values[topic] ?? [], earlier.values[topic] ?? [])

@@ -27,7 +27,7 @@ struct Topology: Sendable {
 
     struct Broker: Hashable, Sendable {
         let id: Int32
-        /// The advertised address, or nil if the cluster names the broker only as a replica.
+        /// The advertised address, or nil if the broker appears only in replica lists.
         var address: ServerAddress?
         var rack: Identifier?
         var isUp = false
@@ -45,7 +45,7 @@ struct Topology: Sendable {
     /// A string that changes when `topics` changes. Only versions from the same process are comparable.
     let version: String
     private let topicIndexes: [Identifier: Int]
-    /// The user's operations on the cluster resource, as a bit for each `AclOperation` (KIP-430).
+    /// The operations that the user may perform on the cluster resource, with one bit per `AclOperation` (KIP-430).
     private let clusterOperations: Int32
     /// The health report of the broker that supplied the metadata, or nil if that broker runs Apache Kafka.
     let source: (report: BrokerHealthReport, receivedAt: Instant)?
@@ -134,8 +134,8 @@ extension Topology {
         }
     }
 
-    /// Merges the brokers of both responses. The Metadata response determines which brokers are up, because only that
-    /// response is consistent with the partitions.
+    /// Merges the broker lists of the DescribeCluster and Metadata responses. The Metadata response determines which
+    /// brokers are up, because only that response is consistent with the partition leaders.
     private static func mergedBrokers(
         of cluster: DescribeClusterResponse, _ metadata: MetadataResponse, _ topics: [Topic]
     ) -> [Broker] {

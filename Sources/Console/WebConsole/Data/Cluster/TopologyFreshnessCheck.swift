@@ -7,7 +7,7 @@ internal import Platform
 struct TopologyFreshnessCheck {
     /// The time within which every broker is expected to have applied a metadata change.
     private static let propagationTime = Duration.seconds(3)
-    /// The age at which a topology is reloaded anyway, because this node may be cut off from the controller.
+    /// The age at which a topology is always reloaded, because this node may have lost contact with the controller.
     private static let ageMax = Duration.seconds(5)
     private static let agePerPartition = Duration.milliseconds(2)
 

@@ -1,9 +1,9 @@
 /// The quoting of untrusted text in a CSV file (RFC 4180).
 enum CSVField {
-    /// Returns `text` as a quoted field, with `'` before everything that a spreadsheet could evaluate as a formula.
+    /// Returns `text` as a quoted CSV field. An apostrophe is inserted before any text that could start a formula.
     ///
-    /// A spreadsheet that expects semicolons or tabs as separators ignores the quotes of a later field. A cell can then
-    /// also start after such a separator or after a line break.
+    /// A formula can also start after a semicolon, a tab or a line break, because a spreadsheet that expects another
+    /// separator may ignore the quotes and start a new cell there.
     static func quoted(_ text: String) -> String {
         var field = "\"".unicodeScalars
         var mayStartCell = true
@@ -13,7 +13,7 @@ enum CSVField {
             case " ": break
             case "\"": field.append(scalar)
             case "=", "+", "-", "@", "\u{FF1D}", "\u{FF0B}", "\u{FF0D}", "\u{FF20}":
-                // The last four characters are the full-width forms, which spreadsheets accept in East Asian locales.
+                // Spreadsheets in East Asian locales also accept the full-width forms of these four characters.
                 if mayStartCell { field.append("'") }
                 mayStartCell = false
             default: mayStartCell = false

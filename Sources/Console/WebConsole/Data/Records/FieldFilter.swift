@@ -70,7 +70,7 @@ struct FieldFilter: Sendable {
         }
     }
 
-    /// Appends the values at `path`. The search enters every element of an array unless the path gives an index.
+    /// Appends the values at `path`. If the path crosses an array without an index, all elements are searched.
     private static func collectFieldValues(
         _ value: JSONValue, at path: ArraySlice<String>, _ hasUnionLabels: Bool,
         into fields: inout [JSONValue]

@@ -32,8 +32,8 @@ struct RecordLimits: Sendable {
     }
     /// The maximum size of the JSON text of a decoded key or value.
     var decodedBytes: Int { scaledToMemoryLimit(4 << 20) }
-    /// The maximum size of a key or value that a field filter parses, and of a decoded record of an internal topic. The
-    /// parsed form needs many times as much memory.
+    /// The maximum size of a key or value that is parsed as JSON for a field filter, or decoded from an internal topic.
+    /// The parsed value needs many times more memory than its bytes.
     var documentBytes: Int { scaledToMemoryLimit(1 << 20) }
     /// The maximum size of an exported file.
     var exportBytes: Int { scaledToMemoryLimit(32 << 20) }

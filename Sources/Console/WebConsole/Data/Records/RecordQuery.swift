@@ -6,7 +6,7 @@ internal import Records
 /// The parameters of one bounded read of a topic.
 struct RecordQuery: Sendable {
     enum Start: Sendable {
-        /// The last `limit` records, or the last matches among recent records.
+        /// The last `limit` records. For a search, the last `limit` matches among the topic's recent records.
         case newest
         case earliest
         case end
@@ -28,7 +28,7 @@ struct RecordQuery: Sendable {
     var valueDecoder = RecordDataDecoder.automatic
     /// The maximum number of records to return.
     var limit = 50
-    /// The read ends when the returned records reach this size in bytes. Their decoded forms may be twice as large.
+    /// The total size in bytes of the returned records at which the read ends. Decoding may add twice this size.
     var returnedBytesMax: Int
     /// The number of decompressed or decoded bytes after which the scan ends.
     var scannedBytesMax = 16 << 20
@@ -98,7 +98,7 @@ struct RecordPage: Sendable {
     var records: [FoundRecord] = []
     /// The next offset of each selected partition, or nil if it is unknown because the leader is unavailable.
     var cursor: [Int64?] = []
-    /// The number of offsets between the cursor and the ends of the partitions that could be read.
+    /// The number of offsets that remain after the cursor, summed over all readable partitions.
     var remaining: Int64 = 0
     var scannedCount = 0
     var scannedBytes = 0

@@ -12,7 +12,7 @@ internal import WireMessages
 
 /// The executor of one `RecordQuery`. Each round of the scan sends one Fetch request to each leader.
 @RecordScanActor final class RecordScanner {
-    /// The number of offsets that a search for the newest matches scans, in total over all partitions.
+    /// The total number of offsets, over all partitions, that are scanned in a search for the newest matches.
     private static let recentOffsets = 20_000
     private static let warningsMax = 10
     /// The maximum number of headers of a record. A compressed record of 32 KiB can contain 16 million headers, which
@@ -129,7 +129,7 @@ internal import WireMessages
         case .offset(let offset): requested = partitions.map { _ in offset }
         case .time(let time): requested = await listOffsets(.timestamp(time))
         case .cursor(let saved):
-            // A partition that was added since the cursor was returned is read from its start.
+            // If a partition was added after the cursor was created, the partition is read from its start.
             for (index, position) in zip(requested.indices, saved) { requested[index] = position }
         case .newest:
             let filled = max(1, zip(starts, ends).count { $0 != $1 })
@@ -244,8 +244,8 @@ internal import WireMessages
         return true
     }
 
-    /// Adds a match. A query for the newest records then discards the partition's oldest matches that exceed its
-    /// limits.
+    /// Adds a matching record. If the query asks for the newest records and a limit is exceeded, this method drops the
+    /// partition's oldest matches.
     private func addMatch(_ match: FoundRecord, to found: inout PartitionMatches) {
         found.records.append(match)
         found.bytes += match.size

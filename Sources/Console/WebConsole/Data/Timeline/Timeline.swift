@@ -5,7 +5,7 @@ internal import Telemetry
 
 /// The list of events that one user may see, built from a cluster's changes and its groups' rebalances.
 struct Timeline {
-    /// The maximum time between two events with the same summary and cause that are merged into one event.
+    /// Events with the same summary and cause are merged into one event if they are at most this far apart.
     private static let mergeWindow = Duration.seconds(5)
 
     private let limit: Int
@@ -21,7 +21,7 @@ struct Timeline {
 
     /// The newest `limit` events, newest first.
     var newestEvents: [TimelineEvent] {
-        // The sort is stable, so events with equal timestamps keep their order: a consequence precedes its cause.
+        // The sort is stable, so a consequence stays ahead of its cause if both have the same timestamp.
         Array(events.sorted { $0.time > $1.time }.prefix(limit))
     }
 

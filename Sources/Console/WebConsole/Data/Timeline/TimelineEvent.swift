@@ -45,7 +45,6 @@ struct TimelineEvent: Sendable {
 }
 
 extension TimelineEvent {
-    /// Describes a change of a broker's registration.
     init(_ event: ClusterChange.BrokerEvent, of broker: BrokerID) {
         let (severity, action, cause): (Severity, String, String) =
             switch event {

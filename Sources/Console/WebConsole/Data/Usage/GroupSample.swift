@@ -36,20 +36,20 @@ struct ListedGroup: Sendable {
 /// The state of one group at the time of a sample.
 struct GroupSample: Sendable {
     private static let batchSize = 200
-    /// The maximum number of share groups of one broker whose offsets a sample loads. Each share group needs its own
-    /// request.
+    /// The maximum number of share groups per broker whose offsets are loaded in one sample. The limit exists because
+    /// each share group needs a separate request.
     private static let singleRequestsMax = 100
 
     /// The group's committed offsets. For a share group, the offsets are the share-partition start offsets.
     var committed: [(partition: TopicPartition, offset: Int64)] = []
-    /// The topics of `committed`, sorted.
+    /// The sorted names of the topics in which the group has committed offsets.
     var topics: [Identifier] = []
     var memberCount: Int?
     /// The recent rebalances, oldest first. Only Martlet reports them.
     var rebalances: [GroupHistory.Rebalance] = []
     /// The total lag in records, or nil if it is unknown.
     var lag: Int64?
-    /// False if `lag` is unknown, or omits a partition whose end offset is unknown.
+    /// True if `lag` is known and no partition was omitted from the lag because its end offset is unknown.
     var isLagComplete = false
     /// The age in seconds of the oldest unconsumed record among the sampled partitions, or nil if it is unknown.
     var lagSeconds: Double?

@@ -15,7 +15,7 @@ actor RecordTimestampCache {
     }
 
     private static let entriesMax = 50_000
-    /// How long a topic is not fetched after an authorization failure, because the broker logs each denial.
+    /// How long the cache stops fetching from a topic after an authorization failure, which the broker logs each time.
     private static let denialTimeout = Duration.minutes(5)
 
     private let admin: Admin

@@ -21,7 +21,7 @@ struct UsageHistory: Sendable {
 
     static let span = Duration.hours(1)
     static let pointsMax = 360
-    /// The limit on the number of topic and group values in all points. Each value takes about 100 bytes.
+    /// The maximum total number of topic and group values in the history. Each value takes about 100 bytes.
     static let valuesMax = 60_000
 
     /// The data points of the history, oldest first.
@@ -58,7 +58,7 @@ struct UsageHistory: Sendable {
         }
     }
 
-    /// The number of values in all points. A set that consecutive points share counts once.
+    /// The total number of values in the history. A set that consecutive points share is counted only once.
     private var valueCount: Int {
         var (count, previous) = (0, Set<Identifier>())
         for point in points {

@@ -6,7 +6,7 @@ internal import Platform
 /// The rate at which records are appended to a topic, to a broker's partitions, or to the whole cluster.
 struct Throughput: Hashable, Sendable {
     var recordsPerSecond = 0.0
-    /// The growth of the leaders' logs, or nil if the user may not describe log directories.
+    /// The growth rate of the leaders' logs, or nil if the user may not describe log directories.
     var bytesPerSecond: Double?
 }
 
@@ -15,7 +15,7 @@ struct UsageSample: Sendable {
     /// The maximum number of record look-ups for one group in one sample.
     private static let fetchesPerGroup = 8
     private static let lookUpTime = Duration.milliseconds(250)
-    /// The limit on the average rate of record look-ups. Active consumers cause a cache miss at each new offset.
+    /// The maximum average rate of record timestamp look-ups. Every newly committed offset needs a new look-up.
     private static let fetchesPerSecond: Int64 = 20
     private static let firstSampleFetches = 100
 
@@ -29,7 +29,7 @@ struct UsageSample: Sendable {
     private(set) var readers: [Identifier: [Identifier]] = [:]
     /// The throughput of each topic since the previous sample.
     private(set) var throughput: [Identifier: Throughput] = [:]
-    /// The records per second that were appended to the partitions that each broker leads.
+    /// For each broker, the records per second that were appended to the partitions that the broker leads.
     private(set) var brokerRates: [Int32: Double] = [:]
     /// The recent rebalances of all groups, newest first.
     private(set) var rebalances: [(group: Identifier, rebalance: GroupHistory.Rebalance)] = []

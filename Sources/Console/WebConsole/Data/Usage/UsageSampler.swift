@@ -9,7 +9,7 @@ internal import Platform
 actor UsageSampler {
     private static let intervalMin = Duration.seconds(2)
     private static let intervalPerEntry = Duration.milliseconds(1)
-    /// The minimum sampling interval while no console page is open. A page counts as closed after this idle time.
+    /// The minimum sampling interval while the console is idle. The console is idle after this long without a request.
     private static let idleInterval = Duration.seconds(20)
     /// How long a request waits if no sample exists yet.
     private static let waitMax = Duration.milliseconds(600)
@@ -72,8 +72,8 @@ actor UsageSampler {
     /// Takes a sample and returns the time until the next sample is due.
     private func takeSample() async -> Duration {
         do {
-            // The groups are listed first, because a broker that has just failed delays that request. The topology that
-            // is loaded afterwards then omits the failed broker.
+            // List the groups before loading the topology. A broker that has just failed delays the group listing, so
+            // the topology that is loaded afterwards already omits that broker.
             let listed = try await groups.value()
             let topology = try await topology.value()
             let sample = await UsageSample.load(topology, listed, after: latest, using: admin, ages)

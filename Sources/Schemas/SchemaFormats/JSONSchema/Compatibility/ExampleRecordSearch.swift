@@ -17,7 +17,7 @@ struct ExampleRecordSearch {
     private let schemas: ComparedSchemas
     private var writer: JSONSchemaValidator
     private var reader: JSONSchemaValidator
-    /// The sample of each subschema and its size in bytes, or nil if the subschema has none.
+    /// The sample value of each subschema and its size in bytes, or nil if no sample could be generated.
     private var samples: [NodeID: (value: JSONValue, size: Int)?] = [:]
 
     init(_ schemas: ComparedSchemas) {
@@ -40,7 +40,7 @@ struct ExampleRecordSearch {
                     value = try embedValueInParentExample(value, at: step, in: parent)
                 }
                 if try demonstratesDifference(value) { return value }
-                // The record may need members that an enclosing `allOf` requires.
+                // Try again with the members of a sample record added, because an enclosing `allOf` may require them.
                 let completed = Self.mergeObjects(
                     try sampleValue(schemas.writer.root, depth: 0) ?? .null, value)
                 if try demonstratesDifference(completed) { return completed }
@@ -69,7 +69,7 @@ struct ExampleRecordSearch {
         samples[id] = .some(nil)
         for value in try candidateValues(id, near: nil, depth: depth + 1)
         where try writer.validate(value, against: id) == nil {
-            // Samples contain samples, so without this limit their size could grow exponentially.
+            // Limit the size, because samples are built from nested samples and could otherwise grow exponentially.
             let size = try writer.instanceKey(of: value).bytes.count
             guard size < 4_096 else { continue }
             samples[id] = (value, size)
@@ -78,8 +78,8 @@ struct ExampleRecordSearch {
         return nil
     }
 
-    /// Returns values that the subschema may accept. If `limits` is given, the result includes values that the keywords
-    /// in `limits` may reject.
+    /// Returns candidate values for the subschema. If `limits` is given, the result also includes values near the
+    /// bounds in `limits`, which are likely to violate these bounds.
     private mutating func candidateValues(_ id: NodeID, near limits: SubschemaKeywords?, depth: Int)
         throws(PayloadError) -> [JSONValue]
     {

@@ -1,6 +1,6 @@
 internal import Model
 
-/// A constraint by which a reader's JSON subschema accepts fewer values than the writer's subschema.
+/// A constraint in the reader's JSON subschema that rejects values which the writer's subschema accepts.
 struct JSONSchemaDifference {
     /// The position of a value inside its parent.
     enum PathStep {
@@ -20,7 +20,7 @@ struct JSONSchemaDifference {
     /// The severity. A warning concerns a keyword that Confluent's rules ignore, and is reported only if an example
     /// record is found.
     var severity = Incompatibility.Severity.error
-    /// The path from the differing value up to the whole record. Each step has the writer's schema of the parent.
+    /// The path from the differing value up to the root of the record. Each step includes the parent's writer schema.
     var reversedPath: [(parent: NodeID, step: PathStep)] = []
 
     /// The start of the message, which names the differing value, such as "The field address.city".

@@ -1,5 +1,5 @@
 extension SchemaComparison {
-    /// Compares two facets, of which at least one is an `allOf`, `anyOf` or `oneOf`.
+    /// Compares two facets when at least one facet is an `allOf`, `anyOf` or `oneOf`.
     mutating func compareCombinations(_ found: inout FacetDifferences) throws(PayloadError) {
         let (old, new) = (schemas.branches(of: found.writer), schemas.branches(of: found.reader))
         try validator.consumeStepBudget(old.count + new.count)
@@ -15,7 +15,7 @@ extension SchemaComparison {
         }
     }
 
-    /// Reports a changed type unless at least one pair of a writer's and a reader's facet is compatible.
+    /// Reports an incompatibility unless at least one of the (writer, reader) pairs is compatible.
     private mutating func requireAnyCompatiblePair(
         of pairs: [(SchemaFacet, SchemaFacet)], _ found: inout FacetDifferences
     )
@@ -101,7 +101,7 @@ extension SchemaComparison {
             fix:
                 "Keep each branch compatible, or add the changed branch next to the original branch."
         )
-        // Also report the differences from the most similar branch, because they name the field that changed.
+        // Also report the differences from the most similar branch, because these show which field changed.
         for index in unmatched.prefix(FacetDifferences.countMax) {
             let similar = new.indices.filter {
                 matching.partners[$0] == nil && new[$0].kind == old[index].kind

@@ -1,7 +1,7 @@
 internal import Model
 
 extension SchemaComparison {
-    /// The rule of an object or a tuple for properties or items that it does not declare.
+    /// The way in which an object or a tuple schema treats the properties or items that it does not declare.
     private enum ContentModel {
         case open, closed
         case partiallyOpen(NodeID)
@@ -89,7 +89,7 @@ extension SchemaComparison {
             case .partiallyOpen = contentModel(old.rest, found.writer.side),
             new.prefix.contains(where: { schemas.facet($0, found.reader.side).kind != .anything })
         {
-            // Confluent's registry checks a tuple's items without regard to the writer's `items`.
+            // Confluent's registry treats the writer's list as open here, regardless of its `items` schema.
             found.add(
                 "ITEM_ADDED_TO_OPEN_CONTENT_MODEL", at: "items",
                 "is a list in the writer's schema and a tuple in the reader's",

@@ -7,7 +7,7 @@ internal import TextFormats
 /// is assumed to be compatible while its own comparison is in progress. The methods throw if they exceed a limit.
 struct SchemaComparison {
     static let depthMax = 150
-    /// The limit on the memory of the cached differences. Each pair of subschemas has its own copies.
+    /// The maximum memory in bytes that the cached comparison results may occupy.
     private static let resultBytesMax = 64 << 20
 
     let schemas: ComparedSchemas
@@ -15,7 +15,7 @@ struct SchemaComparison {
     /// The validator that matches property names against patterns and enforces the step limit of the comparison.
     var validator: JSONSchemaValidator
     private var results: [[SchemaFacet]: FacetDifferences] = [:]
-    /// The keys of the compatible results, in the order in which their comparisons started.
+    /// The cache keys of the pairs that were found compatible, in the order in which their comparisons started.
     private var compatibleKeys: [[SchemaFacet]] = []
     private var depth = 0
     private var resultBytes = 0
@@ -54,7 +54,7 @@ struct SchemaComparison {
         return found
     }
 
-    /// Compares a subschema of each side of `parent`. An absent subschema accepts anything.
+    /// Compares a writer's subschema with a reader's subschema. An absent subschema accepts any value.
     mutating func compare(_ writer: NodeID?, _ reader: NodeID?, in parent: FacetDifferences)
         throws(PayloadError) -> FacetDifferences
     {
@@ -148,8 +148,8 @@ struct SchemaComparison {
 }
 
 extension SubschemaKeywords {
-    /// Whether no other subschema applies to the same value. The `unevaluated` keywords then act like the `additional`
-    /// keywords.
+    /// True if the subschema has no references, combinators or conditions. Its `unevaluatedProperties` and
+    /// `unevaluatedItems` are then equivalent to `additionalProperties` and `additionalItems`.
     private var isSelfContained: Bool {
         references.isEmpty && allOf == nil && anyOf == nil && oneOf == nil && condition == nil
     }

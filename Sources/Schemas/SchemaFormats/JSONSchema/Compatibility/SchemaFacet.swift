@@ -64,7 +64,7 @@ struct ComparedSchemas {
     /// Returns the facet for a whole subschema, after following references. An absent subschema accepts anything.
     func facet(_ node: NodeID?, _ side: SchemaRole) -> SchemaFacet {
         var node = node ?? SchemaGraph.anything
-        // Follow at most 32 references. A longer chain is compared as a conjunction, which has a depth limit.
+        // Follow at most 32 references. The rest of a longer chain is compared like an `allOf`, up to the depth limit.
         for _ in 0..<32 {
             let keywords = self[side].nodes[node].keywords
             let kinds = Self.facetKinds(of: keywords)

@@ -64,7 +64,7 @@ extension SchemaCompiler {
         return reference
     }
 
-    /// Returns the resource with one of these addresses. A referenced document is compiled when it is first needed.
+    /// Returns the first schema resource that has one of these URIs. Referenced documents are compiled on demand.
     private mutating func findSchemaResource(_ addresses: [String], draft: JSONSchemaDraft)
         throws(SchemaError) -> Int?
     {

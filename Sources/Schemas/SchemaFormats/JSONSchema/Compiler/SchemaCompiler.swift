@@ -35,13 +35,13 @@ struct SchemaCompiler {
     /// The texts of the references that have not been compiled, by name.
     var documents: [String: String]
     var hasUnevaluatedKeywords = false
-    /// The total size in bytes of the values that were compiled as JSON pointer targets. The values may overlap.
+    /// The total size in bytes of the JSON pointer targets that were compiled. Overlapping targets each count in full.
     var pointerTargetsSize = 0
     private(set) var work = 0
     private var size = 0
-    /// The limit on the cost of hashing non-ASCII addresses. A base address is written once but is hashed for each
-    /// reference, and percent-encoding hides combining marks from the JSON parser. Each use of an address or an anchor
-    /// is therefore charged.
+    /// The limit on the cost of hashing non-ASCII URIs. Every use of a URI or an anchor counts against the limit,
+    /// because a base URI is hashed again for each reference. The JSON parser's own limit is not sufficient, because it
+    /// cannot see percent-encoded combining marks.
     private var normalization = UnicodeNormalizationBudget()
     private var patterns: [Identifier: SchemaPattern] = [:]
 
@@ -138,8 +138,8 @@ struct SchemaCompiler {
     private mutating func registerIDAndAnchors(
         _ node: NodeID, _ source: SchemaKeywordReader, json: JSONValue, enclosing: Int
     ) throws(SchemaError) -> Int {
-        // Only four fields of the enclosing resource are copied. A copy of the whole resource would force a copy of its
-        // anchors at each change.
+        // Copy only four fields of the enclosing resource. Holding the whole resource would trigger a copy-on-write of
+        // its anchors whenever an anchor is added.
         let parent = (
             uri: resources[enclosing].uri, location: resources[enclosing].location,
             draft: resources[enclosing].draft, validates: resources[enclosing].validates

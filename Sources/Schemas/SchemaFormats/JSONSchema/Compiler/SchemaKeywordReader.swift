@@ -57,7 +57,6 @@ struct SchemaKeywordReader {
         }
     }
 
-    /// Returns the elements of an array of strings, or nil for any other JSON value.
     static func stringElements(in json: JSONValue) -> [Identifier]? {
         let names = json.array?.compactMap { $0.string.map { Identifier($0) } }
         return names?.count == json.array?.count ? names : nil

@@ -1,4 +1,4 @@
-/// The resolution of relative references (RFC 3986, section 5). Addresses are only names: nothing is fetched.
+/// Functions that resolve relative URI references (RFC 3986, section 5). A URI is only a name and is never fetched.
 enum URIReference {
     /// Splits a reference at its `#`, and percent-decodes the fragment.
     static func split(_ reference: String) -> (address: String, fragment: String) {

@@ -53,7 +53,7 @@ struct ExactNumber: Hashable, Comparable, Sendable {
         guard sign != 0 else { return true }
         guard exponent >= divisor.exponent else { return false }
         let modulus = divisor.digits.reduce(UInt128(0)) { $0 * 10 + UInt128($1) }
-        // At most 128 trailing zeros matter: each adds a factor 2 and 5, and the modulus has fewer than 128 of each.
+        // 128 zeros suffice, because each zero adds the factors 2 and 5, and the modulus has fewer than 128 of each.
         let scaled = digits + repeatElement(0, count: min(exponent - divisor.exponent, 128))
         return scaled.reduce(UInt128(0)) { ($0 * 10 + UInt128($1)) % modulus } == 0
     }

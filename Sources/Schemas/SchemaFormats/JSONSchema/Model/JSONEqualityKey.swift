@@ -1,7 +1,7 @@
 internal import TextFormats
 
-/// An encoding of a JSON value that is equal for equal instances. The order of members and the spelling of numbers do
-/// not matter, and strings are compared as bytes.
+/// A canonical encoding of a JSON value, for equality tests. The encoding ignores the order of object members and the
+/// notation of numbers, and compares strings byte by byte.
 struct JSONEqualityKey: Hashable, Sendable {
     private(set) var bytes: [UInt8] = []
 

@@ -37,7 +37,7 @@ final class SchemaNode: Sendable {
 
 /// The keywords of a `SchemaNode`. An absent keyword is nil or empty.
 struct SubschemaKeywords: Sendable {
-    /// The JSON pointer of the subschema, after the name of its document.
+    /// The location of the subschema: the name of its document, followed by a JSON pointer.
     var location = "#"
     /// The position in `SchemaGraph.resources` of the nearest enclosing schema with an `$id`.
     var resource = 0
@@ -146,7 +146,7 @@ struct ObjectKeywords: Sendable {
     var minProperties, maxProperties: Int?
 }
 
-/// A compiled schema with everything that it refers to. References may form cycles.
+/// A compiled JSON schema, including all subschemas that it refers to. References may form cycles.
 struct SchemaGraph: Sendable {
     /// The node of the schema `true`, which also stands for an absent subschema.
     static let anything: NodeID = 0

@@ -96,7 +96,7 @@ extension JSONSchemaValidator {
         return nil
     }
 
-    /// Returns the schemas that `properties` and `patternProperties` have for a name.
+    /// Returns the subschemas in `properties` and `patternProperties` that apply to the property `name`.
     mutating func declaredSchemas(ofProperty name: Identifier, in keywords: ObjectKeywords)
         throws(PayloadError) -> [NodeID]
     {

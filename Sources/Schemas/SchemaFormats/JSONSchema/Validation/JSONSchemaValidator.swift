@@ -20,27 +20,27 @@ struct ValidationFailure {
 /// schema of a few hundred bytes can otherwise take exponential time.
 struct JSONSchemaValidator {
     static let depthMax = 256
-    /// The number of pattern instructions, or of bytes compared, that count as one step.
+    /// The number of regular expression instructions, or of compared bytes, that count as one validation step.
     static let instructionsPerStep = 256
 
     /// The positions of the items or members that a keyword has evaluated.
     typealias EvaluatedPositions = Set<Int>
 
     let graph: SchemaGraph
-    /// The divisor that is applied to the worst-case cost of matching a pattern.
+    /// The factor by which the worst-case cost of a pattern match is divided before it counts against the step limit.
     let patternDiscount: Int
     private var remainingSteps: Int
     /// The resource of each schema that is being evaluated, outermost first.
     private var dynamicScope: [Int] = []
 
-    /// Creates a validator for records. The validator charges patterns less than their worst-case cost, because RE2
-    /// almost always matches a long string in one step per byte.
+    /// Creates a validator for records. A pattern match counts for less than its worst-case cost against the step
+    /// limit, because RE2 almost always matches a long string in one step per byte.
     init(_ graph: SchemaGraph) {
         (self.graph, remainingSteps, patternDiscount) = (graph, 2_000_000, 16)
     }
 
-    /// Creates a validator for a compatibility check. The check runs on the server, so each pattern is charged its
-    /// worst-case cost.
+    /// Creates a validator for a compatibility check. The check runs on the server, so each pattern match counts with
+    /// its worst-case cost against the step limit.
     init(_ graph: SchemaGraph, stepsMax: Int) {
         (self.graph, remainingSteps, patternDiscount) = (graph, stepsMax, 1)
     }

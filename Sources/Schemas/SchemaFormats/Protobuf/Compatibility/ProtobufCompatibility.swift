@@ -7,8 +7,8 @@ internal import TextFormats
 struct ProtobufCompatibility {
     /// The maximum number of reported differences.
     static let findingsMax = 100
-    /// The maximum number of messages and fields that one check compares. Fields can pair a message with many messages
-    /// of the same name in other packages.
+    /// The maximum number of messages and fields that one check compares. The limit is needed because one message can
+    /// be compared with many messages of the same name in other packages.
     private static let comparisonsMax = 1_000_000
     /// The sets of scalar types that have the same encoding.
     private static let interchangeable: [Set<ProtobufField.Kind>] = [
@@ -95,7 +95,7 @@ struct ProtobufCompatibility {
         _ writer: ProtobufMessage, _ reader: ProtobufMessage, path: String
     ) {
         matchMessagesByName(writer.messages, reader.messages, path: path)
-        // A writer's oneof counts as kept if the reader has a oneof with the same name or with one of its fields.
+        // A oneof is not reported as removed if the reader has a oneof with the same name or with one of its fields.
         let readerOneofs = Set(reader.oneofs.map(\.name)).union(
             writer.oneofs.filter {
                 $0.fields.contains { reader.field(number: $0.number)?.oneof != nil }
@@ -143,7 +143,7 @@ struct ProtobufCompatibility {
         let (oldMessage, newMessage) = (writerTypes.message(of: old), readerTypes.message(of: new))
         let kind: String
         if let oldMessage, let newMessage, oldEntry == nil, newEntry == nil, old.kind == new.kind {
-            // A message that keeps its local name is the same message, even in another file or package.
+            // Treat messages with the same local name as the same type, even if the file or the package differs.
             guard oldMessage.localName != newMessage.localName else {
                 return scheduleComparison(oldMessage, newMessage, path: "#/\(oldMessage.fullName)")
             }
@@ -195,8 +195,8 @@ struct ProtobufCompatibility {
             .first?.text
     }
 
-    /// Reports fields that the writer can set together but that the reader has in one oneof, which keeps only one
-    /// field.
+    /// Reports fields that the writer can set together but that the reader has moved into a single oneof. The reader
+    /// would keep only one of these fields.
     private mutating func compareOneofs(
         _ writer: ProtobufMessage, _ reader: ProtobufMessage, path: String
     ) {

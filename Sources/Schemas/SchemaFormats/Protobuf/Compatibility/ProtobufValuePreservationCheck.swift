@@ -3,7 +3,7 @@ struct ProtobufValuePreservationCheck {
     let writerTypes: ProtobufTypes
     let readerTypes: ProtobufTypes
 
-    /// Throws if the reader has a field for a written value, but does not receive that value.
+    /// Throws if the reader's schema declares a field that was written, but decodes a different value or no value.
     func checkValuesArePreserved(
         _ written: ProtobufValue.Fields, as writer: ProtobufMessage,
         with read: ProtobufValue.Fields, as reader: ProtobufMessage
@@ -27,7 +27,8 @@ struct ProtobufValuePreservationCheck {
             guard isPreserved else {
                 throw PayloadError(
                     "The field \(writer.fullName).\(old.name) was written as \(old.typeDescription). Reading it as "
-                        + "\(new.typeDescription) \(new.name) loses or changes its value.")
+                        + "the field \(new.name) of type \(new.typeDescription) loses or changes its value."
+                )
             }
         }
     }

@@ -19,7 +19,7 @@ enum BuiltInProtoFiles {
 
     private static let confluentFiles = [
         "confluent/type/decimal.proto": decimal,
-        // The Python client imports the same message by this path.
+        // Confluent's Python client imports the same file under this path.
         "confluent/types/decimal.proto": decimal,
         "confluent/type/variant.proto":
             "package confluent.type; message Variant { bytes metadata = 1; bytes value = 2; }",

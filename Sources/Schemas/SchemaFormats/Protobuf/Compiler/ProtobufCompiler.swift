@@ -35,7 +35,7 @@ internal import CProtobuf
         guard remainingSize >= 0 else {
             throw SchemaError("the schema and its references are larger than \(Self.sizeMax) bytes")
         }
-        // Text that defines anything contains a space or a brace, so it is never valid Base64.
+        // A .proto text with a definition contains a space or a brace, so it cannot be mistaken for Base64.
         if !text.isEmpty, let descriptor = SharedBytes(base64: text)?.array {
             try addBuiltInImports(of: descriptor)
             return try linkFile(try callLibprotobuf(.decompile, descriptor), name: name)
@@ -44,7 +44,7 @@ internal import CProtobuf
         guard !isEdition else {
             throw SchemaError("Protobuf editions are not supported. Use proto2 or proto3.")
         }
-        // Confluent's Java library does not escape NUL in a string, and libprotobuf rejects that byte.
+        // Escape NUL bytes, because Confluent's Java library leaves them unescaped and libprotobuf rejects them.
         var bytes = Array(text.utf8)
         if bytes.contains(0) { bytes = bytes.flatMap { $0 == 0 ? Array(#"\000"#.utf8) : [$0] } }
         return try linkFile(try callLibprotobuf(.parse, bytes), name: name)
@@ -65,7 +65,7 @@ internal import CProtobuf
     }
 
     private func addBuiltInImports(of descriptor: [UInt8]) throws(SchemaError) {
-        // The JSON parser applies the same limit, but cannot see strings that are escaped or Base64-encoded.
+        // Limit the combining marks again here, because the JSON parser cannot see escaped or Base64-encoded strings.
         var budget = UnicodeNormalizationBudget()
         guard budget.charge(String(decoding: descriptor, as: UTF8.self)) else {
             throw SchemaError("the strings in the .proto file have too many combining marks")

@@ -4,8 +4,8 @@ internal import Bytes
 struct DescriptorProto {
     private var fields: [Int32: [ProtobufWireValue]] = [:]
 
-    /// Creates a message without fields if `bytes` is malformed. Only a client's descriptor can be malformed, and
-    /// libprotobuf reports that when it links the descriptor.
+    /// Parses an encoded message. If `bytes` is malformed, the message has no fields. No error is needed here, because
+    /// libprotobuf reports a malformed descriptor when it links the descriptor.
     init(_ bytes: ArraySlice<UInt8>) {
         var reader = ProtobufWireReader(bytes)
         do {

@@ -13,7 +13,7 @@ public struct ProtobufField: Sendable {
 
     /// The keyword in front of a field's type.
     public enum Label: String, Sendable {
-        /// A field of proto3 or of a oneof, which has no label.
+        /// No label, as for a plain proto3 field or a field in a oneof.
         case none = ""
         case optional, required, repeated
     }
@@ -44,7 +44,6 @@ public struct ProtobufField: Sendable {
     /// The type as a .proto file would name it.
     var typeDescription: String { typeName ?? "\(kind)" }
 
-    /// Reads a `FieldDescriptorProto`.
     init(_ pair: DescriptorPair, isProto3: Bool) {
         guard let kind = pair.linked.int32Field(5).flatMap(Kind.init) else {
             preconditionFailure("libprotobuf's linker must give every field a type")

@@ -26,7 +26,6 @@ struct ProtobufFile: Sendable {
     let extensions: [ProtobufField]
     let services: [Service]
 
-    /// Reads a `FileDescriptorProto`.
     init(_ pair: DescriptorPair) {
         syntax = pair.parsed.stringField(12)
         package = pair.parsed.stringField(2)

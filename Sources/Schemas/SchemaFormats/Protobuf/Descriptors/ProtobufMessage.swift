@@ -33,7 +33,7 @@ public final class ProtobufMessage: Sendable {
     private let indexByNumber: [Int32: Int]
     private let indexByName: [String: Int]
 
-    /// Reads a `DescriptorProto`. The package and the enclosing messages are empty, or end with a dot.
+    /// Reads a `DescriptorProto`. `package` and `enclosing` are name prefixes that are empty or end with a dot.
     init(_ pair: DescriptorPair, package: String, enclosing: String = "", isProto3: Bool) {
         let localName = enclosing + pair.name
         let fullName = package + localName
@@ -43,7 +43,7 @@ public final class ProtobufMessage: Sendable {
         name = pair.name
         self.fullName = fullName
         self.fields = fields
-        // Skip the synthetic oneofs of proto3's optional fields. They have no members here, and always come last.
+        // Skip the synthetic oneofs of proto3's optional fields, which have no member fields here and always come last.
         oneofs = pair.childElements(8).enumerated().compactMap { index, oneof in
             members[index].map { Oneof(name: oneof.name, options: oneof.options(2), fields: $0) }
         }
@@ -102,7 +102,6 @@ public final class ProtobufEnum: Sendable {
     private let names: [Int32: String]
     private let numbers: [String: Int32]
 
-    /// Reads an `EnumDescriptorProto`.
     init(_ pair: DescriptorPair, scope: String) {
         name = pair.name
         fullName = scope + pair.name

@@ -38,7 +38,6 @@ public struct ProtobufOption: Hashable, Sendable {
 }
 
 extension ProtobufOption {
-    /// Reads an `UninterpretedOption`.
     init(_ proto: DescriptorProto) {
         let parts = proto.messageFields(2).map { part in
             part.boolField(2) == true ? "(\(part.stringField(1) ?? ""))" : part.stringField(1) ?? ""

@@ -10,14 +10,14 @@ struct OptionRewriter {
         /// The form in which equivalent options have the same text: sorted and fully qualified names, a message instead
         /// of paths such as `(a).b`, decimal numbers, and lists only for several values.
         case normalized
-        /// The normalized form after `normalizingLatin1Spelling`. This form is only compared, and never stored.
+        /// The normalized form with `normalizingLatin1Spelling` applied. This form is used only for comparisons.
         case comparable
     }
 
-    /// The number of enclosing scopes in which the name of a custom option is searched, besides the root scope.
+    /// The maximum number of enclosing scopes, besides the root scope, that are searched for a custom option's name.
     private static let scopesMax = 16
 
-    /// An option or a field of a message value. `path` has the parts of its name that have not been processed.
+    /// The assignment of a value to an option or a field. `path` holds the name components that remain to be processed.
     private typealias Assignment = (path: ArraySlice<String>, value: ProtobufOption.Value)
 
     let form: Form
@@ -45,7 +45,7 @@ struct OptionRewriter {
                 ProtobufOption(name: $0.name, value: Self.canonicalValue($0.value))
             }
         }
-        // An option cannot have a list as its value, so a repeated option remains one statement for each value.
+        // Emit one statement for each value of a repeated option, because an option's value cannot be a list.
         return mergeValuesByName(options.map { (splitOptionName(of: $0.name)[...], $0.value) })
             .flatMap { name, values in
                 let statementName = name.hasPrefix("[") ? "(\(name.dropFirst().dropLast()))" : name
@@ -147,10 +147,10 @@ struct OptionRewriter {
         return whole == 0 && !sign.isEmpty ? "-0.0" : sign + String(whole)
     }
 
-    /// Replaces the UTF-8 encodings of U+0080 to U+00FF with single bytes, until none is left.
+    /// Repeatedly replaces the UTF-8 encodings of U+0080 to U+00FF with single bytes, until no such encoding remains.
     ///
     /// Confluent's Java library reads the escape `\351` as the character U+00E9 instead of as a byte, and prints that
-    /// character without an escape. Both spellings have the same result here.
+    /// character without an escape. This function maps both spellings to the same bytes.
     private static func normalizingLatin1Spelling(_ bytes: [UInt8]) -> [UInt8] {
         var folded: [UInt8] = []
         for var byte in bytes {

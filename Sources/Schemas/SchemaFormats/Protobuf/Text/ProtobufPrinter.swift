@@ -57,7 +57,7 @@ struct ProtobufPrinter {
         return body.isEmpty ? [head + " {}"] : [head + " {"] + indented(body) + ["}"]
     }
 
-    /// Indents lines. Every level of nesting copies its lines in this method, so it also checks for cancellation.
+    /// Indents the lines. This method also checks for cancellation, because it runs at every level of nesting.
     private func indented(_ lines: Lines) -> Lines {
         SchemaCancellation.isCancelled ? [] : lines.map { $0.isEmpty ? "" : "  " + $0 }
     }

@@ -1,7 +1,7 @@
 internal import Bytes
 internal import TextFormats
 
-/// A printer of messages in proto3's JSON mapping. Unset fields without presence are printed with their default values.
+/// A printer of messages in proto3's JSON mapping. An unset field that has no presence tracking shows its default.
 struct ProtobufJSONPrinter {
     var codec: ProtobufCodec
     /// Whether Confluent's decimals appear as numbers. The result is then not proto3's JSON mapping.

@@ -1,6 +1,6 @@
 internal import Bytes
 
-/// The value of a Protobuf field, for programs that load their schema at run time.
+/// The value of a Protobuf field whose schema is known only at run time.
 public enum ProtobufValue: Hashable, Sendable {
     /// The fields of a message that have a value, by field number.
     public typealias Fields = [Int32: ProtobufValue]
@@ -40,7 +40,7 @@ public enum ProtobufValue: Hashable, Sendable {
         if case .list(let elements) = self { elements } else { [self] }
     }
 
-    /// Decodes a number. Returns nil if a field of this kind has another wire type.
+    /// Decodes a numeric wire value. Returns nil if the wire type does not match the field's kind.
     init?(number wire: ProtobufWireValue, as kind: ProtobufField.Kind) {
         switch (kind, wire) {
         case (.bool, .varint(let bits)): self = .bool(bits != 0)

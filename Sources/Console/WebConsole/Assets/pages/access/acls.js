@@ -1,5 +1,3 @@
-// The ACLs page.
-
 import { post } from '../../core/api.js';
 import { h } from '../../core/dom.js';
 import { words } from '../../core/format.js';

@@ -1,5 +1,3 @@
-// The page of client quotas.
-
 import { post } from '../../core/api.js';
 import { h } from '../../core/dom.js';
 import { byteRate, rate, UNKNOWN } from '../../core/format.js';
@@ -77,7 +75,7 @@ export default function quotasPage() {
   ];
 }
 
-/** The changes that remove every limit of `quota`. */
+/** Returns the quota changes that remove all limits of `quota`. */
 const limitRemovals = (quota) => Object.fromEntries(Object.keys(quota?.limits ?? {}).map((name) => [name, null]));
 
 /** Opens the dialog that edits `quota`, or that adds a quota if `quota` is null. */

@@ -1,4 +1,4 @@
-// The page of the SCRAM credentials that the cluster stores.
+// The Users page, which lists and edits the SCRAM credentials that the cluster stores.
 
 import { post } from '../../core/api.js';
 import { h } from '../../core/dom.js';

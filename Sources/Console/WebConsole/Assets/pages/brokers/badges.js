@@ -1,4 +1,4 @@
-// The status and the address of a broker, as several pages show them.
+// The components that show a broker's status and address on several pages.
 
 import { badge } from '../../ui/status.js';
 import { drainBadge, liveBalancer } from '../balancer.js';

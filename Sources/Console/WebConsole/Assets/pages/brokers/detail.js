@@ -3,7 +3,7 @@
 import { h } from '../../core/dom.js';
 import { bytes, count, sum, UNKNOWN } from '../../core/format.js';
 import { poll } from '../../core/resource.js';
-import { card, figures, pageHeader } from '../../ui/layout.js';
+import { card, pageHeader, statisticsRow } from '../../ui/layout.js';
 import { badge, bar, emptyState, whenLoaded } from '../../ui/status.js';
 import { numberColumn, table } from '../../ui/table.js';
 import { isUnavailable, liveCluster } from '../cluster/model.js';
@@ -29,7 +29,7 @@ export default function brokerPage(id) {
 function brokerPageContent(broker) {
   const details = !isUnavailable(broker) && poll('broker', { id: broker.id }, 10);
   return [
-    figures([
+    statisticsRow([
       { label: 'Leaders', value: count(broker.leaders) },
       { label: 'Replicas', value: count(broker.replicas) },
       { label: 'Out of sync', value: count(broker.outOfSync), tone: broker.outOfSync > 0 && 'warning' },

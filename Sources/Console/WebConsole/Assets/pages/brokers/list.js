@@ -1,4 +1,4 @@
-// The brokers, and the members of the metadata quorum.
+// The Brokers page, which lists the brokers and the members of the metadata quorum.
 
 import { h } from '../../core/dom.js';
 import { bytes, count, duration, rate, UNKNOWN } from '../../core/format.js';

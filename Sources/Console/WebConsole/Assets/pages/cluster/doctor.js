@@ -4,7 +4,7 @@ import { h } from '../../core/dom.js';
 import { clock, count, words } from '../../core/format.js';
 import { poll } from '../../core/resource.js';
 import { codeBlock } from '../../ui/code.js';
-import { button, card, figures, pageHeader, properties } from '../../ui/layout.js';
+import { button, card, pageHeader, properties, statisticsRow } from '../../ui/layout.js';
 import { badge, emptyState, notice, SEVERITY_TONES, tag, whenLoaded } from '../../ui/status.js';
 
 export default function doctorPage() {
@@ -22,7 +22,7 @@ export default function doctorPage() {
       actions: runAgainButton(resource),
     }),
     whenLoaded(resource, ({ examined, findings }) => [
-      figures(Object.entries(examined).map(([name, total]) => ({ label: words(name), value: count(total) }))),
+      statisticsRow(Object.entries(examined).map(([name, total]) => ({ label: words(name), value: count(total) }))),
       findings.length > 0
         ? findingCards(findings)
         : card({}, emptyState('good', 'No problems found', 'Every check passed.')),

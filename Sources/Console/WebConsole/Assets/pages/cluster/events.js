@@ -1,5 +1,3 @@
-// A list of timeline events, each with its cause.
-
 import { h } from '../../core/dom.js';
 import { clock, count, dateTime, plural } from '../../core/format.js';
 import { icon } from '../../ui/icons.js';

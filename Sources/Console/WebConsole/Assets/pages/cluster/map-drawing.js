@@ -1,4 +1,4 @@
-// Draws replica tiles on a canvas. A canvas draws 30,000 tiles in milliseconds, whereas as many elements take seconds.
+// Draws the replica tiles on a canvas, because rendering 30,000 tiles as HTML elements would take seconds.
 
 import { token } from '../../core/theme.js';
 
@@ -38,12 +38,11 @@ export function drawMap(canvas, layout, stateOf) {
   }
 }
 
-/** Draws one tile for the legend. */
 export function drawSample(canvas, style) {
   drawTile(prepareCanvas(canvas, 14, 14), style, { x: 0, y: 0, size: 14, number: '' });
 }
 
-/** Clears the canvas, and gives it one pixel per device pixel. */
+/** Clears the canvas and sets its resolution to match the device's pixel ratio. */
 function prepareCanvas(canvas, width, height) {
   canvas.width = Math.round(width * devicePixelRatio);
   canvas.height = Math.round(height * devicePixelRatio);
@@ -56,7 +55,7 @@ function prepareCanvas(canvas, width, height) {
 /** Draws a topic name. The label has a background, because the paths of moving leaders pass below it. */
 function drawLabel(context, { text, y, width }, height) {
   let shown = text;
-  // Related topics often share a prefix, so a long name loses its middle.
+  // Shorten a long name in the middle, because related topics often share a prefix.
   for (let length = Math.floor(text.length / 2); length > 1 && context.measureText(shown).width > width; length -= 1) {
     if (text.length > 2 * length) shown = `${text.slice(0, length)}…${text.slice(-length)}`;
   }

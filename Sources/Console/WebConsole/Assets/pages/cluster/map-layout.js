@@ -2,7 +2,7 @@
 
 import { labelWidth } from './map-drawing.js';
 
-/** The column of topic names is as wide as its longest name, but takes no more than `share` of a card that is wide. */
+/** The dimensions of the topic name column. `share` is the largest fraction of a card's width that it may grow to. */
 const LABEL = { widthMin: 98, share: 0.5, gap: 8 };
 const LABELLED = { size: 17, pitch: 20, topicGap: 4, rowsMax: 18 };
 const DENSE = { pitchMin: 3, pitchMax: 16, height: 280 };
@@ -17,19 +17,19 @@ export function layOut(topics, brokers, width) {
   if (topics.length > LABELLED.rowsMax) return denseLayouts(topics, brokers, width);
   const longest = Math.max(0, ...topics.map(({ name }) => Math.ceil(labelWidth(name)) + LABEL.gap));
   const preferred = Math.max(LABEL.widthMin, Math.min(longest, Math.floor(width * LABEL.share)));
-  // Shortened names are better than no names, so the narrowest column is tried before the dense layout.
+  // If the preferred label width needs too many rows, try the minimum width before dropping the labels.
   for (const left of [preferred, LABEL.widthMin]) {
     const columns = Math.max(1, Math.floor((width - left + LABELLED.pitch - LABELLED.size) / LABELLED.pitch));
     const rows = topics.reduce((total, topic) => total + Math.ceil(topic.partitions.length / columns), 0);
     if (rows <= LABELLED.rowsMax) {
-      const layout = labelledLayout(topics, { columns, left, width });
+      const layout = layoutWithTopicLabels(topics, { columns, left, width });
       return new Map(brokers.map(({ id }) => [id, layout]));
     }
   }
   return denseLayouts(topics, brokers, width);
 }
 
-function labelledLayout(topics, { columns, left, width }) {
+function layoutWithTopicLabels(topics, { columns, left, width }) {
   const { size, pitch, topicGap } = LABELLED;
   const layout = { width, size, tiles: [], labels: [], height: 0 };
   for (const { name, partitions } of topics) {

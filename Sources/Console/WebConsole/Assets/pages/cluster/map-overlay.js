@@ -5,7 +5,7 @@ import { count } from '../../core/format.js';
 import { properties } from '../../ui/layout.js';
 import { replicaList } from '../topics/replicas.js';
 
-/** The maximum number of paths to draw. More paths would hide the map, so an even sample is drawn. */
+/** The maximum number of leader moves to draw. If more leaders have moved, an evenly spaced sample is drawn. */
 const PATHS_MAX = 36;
 
 /** Returns the centre of a replica's tile relative to the map, or undefined if the map does not show the replica. */

@@ -20,7 +20,7 @@ const NAVIGATION_KEYS = ['ArrowLeft', 'ArrowRight', 'ArrowUp', 'ArrowDown', 'Hom
 /** Creates the state of the map. `cursor` is the `{ brokerID, name }` of the selected replica. */
 function createMapState() {
   const state = { width: 0, canvases: new Map(), cursor: null };
-  // All cards have the same width. A redraw changes their height, so it must run outside the resize callback.
+  // All cards have the same width. Defer the redraw, because it changes the height of the observed cards.
   state.observer = new ResizeObserver(([entry]) =>
     requestAnimationFrame(() => {
       state.width = Math.floor(entry.contentRect.width);
@@ -112,7 +112,7 @@ function replicaTiles(state, cluster, broker, layouts) {
     state.cursor = tile ? { brokerID: broker.id, name: tile.partition.name } : null;
   };
   const open = (tile) => tile && navigate(['topics', tile.partition.topic]);
-  // The drawing is repeated only when one of these inputs has changed.
+  // The canvas is redrawn only when one of these inputs changes.
   const inputs = [layout, cluster.moves, broker.state, currentTheme(), devicePixelRatio];
   const drawing = memoize(`drawing ${broker.id}`, inputs, () => ({ isDone: false }));
   return h('canvas.tiles', {

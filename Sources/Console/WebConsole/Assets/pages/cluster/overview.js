@@ -9,7 +9,7 @@ import { href } from '../../core/router.js';
 import { memoize } from '../../core/view.js';
 import { timeChart } from '../../ui/chart.js';
 import { confirmAction } from '../../ui/dialog.js';
-import { brokerLink, button, card, figures, pageHeader, topicLink, writes } from '../../ui/layout.js';
+import { brokerLink, button, card, pageHeader, statisticsRow, topicLink, writes } from '../../ui/layout.js';
 import { badge, whenLoaded } from '../../ui/status.js';
 import { numberColumn, table } from '../../ui/table.js';
 import { isInternal, partitionBadge, replicaList } from '../topics/replicas.js';
@@ -64,12 +64,12 @@ function healthBadge({ data: cluster, error }) {
 function clusterFigures(cluster) {
   const { brokers, totals, controllerId, quorum, history } = cluster;
   const up = brokers.filter((broker) => broker.state === 'up').length;
-  // A count of zero implies that the cluster is healthy, so it is shown only with current metadata and a response from
-  // every running broker.
+  // A count of zero would suggest that the cluster is healthy. Show zero only if the metadata is current and every
+  // running broker has responded.
   const isConfirmed = !isOutOfDate() && !brokers.some((broker) => broker.state === 'unreachable');
   const problemCount = (value) => (value > 0 || isConfirmed ? count(value) : 'Unknown');
   const latest = (name) => history[name].at(-1);
-  return figures([
+  return statisticsRow([
     { label: 'Brokers', value: up, note: `of ${brokers.length} up`, tone: up < brokers.length && 'warning' },
     {
       label: 'Controller',

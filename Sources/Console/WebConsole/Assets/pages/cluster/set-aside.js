@@ -1,4 +1,4 @@
-// The overview's warnings about committed records that brokers have set aside. The doctor page also shows the notes.
+// The warnings on the overview page about committed records that brokers have removed from their logs and set aside.
 
 import { h } from '../../core/dom.js';
 import { poll } from '../../core/resource.js';

@@ -17,7 +17,7 @@ export default function timelinePage() {
   ];
 }
 
-/** The events that match `scope`, which may name a `topic` or a `group`. */
+/** Returns the timeline of events. `scope` may limit the events to one `topic` or one `group`. */
 export function timeline(scope) {
   const [kind, text] = [param('kind'), param('q')];
   const matches = (event) =>

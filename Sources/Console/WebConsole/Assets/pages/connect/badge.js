@@ -1,9 +1,9 @@
-// The state of a connector, as the list and the connector's page show it.
+// The badge that shows a connector's state in the connector list and on the connector's page.
 
 import { plural } from '../../core/format.js';
 import { badge, stateBadge } from '../../ui/status.js';
 
-/** A connector is RUNNING even if all its tasks have failed, so the problems of its tasks replace that state. */
+/** Returns a connector's badge. Task problems take precedence, because Connect reports RUNNING even if tasks fail. */
 export function connectorBadge({ state, tasks, warnings }) {
   const tasksThat = (matches) => tasks.filter(matches).length;
   const failed = tasksThat((task) => task.state === 'FAILED');

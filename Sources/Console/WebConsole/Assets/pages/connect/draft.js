@@ -4,7 +4,7 @@
 const MASK = '[hidden]';
 
 export class Draft {
-  /** The names of the settings that have had a value or an error. Their fields stay in the form. */
+  /** The names of the settings that have had a value or an error. The form keeps showing these settings. */
   used = new Set();
   /** The names of the settings whose value has had a line break. */
   multiline = new Set();
@@ -38,7 +38,7 @@ export class Draft {
       ?.map(({ message }) => message)
       .join(' ');
 
-  /** Sets a setting. An empty value removes the setting. */
+  /** Changes the value of a setting, or removes the setting if the value is empty. */
   set(name, value) {
     if (value === '') this.values.delete(name);
     else this.values.set(name, value);
@@ -51,7 +51,7 @@ export class Draft {
     for (const name of this.errors.keys()) this.used.add(name);
   }
 
-  /** Switches between the form and the JSON view, unless the JSON is invalid and its text would be lost. */
+  /** Switches between the form and the JSON view. The JSON view stays open if its text is invalid. */
   showJSON(isJSON) {
     if (this.syntaxError) return;
     this.json = isJSON ? JSON.stringify(Object.fromEntries(this.values), null, 2) : null;

@@ -84,7 +84,7 @@ function formView(draft) {
       ],
     ),
     draft.isNew ? identityFields(draft) : errorNotices(draft, IDENTITY),
-    // The settings that have a value can be edited even if the worker does not describe the plug-in.
+    // If the worker cannot describe the plug-in's settings, show only the settings that already have a value.
     plugin &&
       (resource.error
         ? [notice('warning', resource.error.message), settingFields(draft, [])]
@@ -98,7 +98,7 @@ function settingBinding(draft, name) {
   return { value: draft.values.get(name) ?? '', error: draft.error(name), oninput: change, onchange: change };
 }
 
-/** Classes with the same short name are told apart by their package. */
+/** Returns the options of the connector class menu. A label includes the package if two classes share a name. */
 function pluginOptions(plugins) {
   return [
     ...Map.groupBy(
@@ -115,7 +115,7 @@ function pluginOptions(plugins) {
 function identityFields(draft) {
   const { data, error } = poll('connector-plugins', { cluster: draft.cluster }, null);
   const plugins = pluginOptions(data?.plugins ?? []);
-  // Pasted JSON may name the class by an alias.
+  // Add the current class to the options if it is missing, because pasted JSON may use an alias of the class.
   const selected = draft.values.get('connector.class');
   const alias = selected && !plugins.some(([name]) => name === selected) ? [selected] : [];
   return [
@@ -133,7 +133,7 @@ function identityFields(draft) {
   ];
 }
 
-/** Returns true if the form shows a setting by default. Credentials count, because most connectors need them. */
+/** Returns true if the form shows a setting by default. Credentials are shown because most connectors need them. */
 function isShownByDefault({ name, isRequired, importance, type }) {
   return isRequired || importance === 'HIGH' || type === 'PASSWORD' || /\.(user|username|key\.id)$/.test(name);
 }

@@ -1,4 +1,4 @@
-// The connectors of each configured Connect cluster.
+// The page that lists the connectors of each configured Connect cluster.
 
 import { session } from '../../core/api.js';
 import { h } from '../../core/dom.js';

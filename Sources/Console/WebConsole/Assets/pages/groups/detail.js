@@ -7,7 +7,7 @@ import { poll } from '../../core/resource.js';
 import { href, navigate } from '../../core/router.js';
 import { timeChart } from '../../ui/chart.js';
 import { confirmAction } from '../../ui/dialog.js';
-import { brokerLink, button, card, figures, pageHeader, tabs, topicLink, writes } from '../../ui/layout.js';
+import { brokerLink, button, card, pageHeader, statisticsRow, tabs, topicLink, writes } from '../../ui/layout.js';
 import { badge, emptyState, stateBadge, tag, whenLoaded } from '../../ui/status.js';
 import { numberColumn, table } from '../../ui/table.js';
 import { diagnosis } from '../cluster/doctor.js';
@@ -47,7 +47,7 @@ function lagTab(group) {
   const chart = (label, name, format) =>
     card({ title: label }, timeChart({ label, times: group.history.times, values: group.history[name], format }));
   return [
-    figures([
+    statisticsRow([
       { label: 'Lag', value: count(group.lag), note: 'records' },
       { label: 'Time behind', value: seconds(group.lagSeconds) },
       { label: 'Members', value: count(group.members.length) },

@@ -1,11 +1,11 @@
-// All consumer, share and streams groups, with their lag.
+// The page that lists all consumer, share and streams groups with their lag.
 
 import { h } from '../../core/dom.js';
 import { count, seconds, sum, words } from '../../core/format.js';
 import { poll } from '../../core/resource.js';
 import { param, setParams } from '../../core/router.js';
 import { select } from '../../ui/fields.js';
-import { card, figures, firstOf, groupLink, pageHeader, topicLink } from '../../ui/layout.js';
+import { card, firstOf, groupLink, pageHeader, statisticsRow, topicLink } from '../../ui/layout.js';
 import { bar, emptyState, stateBadge, tag, whenLoaded } from '../../ui/status.js';
 import { numberColumn, table } from '../../ui/table.js';
 
@@ -28,7 +28,7 @@ function groupListContent({ groups, sampledAt }) {
   const rows = groups.filter((group) => ['state', 'type'].every((name) => !param(name) || group[name] === param(name)));
   const rebalancing = groups.filter(({ state }) => /rebalance|assigning|reconciling/i.test(state)).length;
   return [
-    figures([
+    statisticsRow([
       { label: 'Groups', value: count(groups.length) },
       { label: 'Rebalancing', value: count(rebalancing), tone: rebalancing > 0 && 'warning' },
       { label: 'Total lag', value: sampledAt && count(sum(groups, (group) => group.lag)), note: 'records' },
@@ -46,7 +46,7 @@ function groupListContent({ groups, sampledAt }) {
 
 const highestValue = (rows, name) => rows.reduce((most, row) => Math.max(most, row[name] ?? 0), 0);
 
-/** The columns for lag in records, with a bar relative to the other rows, and for lag in seconds. */
+/** Returns two table columns: the lag in records, with a bar that compares the rows, and the lag in seconds. */
 export function lagColumns(rows) {
   const most = highestValue(rows, 'lag');
   return [

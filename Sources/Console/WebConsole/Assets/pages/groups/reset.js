@@ -5,7 +5,7 @@ import { h } from '../../core/dom.js';
 import { count, plural, sum } from '../../core/format.js';
 import { openForm } from '../../ui/dialog.js';
 import { fieldRow, numberField, parseIntegers, selectField, textField } from '../../ui/fields.js';
-import { figures } from '../../ui/layout.js';
+import { statisticsRow } from '../../ui/layout.js';
 
 const PREVIEW_ROWS_MAX = 200;
 const TARGETS = [
@@ -65,7 +65,7 @@ function openPreviewDialog(id, preview) {
     isDestructive: true,
     obstacle: resetBlockedReason(preview),
     fields: () => [
-      figures([
+      statisticsRow([
         { label: 'Read again', value: count(moved(-1)), note: 'records' },
         { label: 'Skipped', value: count(moved(1)), note: 'records', tone: moved(1) > 0 && 'warning' },
         { label: 'Lag afterwards', value: count(sum(offsets, (row) => Number(row.lagAfter))), note: 'records' },

@@ -1,4 +1,4 @@
-// The streams groups (KIP-1071).
+// The page that lists the streams groups (KIP-1071).
 
 import { poll } from '../../core/resource.js';
 import { card, pageHeader } from '../../ui/layout.js';

@@ -75,7 +75,7 @@ export function recordBrowser(topic) {
 }
 
 function queryForm(topic, query) {
-  // The selected start differs from the URL's until the user submits an offset or a time.
+  // Keep the selected start position outside the URL until the user submits the form.
   const draft = retain(`start ${query.from}`, () => ({ from: query.from }));
   const onsubmit = (event) => {
     event.preventDefault();

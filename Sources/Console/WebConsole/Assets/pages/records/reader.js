@@ -3,8 +3,9 @@
 import { get } from '../../core/api.js';
 import { redraw } from '../../core/view.js';
 
-/** The maximum numbers of records on the page. Beyond these limits, the earliest records are dropped. */
+/** The maximum number of records that the page keeps. The records that were read first are dropped first. */
 const RETAINED_MAX = 500;
+/** The smaller limit that replaces `RETAINED_MAX` while the page follows a topic. */
 const RETAINED_WHILE_FOLLOWING = 100;
 /** A search pauses after this many requests, and the user decides whether it continues. */
 const REQUESTS_PER_SEARCH = 30;
@@ -18,7 +19,7 @@ const sleep = (milliseconds) =>
     setTimeout(resolve, milliseconds);
   });
 
-/** `query` holds the parameters of `GET /api/records`. `records` is in the order in which they were read. */
+/** Reads records with the `GET /api/records` parameters in `query`, and collects them in `records`. */
 export class RecordReader {
   records = [];
   warnings = [];
@@ -29,7 +30,7 @@ export class RecordReader {
   scannedBytes = 0;
   remaining = null;
   isAtEnd = false;
-  /** True once following has skipped records because the topic grows faster than the page can show. */
+  /** True if the reader has skipped records while following a topic that grows faster than the page can show. */
   hasSkipped = false;
   #cursor = null;
   #request = null;
@@ -38,7 +39,7 @@ export class RecordReader {
     this.query = query;
   }
 
-  /** Reads until the next `limit` records have arrived, the topic ends, or the search reaches its bound. */
+  /** Reads until `limit` more records have arrived, the topic ends, or `REQUESTS_PER_SEARCH` is reached. */
   async readMore() {
     const signal = this.#begin('reading');
     let missing = this.query.limit;

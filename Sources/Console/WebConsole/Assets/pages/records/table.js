@@ -12,7 +12,7 @@ import { openResend } from './produce.js';
 import { position } from './reader.js';
 
 const PREVIEW_LENGTH = 130;
-/** Bytes such as those of a small integer are valid UTF-8, but a browser shows their control characters as boxes. */
+/** Matches control characters, which a browser shows as boxes. They occur in binary data that is valid UTF-8. */
 const CONTROL_CHARACTER = /[^\P{Cc}\t\n\r]/u;
 const HEADINGS = ['Time', 'Partition', 'Offset', 'Key', 'Value'];
 
@@ -76,7 +76,7 @@ function rawBytes({ text, base64 }) {
 
 const isPrintable = ({ text }) => typeof text === 'string' && !CONTROL_CHARACTER.test(text.slice(0, PREVIEW_LENGTH));
 
-/** One line that shows the start of a key, value or header. */
+/** Returns a one-line preview of a key, a value or a header. */
 function dataPreview(data) {
   if (!data) return h('span.muted', 'null');
   if (data.size === 0) return h('span.muted', 'empty');

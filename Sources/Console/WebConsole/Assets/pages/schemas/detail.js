@@ -16,7 +16,7 @@ const LINE_CLASSES = { '+': 'added', '-': 'removed' };
 
 export default function subjectPage(subject) {
   const resource = poll('schema', { subject, version: param('version'), against: param('against') }, 10);
-  // The previous version stays visible while the next version loads, so the controls keep the focus.
+  // Keep showing the current schema version while another version loads, so that the controls keep the focus.
   const shown = retain(`shown schema ${subject}`, () => ({}));
   shown.schema = resource.error ? resource.data : (resource.data ?? shown.schema);
   const { schema } = shown;

@@ -1,4 +1,4 @@
-// The subjects of the schema registry.
+// The page that lists the subjects of the schema registry.
 
 import { session } from '../../core/api.js';
 import { h } from '../../core/dom.js';

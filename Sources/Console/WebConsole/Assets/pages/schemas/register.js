@@ -10,9 +10,9 @@ import { button } from '../../ui/layout.js';
 import { notice } from '../../ui/status.js';
 import { SCHEMA_TYPES } from './formats.js';
 
-/** Opens the dialog with the text of the version `base`. Without `base`, the dialog also has a subject field. */
+/** Opens the dialog with the text of the schema version `base`. Without `base`, the user also enters a subject. */
 export function openRegister(base) {
-  /** The latest compatibility check. Its result is shown only while the form has the checked values. */
+  /** The result of the latest compatibility check. The result is hidden once the user changes the form. */
   let check = null;
   const runCheck = async (event) => {
     const values = Object.fromEntries(new FormData(event.currentTarget.form));

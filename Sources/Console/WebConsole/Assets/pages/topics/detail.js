@@ -5,7 +5,17 @@ import { byteRate, bytes, count, rate } from '../../core/format.js';
 import { poll } from '../../core/resource.js';
 import { href } from '../../core/router.js';
 import { timeChart } from '../../ui/chart.js';
-import { brokerLink, button, card, figures, groupLink, iconButton, pageHeader, tabs, writes } from '../../ui/layout.js';
+import {
+  brokerLink,
+  button,
+  card,
+  groupLink,
+  iconButton,
+  pageHeader,
+  statisticsRow,
+  tabs,
+  writes,
+} from '../../ui/layout.js';
 import { emptyState, stateBadge, tag, whenLoaded } from '../../ui/status.js';
 import { numberColumn, table } from '../../ui/table.js';
 import { diagnosis } from '../cluster/doctor.js';
@@ -71,7 +81,7 @@ function overviewTab(topic) {
       timeChart({ label, times, values: topic.history[name], format, isSize: format === byteRate }),
     );
   return [
-    figures([
+    statisticsRow([
       { label: 'Partitions', value: count(topic.partitions.length) },
       { label: 'Replication factor', value: topic.partitions[0]?.replicas.length },
       { label: 'Records', value: count(topic.records) },

@@ -1,4 +1,4 @@
-// All topics, with their size, throughput and consumer groups.
+// The page that lists all topics with their size, throughput and consumer groups.
 
 import { session } from '../../core/api.js';
 import { h } from '../../core/dom.js';
@@ -6,7 +6,7 @@ import { byteRate, bytes, compact, count, rate, sum } from '../../core/format.js
 import { poll } from '../../core/resource.js';
 import { navigate, param, setParams } from '../../core/router.js';
 import { checkbox } from '../../ui/fields.js';
-import { button, card, figures, firstOf, groupLink, pageHeader, topicLink, writes } from '../../ui/layout.js';
+import { button, card, firstOf, groupLink, pageHeader, statisticsRow, topicLink, writes } from '../../ui/layout.js';
 import { emptyState, tag, whenLoaded } from '../../ui/status.js';
 import { numberColumn, table } from '../../ui/table.js';
 import { openCreateTopic } from './actions.js';
@@ -48,7 +48,7 @@ function topicListContent({ topics, sampledAt }) {
   const rows = topics.filter((topic) => showsInternal || !isInternal(topic));
   const sampled = (name) => (sampledAt ? sum(rows, (topic) => topic[name]) : null);
   return [
-    figures([
+    statisticsRow([
       { label: 'Topics', value: count(rows.length) },
       { label: 'Partitions', value: count(sum(rows, (topic) => topic.partitions)) },
       { label: 'Size', value: bytes(sampled('size')), note: 'without replication' },

@@ -4,10 +4,10 @@ import { h } from '../../core/dom.js';
 import { count } from '../../core/format.js';
 import { badge } from '../../ui/status.js';
 
-/** Kafka does not mark the schema registry's topic as internal, but users do not work with it either. */
+/** Returns true for an internal topic. `_schemas` counts as internal, although Kafka does not mark it as such. */
 export const isInternal = ({ name, internal }) => internal || name === '_schemas';
 
-/** One tile per replica, styled as in the partition map. */
+/** Returns a row with one tile for each replica, in the same style as the partition map. */
 export function replicaList({ leader, replicas, isr }) {
   return h(
     'span.replicas',
