@@ -300,7 +300,7 @@ class Resources(SingleNodeCase):
         self.assertEqual([entry["topic"] for entry in group["members"][0]["partitions"]], ["forged"])
         self.assertEqual([(entry["topic"], entry["partition"]) for entry in group["offsets"]], [("forged", 0)])
 
-    def test_the_administration_routes_return_the_current_state_of_the_cluster(self):
+    def test_the_administration_endpoints_of_the_console_api_return_the_current_state_of_the_cluster(self):
         console = self.console
         console.post("users/set", name="ann", mechanism="SCRAM-SHA-256", password="secret", confirm="ann")
         console.wait("users", lambda found: [user["name"] for user in found["users"]] == ["ann"])

@@ -127,7 +127,7 @@ class WithoutAuthentication(unittest.TestCase):
                 self.assertEqual(code(client.try_post(route, **body, confirm=expected)), "read_only", route)
         console("0.0.0.0", "--allow-writes").post("records/produce", topic="t")
 
-    def test_a_health_probe_is_answered_on_a_connection_that_first_served_a_console_request(self):
+    def test_a_health_probe_gets_a_response_on_a_connection_that_has_already_served_a_console_request(self):
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=90)
         self.addCleanup(connection.close)
         for target, text in ("/api/session", b"csrfToken"), ("/ready", b"ready"), ("/metrics", b"kafka_server"):

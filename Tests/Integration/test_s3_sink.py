@@ -440,7 +440,7 @@ class S3Sink(S3TestCase):
         self.assertEqual(self.ids("replay"), before)
         self.assertEqual(sum(request.command == "PUT" for request in self.proxy.requests[request_count:]), len(before))
 
-    def test_s3_task_fails_if_its_rotation_journal_lists_a_batch_beyond_the_end_of_the_partition(self):
+    def test_s3_sink_fails_if_a_batch_boundary_saved_before_a_restart_is_beyond_the_end_of_the_partition(self):
         def respond(request):
             is_journal = request.command == "GET" and "_rotations" in request.path
             return (200, {}, b"0 1000 999999 0\n") if is_journal else self.forward(request)
@@ -450,7 +450,7 @@ class S3Sink(S3TestCase):
         self.sink("beyond", rotate_schedule_interval_ms=300)
         self.assertRegex(self.failure("beyond"), "_rotations/beyond/beyond-0 .* offset 999999.* Delete the object")
 
-    def test_s3_task_warns_if_a_batch_from_its_rotation_journal_is_still_incomplete_after_a_minute(self):
+    def test_s3_sink_warns_if_a_batch_that_it_is_rebuilding_after_a_restart_is_incomplete_after_a_minute(self):
         def respond(request):
             is_journal = request.command == "GET" and "_rotations" in request.path
             return (200, {}, b"0 1000 1 0\n") if is_journal else self.forward(request)
@@ -470,7 +470,7 @@ class S3Sink(S3TestCase):
         self.worker.wait("stalled", lambda: not self.worker.warnings("stalled"), "the warning to disappear")
         eventually(lambda: list(self.ids("stalled").values()) == [[0, 1]], "the object")
 
-    def test_s3_task_uploads_a_batch_from_its_rotation_journal_even_if_the_last_record_never_arrives(self):
+    def test_s3_sink_uploads_a_batch_that_it_rebuilds_after_a_restart_even_if_its_last_record_is_skipped(self):
         def respond(request):
             is_journal = request.command == "GET" and "_rotations" in request.path
             return (200, {}, b"0 1000 2 0\n") if is_journal else self.forward(request)

@@ -384,7 +384,7 @@ class InAWorker(RegistryCase, SinkTestCase):
         """Returns the PostgreSQL server of this class, which starts when a test first needs it."""
         return cls.start_database(PostgreSQL)
 
-    def test_a_sink_decodes_a_record_with_a_schema_guid_header_once_the_registry_is_available(self):
+    def test_a_sink_decodes_a_record_whose_header_holds_a_schema_guid_once_the_registry_is_available(self):
         proxy, path = self.endpoint(lambda request: (503, {}, b"")), f"{self.directory}/files/out.txt"
         os.makedirs(os.path.dirname(path), exist_ok=True)
         schema_id = self.register("outage-value", "avro", record(("n", "int")))

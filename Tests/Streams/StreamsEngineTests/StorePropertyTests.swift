@@ -6,7 +6,7 @@ import Testing
 @Suite("Properties of state stores")
 struct StorePropertyTests {
     @Test(arguments: [0, 1000, 1 << 20])
-    func `the flushed updates of a cache of any size reproduce the store and its changelog`(
+    func `a cached store forwards and logs the latest value of each key at any cache size`(
         cacheBytes: Int
     ) throws {
         var random = PRNG(seed: 4)

@@ -124,7 +124,7 @@ extension APICall {
         } else {
             log = await view.changes.log
         }
-        // The node's change log is not filtered by ACLs, so ask a broker which deleted topics the user may describe.
+        // The node's change log is not filtered by ACLs, so keep only the deleted topics that the user may describe.
         let describable = try await view.deletedTopics.describableDeletedTopics(in: log)
         var timeline = Timeline(limit: limit) { name in
             name == topic ?? name && (describable.contains(name) || topology[name] != nil)

@@ -38,7 +38,7 @@ extension APICall {
         listing.type.isEmpty ? "Classic" : listing.type
     }
 
-    /// Returns the group's type from the cached ListGroups result, or asks the coordinator if the group is not cached.
+    /// Returns the group's type from the cached ListGroups result, or from its coordinator if it is not cached.
     func type(ofGroup id: Identifier) async throws -> String {
         if let found = try await view.groups.value().first(where: { $0.listing.id == id }) {
             return Self.groupType(of: found.listing)

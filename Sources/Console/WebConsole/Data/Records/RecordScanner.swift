@@ -244,7 +244,7 @@ internal import WireMessages
         return true
     }
 
-    /// Adds a matching record. If the query asks for the newest records and a limit is exceeded, this method drops the
+    /// Adds a matching record. If the query selects the newest records and a limit is exceeded, this method drops the
     /// partition's oldest matches.
     private func addMatch(_ match: FoundRecord, to found: inout PartitionMatches) {
         found.records.append(match)
