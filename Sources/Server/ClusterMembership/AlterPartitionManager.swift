@@ -67,9 +67,7 @@ final class AlterPartitionManager {
         for proposal in proposals {
             let position = topics.position(of: proposal.key.topicID)
             if position == request.topics.count {
-                var topic = AlterPartitionRequest.TopicData()
-                topic.topicID = proposal.key.topicID.uuid
-                request.topics.append(topic)
+                request.topics.append(.init(topicID: proposal.key.topicID.uuid))
             }
             request.topics[position].partitions.append(partition(proposal))
         }

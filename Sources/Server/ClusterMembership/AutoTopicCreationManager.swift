@@ -101,17 +101,13 @@ extension InternalTopics {
     static func request(
         to name: Identifier, _ settings: BrokerSettings
     ) -> CreateTopicsRequest.CreatableTopic {
-        var topic = CreateTopicsRequest.CreatableTopic()
-        topic.name = name
-        topic.numPartitions = -1
-        topic.replicationFactor = -1
+        var topic = CreateTopicsRequest.CreatableTopic(
+            name: name, numPartitions: -1, replicationFactor: -1)
         func configure(_ prefix: String, _ configs: [(String, String)]) {
             topic.numPartitions = Int32(settings.int("\(prefix).num.partitions"))
             topic.replicationFactor = Int16(settings.int("\(prefix).replication.factor"))
             let segment = ("segment.bytes", "\(settings.int("\(prefix).segment.bytes"))")
-            topic.configs = (configs + [segment]).map { key, value in
-                CreateTopicsRequest.CreatableTopicConfig(name: key, value: value)
-            }
+            topic.configs = (configs + [segment]).map { .init(name: $0, value: $1) }
         }
         func minInSync(_ prefix: String) -> (String, String) {
             ("min.insync.replicas", "\(settings.int("\(prefix).min.isr"))")

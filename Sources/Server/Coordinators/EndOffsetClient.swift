@@ -109,18 +109,15 @@ final class EndOffsetClient {
     }
 
     private func request(_ partitions: [PartitionKey]) -> ListOffsetsRequest {
-        var request = ListOffsetsRequest()
-        request.replicaID = -1
+        var request = ListOffsetsRequest(replicaID: -1)
         for (id, keys) in Dictionary(grouping: partitions, by: \.topicID) {
             guard let topic = context.image.topic(id) else { continue }
-            var requestTopic = ListOffsetsRequest.ListOffsetsTopic()
-            requestTopic.name = topic.name
-            requestTopic.partitions = keys.map {
-                .init(
+            let entries = keys.map {
+                ListOffsetsRequest.ListOffsetsPartition(
                     partitionIndex: $0.partition, currentLeaderEpoch: -1,
                     timestamp: OffsetLookup.SpecialTimestamp.latest)
             }
-            request.topics.append(requestTopic)
+            request.topics.append(.init(name: topic.name, partitions: entries))
         }
         request.topics.sort { $0.name < $1.name }
         return request

@@ -63,11 +63,10 @@ final class StreamsTopicCreator {
 
 extension CreateTopicsRequest.CreatableTopic {
     fileprivate init(_ topic: StreamsInternalTopic) {
-        self.init()
-        name = topic.name
-        numPartitions = topic.partitionCount
-        replicationFactor = topic.replicationFactor
-        configs = topic.configs.map { .init(name: $0.name, value: $0.value) }
+        self.init(
+            name: topic.name, numPartitions: topic.partitionCount,
+            replicationFactor: topic.replicationFactor,
+            configs: topic.configs.map { .init(name: $0.name, value: $0.value) })
     }
 }
 

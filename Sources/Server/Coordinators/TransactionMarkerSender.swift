@@ -156,19 +156,15 @@ final class TransactionMarkerSender {
         var request = WriteTxnMarkersRequest()
         request.markers = groups.map { markers in
             let transaction = markers[0].transaction
-            var entry = WriteTxnMarkersRequest.WritableTxnMarker()
-            entry.producerID = transaction.order.producerID.rawValue
-            entry.producerEpoch = transaction.order.epoch
-            entry.transactionResult = transaction.order.isCommit
-            entry.coordinatorEpoch = transaction.coordinatorEpoch.rawValue
-            entry.transactionVersion = Int8(clamping: transaction.order.clientVersion)
-            entry.topics = markers.map(\.partition).byTopic.map { topic, partitions in
-                var listed = WriteTxnMarkersRequest.WritableTxnMarkerTopic()
-                listed.name = topic
-                listed.partitionIndexes = partitions
-                return listed
-            }
-            return entry
+            return WriteTxnMarkersRequest.WritableTxnMarker(
+                producerID: transaction.order.producerID.rawValue,
+                producerEpoch: transaction.order.epoch,
+                transactionResult: transaction.order.isCommit,
+                topics: markers.map(\.partition).byTopic.map { topic, partitions in
+                    WriteTxnMarkersRequest.WritableTxnMarkerTopic(
+                        name: topic, partitionIndexes: partitions)
+                }, coordinatorEpoch: transaction.coordinatorEpoch.rawValue,
+                transactionVersion: Int8(clamping: transaction.order.clientVersion))
         }
         return request
     }

@@ -59,12 +59,12 @@ package enum TransactionMarkerWriter {
             var result = WriteTxnMarkersResponse.WritableTxnMarkerResult()
             result.producerID = marker.producerID
             result.topics = marker.topics.map { topic in
-                WriteTxnMarkersResponse.WritableTxnMarkerTopicResult(
+                .init(
                     name: topic.name,
-                    partitions: topic.partitionIndexes.map { partition in
-                        WriteTxnMarkersResponse.WritableTxnMarkerPartitionResult(
-                            partitionIndex: partition,
-                            errorCode: next.next()?.error ?? .unknownServerError)
+                    partitions: topic.partitionIndexes.map {
+                        .init(
+                            partitionIndex: $0, errorCode: next.next()?.error ?? .unknownServerError
+                        )
                     })
             }
             return result

@@ -274,10 +274,6 @@ extension Controller {
 
 extension ConfigRecord {
     init(_ kind: ConfigResourceKind, _ resource: Identifier, _ name: String, _ value: String?) {
-        self.init()
-        resourceType = kind.rawValue
-        resourceName = resource
-        self.name = name
-        self.value = value
+        self.init(resourceType: kind.rawValue, resourceName: resource, name: name, value: value)
     }
 }

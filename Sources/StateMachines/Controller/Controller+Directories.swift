@@ -50,12 +50,11 @@ extension Controller {
             return .notLeaderOrFollower
         }
         guard partition.directories[index] != assignment.directory else { return .none }
-        var record = PartitionChangeRecord()
-        record.topicID = assignment.key.topicID.uuid
-        record.partitionID = assignment.key.partition
         var directories = partition.directories
         directories[index] = assignment.directory
-        record.directories = directories.map(\.uuid)
+        let record = PartitionChangeRecord(
+            partitionID: assignment.key.partition, topicID: assignment.key.topicID.uuid,
+            directories: directories.map(\.uuid))
         draft.append(.partitionChange(record))
         return .none
     }

@@ -213,8 +213,7 @@ extension Controller {
                 .controllerIdNotRegistered,
                 "Controller ID \(id.rawValue) is not currently registered")
         }
-        var record = UnregisterControllerRecord()
-        record.controllerID = id.rawValue
+        let record = UnregisterControllerRecord(controllerID: id.rawValue)
         return ControllerResult([.unregisterController(record)], ())
     }
 

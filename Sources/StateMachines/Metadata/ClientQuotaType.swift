@@ -46,13 +46,10 @@ extension QuotaEntity {
 extension ClientQuotaRecord {
     /// Creates a record that sets one quota of an entity, or removes it if `value` is nil.
     public init(_ entity: QuotaEntity, _ key: String, _ value: Double?) {
-        self.init()
-        self.entity = entity.parts.map { part in
-            EntityData(entityType: part.type, entityName: part.name)
-        }
-        self.key = key
-        self.value = value ?? 0
-        remove = value == nil
+        self.init(
+            entity: entity.parts.map { part in
+                EntityData(entityType: part.type, entityName: part.name)
+            }, key: key, value: value ?? 0, remove: value == nil)
     }
 }
 

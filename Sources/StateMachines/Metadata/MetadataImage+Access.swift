@@ -47,14 +47,9 @@ extension AclBinding {
 
 extension AccessControlEntryRecord {
     public init(_ id: UUID, _ rule: AclBinding) {
-        self.init()
-        self.id = id
-        resourceType = rule.kind.rawValue
-        resourceName = rule.name
-        patternType = rule.pattern.rawValue
-        principal = rule.principal
-        host = rule.host
-        operation = rule.operation.rawValue
-        permissionType = rule.permission.rawValue
+        self.init(
+            id: id, resourceType: rule.kind.rawValue, resourceName: rule.name,
+            patternType: rule.pattern.rawValue, principal: rule.principal, host: rule.host,
+            operation: rule.operation.rawValue, permissionType: rule.permission.rawValue)
     }
 }

@@ -74,18 +74,12 @@ extension PartitionImage {
 
     /// Returns a `PartitionRecord` with this partition's complete state.
     public func record(for key: PartitionKey) -> PartitionRecord {
-        var record = PartitionRecord()
-        record.partitionID = key.partition
-        record.topicID = key.topicID.uuid
-        record.replicas = replicas.numbers
-        record.isr = isr.numbers
-        record.removingReplicas = removingReplicas.numbers
-        record.addingReplicas = addingReplicas.numbers
-        record.leader = leader?.rawValue ?? -1
-        record.leaderRecoveryState = recoveryState.rawValue
-        record.leaderEpoch = leaderEpoch.rawValue
-        record.partitionEpoch = partitionEpoch.rawValue
-        record.directories = directories.map(\.uuid)
+        var record = PartitionRecord(
+            partitionID: key.partition, topicID: key.topicID.uuid, replicas: replicas.numbers,
+            isr: isr.numbers, removingReplicas: removingReplicas.numbers,
+            addingReplicas: addingReplicas.numbers, leader: leader?.rawValue ?? -1,
+            leaderRecoveryState: recoveryState.rawValue, leaderEpoch: leaderEpoch.rawValue,
+            partitionEpoch: partitionEpoch.rawValue, directories: directories.map(\.uuid))
         // These are tagged fields, which are omitted when empty.
         if !eligibleLeaderReplicas.isEmpty {
             record.eligibleLeaderReplicas = eligibleLeaderReplicas.numbers

@@ -27,26 +27,20 @@ extension BrokerRegistration {
 
     /// The metadata record for this registration. It lists all registered directories, including offline ones.
     public var record: RegisterBrokerRecord {
-        var record = RegisterBrokerRecord()
-        record.brokerID = id.rawValue
-        record.incarnationID = incarnationID
-        record.brokerEpoch = epoch.rawValue
-        record.endPoints = endpoints.map { endpoint in
-            RegisterBrokerRecord.BrokerEndpoint(
-                name: endpoint.listener, host: endpoint.host, port: endpoint.port,
-                securityProtocol: endpoint.securityProtocol.rawValue)
-        }
-        record.features = features.map { range in
-            RegisterBrokerRecord.BrokerFeature(
-                name: range.name, minSupportedVersion: range.levels.lowerBound,
-                maxSupportedVersion: range.levels.upperBound)
-        }
-        record.rack = rack
-        record.fenced = isFenced
-        record.inControlledShutdown = isInControlledShutdown
-        record.logDirs = registeredDirectories.map(\.uuid)
-        record.cordonedLogDirs = cordonedDirectories.map { $0.map(\.uuid) }
-        return record
+        RegisterBrokerRecord(
+            brokerID: id.rawValue, incarnationID: incarnationID, brokerEpoch: epoch.rawValue,
+            endPoints: endpoints.map { endpoint in
+                RegisterBrokerRecord.BrokerEndpoint(
+                    name: endpoint.listener, host: endpoint.host, port: endpoint.port,
+                    securityProtocol: endpoint.securityProtocol.rawValue)
+            },
+            features: features.map { range in
+                RegisterBrokerRecord.BrokerFeature(
+                    name: range.name, minSupportedVersion: range.levels.lowerBound,
+                    maxSupportedVersion: range.levels.upperBound)
+            }, rack: rack, fenced: isFenced, inControlledShutdown: isInControlledShutdown,
+            logDirs: registeredDirectories.map(\.uuid),
+            cordonedLogDirs: cordonedDirectories.map { $0.map(\.uuid) })
     }
 
     /// The records that reproduce this registration. A change record follows if some directories are offline.

@@ -66,11 +66,9 @@ public struct TransactionCoordinatorShard: Sendable {
     public mutating func loaded(now: Instant, time: Timestamp) -> [TransactionEffect] {
         deadlines.add(.timeouts, at: now + settings.timeoutInterval)
         deadlines.add(.expiry, at: now + settings.expiryInterval)
-        var effects: [TransactionEffect] = []
-        for (id, transaction) in transactions.sorted(by: { $0.key < $1.key }) {
-            effects += writeMarkers(id, transaction, time)
+        return transactions.sorted { $0.key < $1.key }.flatMap {
+            writeMarkers($0.key, $0.value, time)
         }
-        return effects
     }
 
     /// Applies state changes whose records were just appended to the coordinator's log.

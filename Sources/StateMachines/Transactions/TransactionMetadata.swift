@@ -152,8 +152,7 @@ extension TransactionMetadata {
             transactionLastUpdateTimestampMs: updatedAt.rawValue,
             transactionStartTimestampMs: startedAt.rawValue)
         for (topic, partitions) in partitions.byTopic {
-            let entry = TransactionLogValue.PartitionsSchema(topic: topic, partitionIDs: partitions)
-            value.transactionPartitions?.append(entry)
+            value.transactionPartitions?.append(.init(topic: topic, partitionIDs: partitions))
         }
         if version >= 1 {
             value.previousProducerID = previousProducerID.rawValue

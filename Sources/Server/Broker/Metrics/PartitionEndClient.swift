@@ -138,16 +138,13 @@ final class PartitionEndClient {
         var request = ListOffsetsRequest(replicaID: -1)
         for (id, partitions) in Dictionary(grouping: wanted, by: \.key.topicID) {
             guard let name = image.topic(id)?.name else { continue }
-            var topic = ListOffsetsRequest.ListOffsetsTopic()
-            topic.name = name
-            topic.partitions = partitions.map { key, offsets in
-                var partition = ListOffsetsRequest.ListOffsetsPartition()
-                partition.partitionIndex = key.partition
-                partition.timestamp = OffsetLookup.SpecialTimestamp.latest
+            let entries = partitions.map { key, offsets in
+                var partition = ListOffsetsRequest.ListOffsetsPartition(
+                    partitionIndex: key.partition, timestamp: OffsetLookup.SpecialTimestamp.latest)
                 partition.unknownTaggedFields = [FirstRecordLookup.field(requesting: offsets)]
                 return partition
             }
-            request.topics.append(topic)
+            request.topics.append(.init(name: name, partitions: entries))
         }
         return request
     }

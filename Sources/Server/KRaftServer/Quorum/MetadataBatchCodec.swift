@@ -245,20 +245,17 @@ extension MetadataBatchCodec {
     }
 
     static func value(_ voters: VoterSet) -> SharedBytes {
-        var record = VotersRecord()
-        record.voters = voters.voters.map { voter in
-            var entry = VotersRecord.Voter()
-            entry.voterID = voter.key.id.rawValue
-            entry.voterDirectoryID = voter.key.directoryID.uuid
-            entry.endpoints = voter.endpoints.map {
-                VotersRecord.Endpoint(
-                    name: $0.listener, host: $0.address.host, port: $0.address.port)
-            }
-            entry.kRaftVersionFeature.minSupportedVersion = voter.supportedVersions.lowerBound
-            entry.kRaftVersionFeature.maxSupportedVersion = voter.supportedVersions.upperBound
-            return entry
+        let entries = voters.voters.map { voter in
+            VotersRecord.Voter(
+                voterID: voter.key.id.rawValue, voterDirectoryID: voter.key.directoryID.uuid,
+                endpoints: voter.endpoints.map {
+                    .init(name: $0.listener, host: $0.address.host, port: $0.address.port)
+                },
+                kRaftVersionFeature: .init(
+                    minSupportedVersion: voter.supportedVersions.lowerBound,
+                    maxSupportedVersion: voter.supportedVersions.upperBound))
         }
-        return value(record)
+        return value(VotersRecord(voters: entries))
     }
 
     static func value(_ version: Int16) -> SharedBytes {
@@ -275,7 +272,6 @@ extension MetadataBatchCodec {
 
 extension LeaderChangeMessage.Voter {
     fileprivate init(_ id: BrokerID) {
-        self.init()
-        voterID = id.rawValue
+        self.init(voterID: id.rawValue)
     }
 }

@@ -17,13 +17,10 @@ extension QuorumProtocol {
 
 extension AddRaftVoterRequest {
     init(_ add: Raft.Request.AddVoterRequest, clusterID: String) {
-        self.init()
-        self.clusterID = clusterID
-        timeoutMs = Int32(clamping: add.timeout.inMilliseconds)
-        voterID = add.voter.id.rawValue
-        voterDirectoryID = add.voter.directoryID.uuid
-        listeners = add.endpoints.map(Listener.init)
-        ackWhenCommitted = add.waitsForCommit
+        self.init(
+            clusterID: clusterID, timeoutMs: Int32(clamping: add.timeout.inMilliseconds),
+            voterID: add.voter.id.rawValue, voterDirectoryID: add.voter.directoryID.uuid,
+            listeners: add.endpoints.map(Listener.init), ackWhenCommitted: add.waitsForCommit)
     }
 
     package var quorumRequest: Raft.Request {
@@ -37,9 +34,7 @@ extension AddRaftVoterRequest {
 
 extension AddRaftVoterResponse {
     package init(_ response: Raft.Response.VoterChangeResponse) {
-        self.init()
-        errorCode = response.error
-        errorMessage = response.message
+        self.init(errorCode: response.error, errorMessage: response.message)
     }
 
     var quorumResponse: Raft.Response? { .change(.init(errorCode, errorMessage)) }
@@ -47,10 +42,9 @@ extension AddRaftVoterResponse {
 
 extension RemoveRaftVoterRequest {
     init(_ remove: Raft.Request.RemoveVoterRequest, clusterID: String) {
-        self.init()
-        self.clusterID = clusterID
-        voterID = remove.voter.id.rawValue
-        voterDirectoryID = remove.voter.directoryID.uuid
+        self.init(
+            clusterID: clusterID, voterID: remove.voter.id.rawValue,
+            voterDirectoryID: remove.voter.directoryID.uuid)
     }
 
     package var quorumRequest: Raft.Request {
@@ -62,9 +56,7 @@ extension RemoveRaftVoterRequest {
 
 extension RemoveRaftVoterResponse {
     package init(_ response: Raft.Response.VoterChangeResponse) {
-        self.init()
-        errorCode = response.error
-        errorMessage = response.message
+        self.init(errorCode: response.error, errorMessage: response.message)
     }
 
     var quorumResponse: Raft.Response? { .change(.init(errorCode, errorMessage)) }

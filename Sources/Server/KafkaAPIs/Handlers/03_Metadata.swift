@@ -85,11 +85,10 @@ enum MetadataHandler {
         _ failures: [Identifier: ErrorCode]
     ) -> MetadataResponse {
         let listener = context.listener.name
-        var response = MetadataResponse()
-        response.clusterID = shard.context.node.clusterID
         let advertised = advertisedBrokers(on: listener, shard.context)
-        response.controllerID = advertised.controller.rawValue
-        response.brokers = advertised.brokers
+        var response = MetadataResponse(
+            brokers: advertised.brokers, clusterID: shard.context.node.clusterID,
+            controllerID: advertised.controller.rawValue)
         if request.includeClusterAuthorizedOperations, (8...10).contains(context.version) {
             response.clusterAuthorizedOperations = access.clusterOperations
         }

@@ -61,20 +61,15 @@ enum OffsetCommitHandler {
     ) -> OffsetCommitResponse {
         let codes = OffsetErrorCodes(reply)
         var index = 0
-        var response = OffsetCommitResponse()
-        response.topics = wire.topics.map { topic in
-            var entry = OffsetCommitResponse.OffsetCommitResponseTopic()
-            entry.name = topic.name
-            entry.topicID = topic.topicID
-            entry.partitions = topic.partitions.map { partition in
-                let result = OffsetCommitResponse.OffsetCommitResponsePartition(
-                    partitionIndex: partition.partitionIndex, errorCode: codes[index])
-                index += 1
-                return result
-            }
-            return entry
+        let topics = wire.topics.map { topic in
+            OffsetCommitResponse.OffsetCommitResponseTopic(
+                name: topic.name, topicID: topic.topicID,
+                partitions: topic.partitions.map { partition in
+                    defer { index += 1 }
+                    return .init(partitionIndex: partition.partitionIndex, errorCode: codes[index])
+                })
         }
-        return response
+        return OffsetCommitResponse(topics: topics)
     }
 }
 

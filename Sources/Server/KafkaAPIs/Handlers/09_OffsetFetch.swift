@@ -240,16 +240,15 @@ extension OffsetFetchResponse {
         if version >= OffsetFetchRequest.topLevelErrorFrom { errorCode = result.error }
         guard errorCode == .none else { return }
         topics = result.topics.map { topic in
-            var entry = OffsetFetchResponseTopic()
-            entry.name = topic.name
-            entry.partitions = topic.partitions.map { partition in
-                OffsetFetchResponsePartition(
-                    partitionIndex: partition.index,
-                    committedOffset: (partition.found?.offset ?? .none).rawValue,
-                    committedLeaderEpoch: (partition.found?.leaderEpoch ?? .none).rawValue,
-                    metadata: partition.found?.metadata ?? "", errorCode: partition.error)
-            }
-            return entry
+            OffsetFetchResponseTopic(
+                name: topic.name,
+                partitions: topic.partitions.map { partition in
+                    OffsetFetchResponsePartition(
+                        partitionIndex: partition.index,
+                        committedOffset: (partition.found?.offset ?? .none).rawValue,
+                        committedLeaderEpoch: (partition.found?.leaderEpoch ?? .none).rawValue,
+                        metadata: partition.found?.metadata ?? "", errorCode: partition.error)
+                })
         }
     }
 
@@ -259,17 +258,15 @@ extension OffsetFetchResponse {
             var group = OffsetFetchResponseGroup(groupID: result.group, errorCode: result.error)
             guard result.error == .none else { return group }
             group.topics = result.topics.map { topic in
-                var entry = OffsetFetchResponseTopics()
-                entry.name = topic.name
-                entry.topicID = topic.id.uuid
-                entry.partitions = topic.partitions.map { partition in
-                    OffsetFetchResponsePartitions(
-                        partitionIndex: partition.index,
-                        committedOffset: (partition.found?.offset ?? .none).rawValue,
-                        committedLeaderEpoch: (partition.found?.leaderEpoch ?? .none).rawValue,
-                        metadata: partition.found?.metadata ?? "", errorCode: partition.error)
-                }
-                return entry
+                OffsetFetchResponseTopics(
+                    name: topic.name, topicID: topic.id.uuid,
+                    partitions: topic.partitions.map { partition in
+                        OffsetFetchResponsePartitions(
+                            partitionIndex: partition.index,
+                            committedOffset: (partition.found?.offset ?? .none).rawValue,
+                            committedLeaderEpoch: (partition.found?.leaderEpoch ?? .none).rawValue,
+                            metadata: partition.found?.metadata ?? "", errorCode: partition.error)
+                    })
             }
             return group
         }

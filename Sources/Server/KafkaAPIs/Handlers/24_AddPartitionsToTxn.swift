@@ -80,17 +80,13 @@ enum AddPartitionsToTxnHandler {
     ) -> [Topic] {
         var next = codes.makeIterator()
         return wire.topics.map { topic in
-            var entry = Topic()
-            entry.name = topic.name
-            entry.resultsByPartition = topic.partitions.map { partition in
-                var result = AddPartitionsToTxnResponse.AddPartitionsToTxnPartitionResult()
-                result.partitionIndex = partition
-                let code = (next.next() ?? .unknownServerError).downgradingProducerFenced(
-                    before: 2, in: version)
-                result.partitionErrorCode = code.rawValue
-                return result
-            }
-            return entry
+            Topic(
+                name: topic.name,
+                resultsByPartition: topic.partitions.map { partition in
+                    let code = (next.next() ?? .unknownServerError).downgradingProducerFenced(
+                        before: 2, in: version)
+                    return .init(partitionIndex: partition, partitionErrorCode: code.rawValue)
+                })
         }
     }
 }

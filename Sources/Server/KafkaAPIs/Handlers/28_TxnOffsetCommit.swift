@@ -93,16 +93,14 @@ enum TxnOffsetCommitHandler {
     ) -> TxnOffsetCommitResponse {
         let codes = OffsetErrorCodes(reply)
         var index = 0
-        var response = TxnOffsetCommitResponse()
-        response.topics = wire.topics.map { topic in
+        let topics = wire.topics.map { topic in
             TxnOffsetCommitResponse.TxnOffsetCommitResponseTopic(
                 name: topic.name, topicID: topic.topicID,
                 partitions: topic.partitions.map { partition in
                     defer { index += 1 }
-                    return TxnOffsetCommitResponse.TxnOffsetCommitResponsePartition(
-                        partitionIndex: partition.partitionIndex, errorCode: codes[index])
+                    return .init(partitionIndex: partition.partitionIndex, errorCode: codes[index])
                 })
         }
-        return response
+        return TxnOffsetCommitResponse(topics: topics)
     }
 }

@@ -46,16 +46,15 @@ enum AlterPartitionReassignmentsHandler {
     ) -> [AlterPartitionReassignmentsResponse.ReassignableTopicResponse] {
         var next = results.makeIterator()
         return request.topics.map { topic in
-            var entry = AlterPartitionReassignmentsResponse.ReassignableTopicResponse()
-            entry.name = topic.name
+            var entry = AlterPartitionReassignmentsResponse.ReassignableTopicResponse(
+                name: topic.name)
             for _ in topic.partitions {
                 guard let result = next.next() else { break }
-                var partitionEntry =
-                    AlterPartitionReassignmentsResponse.ReassignablePartitionResponse()
-                partitionEntry.partitionIndex = result.partition.partition
-                partitionEntry.errorCode = result.error?.code ?? .none
-                partitionEntry.errorMessage = result.error?.message
-                entry.partitions.append(partitionEntry)
+                entry.partitions.append(
+                    .init(
+                        partitionIndex: result.partition.partition,
+                        errorCode: result.error?.code ?? .none, errorMessage: result.error?.message)
+                )
             }
             return entry
         }

@@ -49,9 +49,7 @@ enum ListPartitionReassignmentsHandler {
                 topics[position].partitions.append(entry)
             } else {
                 positions[reassignment.partition.topic] = topics.count
-                topics.append(
-                    ListPartitionReassignmentsResponse.OngoingTopicReassignment(
-                        name: reassignment.partition.topic, partitions: [entry]))
+                topics.append(.init(name: reassignment.partition.topic, partitions: [entry]))
             }
         }
         return topics

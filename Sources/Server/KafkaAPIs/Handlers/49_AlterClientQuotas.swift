@@ -26,8 +26,7 @@ enum AlterClientQuotasHandler {
                     .init(
                         errorCode: error?.code ?? .none, errorMessage: error?.message,
                         entity: entry.entity.map { part in
-                            AlterClientQuotasResponse.EntityData(
-                                entityType: part.entityType, entityName: part.entityName)
+                            .init(entityType: part.entityType, entityName: part.entityName)
                         }))
             }
             completion(response)

@@ -27,8 +27,7 @@ enum DescribeUserScramCredentialsHandler {
         let counts = Dictionary(named.map { ($0, 1) }, uniquingKeysWith: +)
         var response = Response()
         response.results = users.sorted().map { user in
-            var result = Response.DescribeUserScramCredentialsResult()
-            result.user = user
+            var result = Response.DescribeUserScramCredentialsResult(user: user)
             if counts[user, default: 1] > 1 {
                 result.errorCode = .duplicateResource
                 result.errorMessage =

@@ -47,17 +47,16 @@ enum DescribeQuorumHandler {
     private static func errorResponse(
         _ error: ErrorCode, _ request: DescribeQuorumRequest
     ) -> DescribeQuorumResponse {
-        var response = DescribeQuorumResponse()
-        response.errorMessage = nil
-        response.topics = request.topics.map { topic in
-            DescribeQuorumResponse.TopicData(
-                topicName: topic.topicName,
-                partitions: topic.partitions.map {
-                    DescribeQuorumResponse.PartitionData(
-                        partitionIndex: $0.partitionIndex, errorCode: error, errorMessage: nil)
-                })
-        }
-        return response
+        DescribeQuorumResponse(
+            errorMessage: nil,
+            topics: request.topics.map { topic in
+                DescribeQuorumResponse.TopicData(
+                    topicName: topic.topicName,
+                    partitions: topic.partitions.map {
+                        DescribeQuorumResponse.PartitionData(
+                            partitionIndex: $0.partitionIndex, errorCode: error, errorMessage: nil)
+                    })
+            })
     }
 
     /// Builds the response from the leader's view of the quorum. Directory IDs and nodes require v2.
@@ -87,13 +86,11 @@ enum DescribeQuorumHandler {
     private static func replica(
         _ replica: QuorumDescription.Replica, _ version: Int16
     ) -> DescribeQuorumResponse.ReplicaState {
-        var state = DescribeQuorumResponse.ReplicaState()
-        state.replicaID = replica.key.id.rawValue
-        if version >= 2 { state.replicaDirectoryID = replica.key.directoryID.uuid }
-        state.logEndOffset = replica.logEnd.rawValue
-        state.lastFetchTimestamp = replica.lastFetch.rawValue
-        state.lastCaughtUpTimestamp = replica.lastCaughtUp.rawValue
-        return state
+        DescribeQuorumResponse.ReplicaState(
+            replicaID: replica.key.id.rawValue,
+            replicaDirectoryID: version >= 2 ? replica.key.directoryID.uuid : .zero,
+            logEndOffset: replica.logEnd.rawValue, lastFetchTimestamp: replica.lastFetch.rawValue,
+            lastCaughtUpTimestamp: replica.lastCaughtUp.rawValue)
     }
 }
 

@@ -90,12 +90,11 @@ enum DescribeProducersHandler {
             var entry = DescribeProducersResponse.TopicResponse(name: topic.name)
             for _ in topic.partitionIndexes {
                 guard let result = next.next() else { break }
-                var partition = DescribeProducersResponse.PartitionResponse()
-                partition.partitionIndex = result.index
-                partition.errorCode = result.error
-                partition.errorMessage = result.error == .none ? nil : result.error.name
-                partition.activeProducers = result.producers
-                entry.partitions.append(partition)
+                entry.partitions.append(
+                    .init(
+                        partitionIndex: result.index, errorCode: result.error,
+                        errorMessage: result.error == .none ? nil : result.error.name,
+                        activeProducers: result.producers))
             }
             response.topics.append(entry)
         }

@@ -47,9 +47,7 @@ enum DescribeTransactionsHandler {
 
 extension DescribeTransactionsResponse.TransactionState {
     fileprivate init(_ id: Identifier, _ error: ErrorCode) {
-        self.init()
-        transactionalID = id
-        errorCode = error
+        self.init(errorCode: error, transactionalID: id)
     }
 
     fileprivate init(_ id: Identifier, _ found: TransactionMetadata, _ access: RequestAuthorizer?) {

@@ -89,11 +89,10 @@ enum ListTransactionsHandler {
             }
             for (id, transaction) in coordinator.stateMachine.transactions
             where filter.matches(id, transaction, at: shard.context.loop.wallTime) {
-                var state = TransactionEntry()
-                state.transactionalID = id
-                state.producerID = transaction.producerID.rawValue
-                state.transactionState = transaction.state.name
-                entries.append(state)
+                entries.append(
+                    TransactionEntry(
+                        transactionalID: id, producerID: transaction.producerID.rawValue,
+                        transactionState: transaction.state.name))
             }
         }
         return (entries, true)

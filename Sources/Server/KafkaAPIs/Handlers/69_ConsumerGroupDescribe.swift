@@ -43,19 +43,12 @@ extension ConsumerGroupDescribeResponse.DescribedGroup: GroupDescription {
         assignmentEpoch = found.targetEpoch
         assignorName = found.assignor
         members = found.members.map { member in
-            var described = ConsumerGroupDescribeResponse.Member()
-            described.memberID = member.id
-            described.instanceID = member.instanceID
-            described.rackID = member.rackID
-            described.memberEpoch = member.epoch
-            described.clientID = member.client.id
-            described.clientHost = member.client.host
-            described.subscribedTopicNames = member.topics
-            described.subscribedTopicRegex = member.pattern
-            described.assignment = .init(member.assigned, image)
-            described.targetAssignment = .init(member.target, image)
-            described.memberType = member.isClassic ? 0 : 1
-            return described
+            ConsumerGroupDescribeResponse.Member(
+                memberID: member.id, instanceID: member.instanceID, rackID: member.rackID,
+                memberEpoch: member.epoch, clientID: member.client.id,
+                clientHost: member.client.host, subscribedTopicNames: member.topics,
+                subscribedTopicRegex: member.pattern, assignment: .init(member.assigned, image),
+                targetAssignment: .init(member.target, image), memberType: member.isClassic ? 0 : 1)
         }
     }
 }

@@ -62,21 +62,18 @@ enum AssignReplicasToDirsHandler {
         to request: AssignReplicasToDirsRequest, _ codes: [ErrorCode]
     ) -> AssignReplicasToDirsResponse {
         var codes = codes.makeIterator()
-        var response = AssignReplicasToDirsResponse()
-        for requested in request.directories {
-            var directory = AssignReplicasToDirsResponse.DirectoryData(id: requested.id)
-            for requestedTopic in requested.topics {
-                var topic = AssignReplicasToDirsResponse.TopicData(topicID: requestedTopic.topicID)
-                for requestedPartition in requestedTopic.partitions {
-                    topic.partitions.append(
+        let directories = request.directories.map { directory in
+            let topics = directory.topics.map { topic in
+                AssignReplicasToDirsResponse.TopicData(
+                    topicID: topic.topicID,
+                    partitions: topic.partitions.map {
                         .init(
-                            partitionIndex: requestedPartition.partitionIndex,
-                            errorCode: codes.next() ?? .unknownServerError))
-                }
-                directory.topics.append(topic)
+                            partitionIndex: $0.partitionIndex,
+                            errorCode: codes.next() ?? .unknownServerError)
+                    })
             }
-            response.directories.append(directory)
+            return AssignReplicasToDirsResponse.DirectoryData(id: directory.id, topics: topics)
         }
-        return response
+        return AssignReplicasToDirsResponse(directories: directories)
     }
 }

@@ -40,18 +40,14 @@ extension ShareGroupDescribeResponse.DescribedGroup: GroupDescription {
         assignmentEpoch = found.targetEpoch
         assignorName = found.assignor
         members = found.members.map { member in
-            var described = ShareGroupDescribeResponse.Member()
-            described.memberID = member.id
-            described.rackID = member.rackID
-            described.memberEpoch = member.epoch
-            described.clientID = member.client.id
-            described.clientHost = member.client.host
-            described.subscribedTopicNames = member.topics
+            var described = ShareGroupDescribeResponse.Member(
+                memberID: member.id, rackID: member.rackID, memberEpoch: member.epoch,
+                clientID: member.client.id, clientHost: member.client.host,
+                subscribedTopicNames: member.topics)
             described.assignment.topicPartitions = member.assigned.sortedByTopic.compactMap {
                 topic in
                 guard let name = image.topic(topic.id)?.name else { return nil }
-                return .init(
-                    topicID: topic.id.uuid, topicName: name, partitions: topic.partitions)
+                return .init(topicID: topic.id.uuid, topicName: name, partitions: topic.partitions)
             }
             return described
         }

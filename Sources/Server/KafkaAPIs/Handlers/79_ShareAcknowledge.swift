@@ -56,13 +56,12 @@ enum ShareAcknowledgeHandler {
             topicEntry.topicID = topic.first?.key.topicID.uuid ?? .zero
             topicEntry.partitions = topic.map { key, result in
                 leaders.add(result.currentLeader)
-                var partition = ShareAcknowledgeResponse.PartitionData()
-                partition.partitionIndex = key.partition
-                partition.errorCode = result.error
-                partition.currentLeader.leaderID = (result.currentLeader?.id ?? .none).rawValue
-                partition.currentLeader.leaderEpoch =
-                    (result.currentLeader?.epoch ?? .none).rawValue
-                return partition
+                let leader = result.currentLeader
+                return .init(
+                    partitionIndex: key.partition, errorCode: result.error,
+                    currentLeader: .init(
+                        leaderID: (leader?.id ?? .none).rawValue,
+                        leaderEpoch: (leader?.epoch ?? .none).rawValue))
             }
             return topicEntry
         }

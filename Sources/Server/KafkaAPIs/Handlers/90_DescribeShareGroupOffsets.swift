@@ -47,10 +47,7 @@ enum DescribeShareGroupOffsetsHandler {
     }
 
     private static func errorEntry(_ requestedGroup: RequestedGroup, _ error: ErrorCode) -> Group {
-        var group = Group()
-        group.groupID = requestedGroup.groupID
-        group.errorCode = error
-        return group
+        Group(groupID: requestedGroup.groupID, errorCode: error)
     }
 
     private static func describe(
@@ -74,10 +71,8 @@ enum DescribeShareGroupOffsetsHandler {
             topic.id.map { id in topic.partitions.map { PartitionKey(id, $0) } } ?? []
         }
         coordinator.coordinatorManager.findOffsets(ofShare: requestedGroup.groupID, keys) { found in
-            var group = Group()
-            group.groupID = requestedGroup.groupID
-            group.topics = topics.map { $0.makeEntry(found) }
-            reply(group)
+            reply(
+                Group(groupID: requestedGroup.groupID, topics: topics.map { $0.makeEntry(found) }))
         }
     }
 

@@ -162,21 +162,20 @@ extension AuthorizationGate {
 
 extension OffsetCommitResponse.OffsetCommitResponseTopic {
     fileprivate init(_ topic: OffsetCommitRequest.OffsetCommitRequestTopic, _ error: ErrorCode) {
-        self.init()
-        name = topic.name
-        topicID = topic.topicID
-        partitions = topic.partitions.map {
-            .init(partitionIndex: $0.partitionIndex, errorCode: error)
-        }
+        self.init(
+            name: topic.name, topicID: topic.topicID,
+            partitions: topic.partitions.map {
+                .init(partitionIndex: $0.partitionIndex, errorCode: error)
+            })
     }
 }
 
 extension OffsetFetchResponse.OffsetFetchResponseTopic {
     fileprivate init(_ topic: OffsetFetchRequest.OffsetFetchRequestTopic, _ error: ErrorCode) {
-        self.init()
-        name = topic.name
-        partitions = topic.partitionIndexes.map {
-            .init(partitionIndex: $0, committedOffset: -1, errorCode: error)
-        }
+        self.init(
+            name: topic.name,
+            partitions: topic.partitionIndexes.map {
+                .init(partitionIndex: $0, committedOffset: -1, errorCode: error)
+            })
     }
 }

@@ -116,11 +116,10 @@ extension TxnOffsetCommitResponse.TxnOffsetCommitResponseTopic {
     fileprivate init(
         _ topic: TxnOffsetCommitRequest.TxnOffsetCommitRequestTopic, _ error: ErrorCode
     ) {
-        self.init()
-        name = topic.name
-        topicID = topic.topicID
-        partitions = topic.partitions.map {
-            .init(partitionIndex: $0.partitionIndex, errorCode: error)
-        }
+        self.init(
+            name: topic.name, topicID: topic.topicID,
+            partitions: topic.partitions.map {
+                .init(partitionIndex: $0.partitionIndex, errorCode: error)
+            })
     }
 }

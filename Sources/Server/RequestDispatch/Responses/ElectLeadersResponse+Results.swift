@@ -34,11 +34,9 @@ extension ElectLeadersResponse {
             if let known = positions[result.partition.topic] {
                 response.replicaElectionResults[known].partitionResult.append(entry)
             } else {
-                var topic = ElectLeadersResponse.ReplicaElectionResult()
-                topic.topic = result.partition.topic
                 positions[result.partition.topic] = response.replicaElectionResults.count
-                topic.partitionResult = [entry]
-                response.replicaElectionResults.append(topic)
+                response.replicaElectionResults.append(
+                    .init(topic: result.partition.topic, partitionResult: [entry]))
             }
         }
         return response

@@ -117,13 +117,9 @@ public final class SimulatedNode: @unchecked Sendable {
     var asVoter: VotersRecord.Voter {
         let endpoint = VotersRecord.Endpoint(
             name: "CONTROLLER", host: host, port: NodeLayout.controllerPort)
-        var voter = VotersRecord.Voter()
-        voter.voterID = id.rawValue
-        voter.voterDirectoryID = directoryID.uuid
-        voter.endpoints = [endpoint]
-        voter.kRaftVersionFeature.minSupportedVersion = 0
-        voter.kRaftVersionFeature.maxSupportedVersion = 1
-        return voter
+        return VotersRecord.Voter(
+            voterID: id.rawValue, voterDirectoryID: directoryID.uuid, endpoints: [endpoint],
+            kRaftVersionFeature: .init(minSupportedVersion: 0, maxSupportedVersion: 1))
     }
 
     /// Replaces the disk with an empty one and formats it, as an operator would after a disk failure. Kafka requires a

@@ -8,19 +8,15 @@ extension MetadataDraft {
     mutating func fence(_ broker: BrokerRegistration) {
         removeFromISR(broker.id) { $0.isr.contains(broker.id) }
         guard !broker.isFenced else { return }
-        var record = BrokerRegistrationChangeRecord()
-        record.brokerID = broker.id.rawValue
-        record.brokerEpoch = broker.epoch.rawValue
-        record.fenced = 1
+        let record = BrokerRegistrationChangeRecord(
+            brokerID: broker.id.rawValue, brokerEpoch: broker.epoch.rawValue, fenced: 1)
         append(.brokerRegistrationChange(record))
     }
 
     /// Unfences a broker and runs elections for its leaderless partitions.
     mutating func unfence(_ broker: BrokerRegistration) {
-        var record = BrokerRegistrationChangeRecord()
-        record.brokerID = broker.id.rawValue
-        record.brokerEpoch = broker.epoch.rawValue
-        record.fenced = -1
+        let record = BrokerRegistrationChangeRecord(
+            brokerID: broker.id.rawValue, brokerEpoch: broker.epoch.rawValue, fenced: -1)
         append(.brokerRegistrationChange(record))
         electLeaderless { $0.replicas.contains(broker.id) }
     }
@@ -29,10 +25,9 @@ extension MetadataDraft {
     /// has another member.
     mutating func beginShutdown(of broker: BrokerRegistration) {
         if !broker.isInControlledShutdown {
-            var record = BrokerRegistrationChangeRecord()
-            record.brokerID = broker.id.rawValue
-            record.brokerEpoch = broker.epoch.rawValue
-            record.inControlledShutdown = 1
+            let record = BrokerRegistrationChangeRecord(
+                brokerID: broker.id.rawValue, brokerEpoch: broker.epoch.rawValue,
+                inControlledShutdown: 1)
             append(.brokerRegistrationChange(record))
         }
         removeFromISR(broker.id) { $0.isr.contains(broker.id) }
@@ -95,19 +90,17 @@ extension MetadataDraft {
             guard let directory = partition.directory(on: broker.id) else { return false }
             return lost.contains(directory)
         }
-        var record = BrokerRegistrationChangeRecord()
-        record.brokerID = broker.id.rawValue
-        record.brokerEpoch = broker.epoch.rawValue
-        record.logDirs = broker.directories.filter { !lost.contains($0) }.map(\.uuid)
+        let record = BrokerRegistrationChangeRecord(
+            brokerID: broker.id.rawValue, brokerEpoch: broker.epoch.rawValue,
+            logDirs: broker.directories.filter { !lost.contains($0) }.map(\.uuid))
         append(.brokerRegistrationChange(record))
     }
 
     /// Permanently removes a broker's registration, after removing it from the ISRs.
     mutating func unregister(_ broker: BrokerRegistration) {
         removeFromISR(broker.id) { $0.isr.contains(broker.id) }
-        var record = UnregisterBrokerRecord()
-        record.brokerID = broker.id.rawValue
-        record.brokerEpoch = broker.epoch.rawValue
+        let record = UnregisterBrokerRecord(
+            brokerID: broker.id.rawValue, brokerEpoch: broker.epoch.rawValue)
         append(.unregisterBroker(record))
     }
 

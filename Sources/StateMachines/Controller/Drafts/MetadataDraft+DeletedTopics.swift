@@ -8,10 +8,7 @@ extension MetadataDraft {
     /// config already has that value.
     mutating func setState(_ key: String, to value: String?, in resource: ConfigResource) {
         guard image.config(key, of: resource) != value else { return }
-        let record = ConfigRecord(
-            resourceType: resource.kind.rawValue, resourceName: resource.name, name: key,
-            value: value)
-        append(.config(record))
+        append(.config(ConfigRecord(resource.kind, resource.name, key, value)))
     }
 
     /// Stores the `configValues()` of a message in the state of a deleted topic.

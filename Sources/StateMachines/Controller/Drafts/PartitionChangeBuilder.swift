@@ -210,9 +210,7 @@ extension PartitionChangeBuilder {
     private mutating func write(_ leader: BrokerID?) -> PartitionChangeRecord? {
         keepLastKnownLeader(leader)
         replaceMissingDirectories()
-        var record = PartitionChangeRecord()
-        record.partitionID = key.partition
-        record.topicID = key.topicID.uuid
+        var record = PartitionChangeRecord(partitionID: key.partition, topicID: key.topicID.uuid)
         let untouched = record
         if isr != partition.isr { record.isr = isr.numbers }
         if eligible != partition.eligibleLeaderReplicas {

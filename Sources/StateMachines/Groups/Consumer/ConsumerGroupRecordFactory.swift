@@ -12,22 +12,19 @@ enum ConsumerGroupRecordFactory: MemberRecordFactory {
     static func memberRecord(_ group: Identifier, _ member: ConsumerMember)
         -> GroupRecord
     {
-        var value = ConsumerGroupMemberMetadataValue()
-        value.instanceID = member.instanceID
-        value.rackID = member.rackID
-        value.clientID = member.client.id
-        value.clientHost = member.client.host
-        value.subscribedTopicNames = member.topics
-        value.subscribedTopicRegex = member.pattern
-        value.rebalanceTimeoutMs = member.rebalanceTimeout.int32Milliseconds
-        value.serverAssignor = member.assignor
-        value.classicMemberMetadata = member.classic.map { side in
-            ConsumerGroupMemberMetadataValue.ClassicMemberMetadata(
-                sessionTimeoutMs: side.sessionTimeout.int32Milliseconds,
-                supportedProtocols: side.protocols.map {
-                    .init(name: $0.name, metadata: $0.metadata)
-                })
-        }
+        let value = ConsumerGroupMemberMetadataValue(
+            instanceID: member.instanceID, rackID: member.rackID, clientID: member.client.id,
+            clientHost: member.client.host, subscribedTopicNames: member.topics,
+            subscribedTopicRegex: member.pattern,
+            rebalanceTimeoutMs: member.rebalanceTimeout.int32Milliseconds,
+            serverAssignor: member.assignor,
+            classicMemberMetadata: member.classic.map { side in
+                .init(
+                    sessionTimeoutMs: side.sessionTimeout.int32Milliseconds,
+                    supportedProtocols: side.protocols.map {
+                        .init(name: $0.name, metadata: $0.metadata)
+                    })
+            })
         return .consumerMember(
             ConsumerGroupMemberMetadataKey(groupID: group, memberID: member.id),
             value)

@@ -16,17 +16,14 @@ enum StreamsGroupRecordFactory: MemberRecordFactory {
     static func memberRecord(_ group: Identifier, _ member: StreamsMember)
         -> StreamsGroupRecord
     {
-        var value = StreamsGroupMemberMetadataValue()
-        value.instanceID = member.instanceID
-        value.rackID = member.rackID
-        value.clientID = member.client.id
-        value.clientHost = member.client.host
-        value.rebalanceTimeoutMs = member.rebalanceTimeout.int32Milliseconds
-        value.topologyEpoch = member.topologyEpoch
-        value.processID = member.processID
-        value.userEndpoint = member.endpoint.map { .init(host: $0.host, port: $0.port) }
-        value.clientTags = member.tags.sorted { $0.key < $1.key }
-            .map { .init(key: $0.key, value: $0.value) }
+        let value = StreamsGroupMemberMetadataValue(
+            instanceID: member.instanceID, rackID: member.rackID, clientID: member.client.id,
+            clientHost: member.client.host,
+            rebalanceTimeoutMs: member.rebalanceTimeout.int32Milliseconds,
+            topologyEpoch: member.topologyEpoch, processID: member.processID,
+            userEndpoint: member.endpoint.map { .init(host: $0.host, port: $0.port) },
+            clientTags: member.tags.sorted { $0.key < $1.key }
+                .map { .init(key: $0.key, value: $0.value) })
         return .member(
             StreamsGroupMemberMetadataKey(groupID: group, memberID: member.id),
             value)

@@ -84,9 +84,7 @@ struct BalancerClient {
             .message
         var snapshot = Snapshot()
         for result in response.results {
-            guard result.errorCode == .none else {
-                throw .rejected(result.errorCode, message: result.errorMessage)
-            }
+            try result.errorCode.check(result.errorMessage)
             for config in result.configs {
                 snapshot.effective[config.name] = config.value
                 if config.configSource == ConfigSource.dynamicDefaultBroker.rawValue {

@@ -18,13 +18,9 @@ struct SnapshotEncoder {
     static func voter(_ key: ReplicaKey, at address: Endpoint) -> VotersRecord.Voter {
         let endpoint = VotersRecord.Endpoint(
             name: address.listener, host: address.host, port: address.port)
-        var voter = VotersRecord.Voter()
-        voter.voterID = key.id.rawValue
-        voter.voterDirectoryID = key.directoryID.uuid
-        voter.endpoints = [endpoint]
-        voter.kRaftVersionFeature.minSupportedVersion = 0
-        voter.kRaftVersionFeature.maxSupportedVersion = 1
-        return voter
+        return VotersRecord.Voter(
+            voterID: key.id.rawValue, voterDirectoryID: key.directoryID.uuid, endpoints: [endpoint],
+            kRaftVersionFeature: .init(minSupportedVersion: 0, maxSupportedVersion: 1))
     }
 
     /// Returns the snapshot of a dynamic quorum: `kraft.version` 1, the voter set, and `records` in `versions`.
