@@ -23,7 +23,7 @@ extension StructRenderer {
     }
 
     /// Returns the Swift condition under which the field is nullable: `true`, `false` or a version check.
-    private func nullability(_ field: Field) -> String {
+    func nullability(_ field: Field) -> String {
         guard let nullable = field.nullable else { return "false" }
         if nullable.contains(field.versions) { return "true" }
         return condition(nullable) ?? "true"

@@ -43,12 +43,6 @@ extension StructRenderer {
         return condition(range).map { "!(\($0))" }
     }
 
-    private func nullability(_ field: Field) -> String {
-        guard let nullable = field.nullable else { return "false" }
-        if nullable.contains(field.versions) { return "true" }
-        return condition(nullable) ?? "true"
-    }
-
     private func encode(
         _ field: Field, isTagged: Bool, to writer: String, _ code: inout CodeWriter
     ) {

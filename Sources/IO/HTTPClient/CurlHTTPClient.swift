@@ -65,7 +65,12 @@ public final class CurlHTTPClient: HTTPTransport {
             throw HTTPClientError(.timedOut, "the request timed out before it was sent")
         }
         let credentials = try credentials(for: request.tls)
-        let session = try idleSessions.withLock { $0.popLast() } ?? CurlSession()
+        let session: CurlSession
+        if let idle = idleSessions.withLock({ $0.popLast() }) {
+            session = idle
+        } else {
+            session = try CurlSession()
+        }
         defer { idleSessions.withLock { if $0.count < idleSessionsMax { $0.append(session) } } }
         return try session.perform(request, credentials, via: proxy, needsBody: needsBodies)
     }

@@ -170,9 +170,8 @@ final class DeletedTopicManager {
             }
         }
         guard !report.topics.isEmpty || !report.commits.isEmpty else { return }
-        var request = AssignReplicasToDirsRequest()
-        request.brokerID = node.configuration.nodeID.rawValue
-        request.brokerEpoch = brokerEpoch.rawValue
+        var request = AssignReplicasToDirsRequest(
+            brokerID: node.configuration.nodeID.rawValue, brokerEpoch: brokerEpoch.rawValue)
         request.unknownTaggedFields = [report.field()]
         isReportInFlight = true
         // The outcome does not matter: a later pass repeats the report unless the metadata contains it.

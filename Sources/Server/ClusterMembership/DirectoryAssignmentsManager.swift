@@ -64,23 +64,21 @@ final class DirectoryAssignmentsManager {
     private func request(
         for assignments: [(key: PartitionKey, directory: DirectoryID)]
     ) -> AssignReplicasToDirsRequest {
-        var request = AssignReplicasToDirsRequest()
-        request.brokerID = node.configuration.nodeID.rawValue
-        request.brokerEpoch = brokerEpoch.rawValue
+        var request = AssignReplicasToDirsRequest(
+            brokerID: node.configuration.nodeID.rawValue, brokerEpoch: brokerEpoch.rawValue)
         for (key, directory) in assignments {
             let place = request.directories.firstIndex { $0.id == directory.uuid }
             if place == nil {
                 request.directories.append(.init(id: directory.uuid))
             }
             let own = place ?? request.directories.count - 1
-            let partition = AssignReplicasToDirsRequest.PartitionData(partitionIndex: key.partition)
             // Consecutive replicas of the same topic share one topic entry.
             if request.directories[own].topics.last?.topicID != key.topicID.uuid {
-                let topic = AssignReplicasToDirsRequest.TopicData(topicID: key.topicID.uuid)
-                request.directories[own].topics.append(topic)
+                request.directories[own].topics.append(.init(topicID: key.topicID.uuid))
             }
             let last = request.directories[own].topics.count - 1
-            request.directories[own].topics[last].partitions.append(partition)
+            request.directories[own].topics[last].partitions.append(
+                .init(partitionIndex: key.partition))
         }
         return request
     }

@@ -163,11 +163,8 @@ package enum MembershipFields {
         element: (inout ByteReader) throws(DecodeError) -> Element
     ) -> [Element] {
         let list: [Element]? = decode(tag, in: fields) { reader throws(DecodeError) in
-            var list: [Element] = []
-            for _ in 0..<(try readCount(from: &reader, atMost: countMax)) {
-                list.append(try element(&reader))
-            }
-            return list
+            let count = try readCount(from: &reader, atMost: countMax)
+            return try (0..<count).map { _ throws(DecodeError) in try element(&reader) }
         }
         return list ?? []
     }

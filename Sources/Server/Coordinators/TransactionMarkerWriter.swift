@@ -54,22 +54,20 @@ package enum TransactionMarkerWriter {
         _ request: WriteTxnMarkersRequest, _ outcomes: [ProducePartitionResult]
     ) -> WriteTxnMarkersResponse {
         var next = outcomes.makeIterator()
-        var response = WriteTxnMarkersResponse()
-        response.markers = request.markers.map { marker in
-            var result = WriteTxnMarkersResponse.WritableTxnMarkerResult()
-            result.producerID = marker.producerID
-            result.topics = marker.topics.map { topic in
-                .init(
-                    name: topic.name,
-                    partitions: topic.partitionIndexes.map {
-                        .init(
-                            partitionIndex: $0, errorCode: next.next()?.error ?? .unknownServerError
-                        )
-                    })
-            }
-            return result
+        let markers = request.markers.map { marker in
+            WriteTxnMarkersResponse.WritableTxnMarkerResult(
+                producerID: marker.producerID,
+                topics: marker.topics.map { topic in
+                    .init(
+                        name: topic.name,
+                        partitions: topic.partitionIndexes.map {
+                            .init(
+                                partitionIndex: $0,
+                                errorCode: next.next()?.error ?? .unknownServerError)
+                        })
+                })
         }
-        return response
+        return WriteTxnMarkersResponse(markers: markers)
     }
 }
 

@@ -64,10 +64,7 @@ extension Controller {
                 "The topic \(growth.topic) currently has \(present) partition(s); "
                     + "\(growth.count) would not be an increase.")
         }
-        guard draft.records.count + added <= recordsMax else {
-            throw ControllerError(
-                .policyViolation, "Excessively large number of partitions per request.")
-        }
+        guard draft.records.count + added <= recordsMax else { throw Self.tooManyPartitions }
         // During a reassignment, the replica list also contains the replicas that are being removed.
         let factor = topic.partition(0)?.targetReplicas.count ?? 1
         let replicas: [[BrokerID]]

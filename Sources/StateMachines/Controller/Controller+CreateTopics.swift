@@ -59,10 +59,7 @@ extension Controller {
             try topic.assignments.isEmpty
             ? placeReplicas(topic, &placer) : checkedAssignments(topic, draft)
         // Each partition needs a record, so reject an excessive count before allocating the records.
-        guard replicas.count <= recordsMax else {
-            throw ControllerError(
-                .policyViolation, "Excessively large number of partitions per request.")
-        }
+        guard replicas.count <= recordsMax else { throw Self.tooManyPartitions }
         guard isWithinQuota(replicas.count) else { throw Self.quotaExceeded }
         let id = freshTopicID(draft)
         draft.append(.topic(TopicRecord(name: topic.name, topicID: id.uuid)))
@@ -162,10 +159,7 @@ extension Controller {
         let factor =
             topic.replicationFactor == -1
             ? broker.int("default.replication.factor") : Int(topic.replicationFactor)
-        guard partitions <= recordsMax else {
-            throw ControllerError(
-                .policyViolation, "Excessively large number of partitions per request.")
-        }
+        guard partitions <= recordsMax else { throw Self.tooManyPartitions }
         return try place(partitions, factor, &placer)
     }
 

@@ -97,24 +97,18 @@ extension Controller {
                     name: nil, id: id, error: ControllerError(.unknownTopicId))
             }
         }
-        guard !duplicates.isRepeated(found.id) else {
-            return TopicDeletionResult(
-                name: found.name, id: found.id,
-                error: ControllerError(
-                    .invalidRequest, "The request lists the topic more than once."))
-        }
-        guard !image.isProtectedFromDeletion(found.name) else {
-            return TopicDeletionResult(
-                name: found.name, id: found.id,
-                error: ControllerError(
+        do throws(ControllerError) {
+            guard !duplicates.isRepeated(found.id) else {
+                throw ControllerError(
+                    .invalidRequest, "The request lists the topic more than once.")
+            }
+            guard !image.isProtectedFromDeletion(found.name) else {
+                throw ControllerError(
                     .policyViolation,
                     "Topic '\(found.name)' is protected from deletion. To delete it, first set "
-                        + "deletion.protection.enable=false on the topic."))
-        }
-        guard isWithinQuota(found.partitionCount) else {
-            return TopicDeletionResult(name: found.name, id: found.id, error: Self.quotaExceeded)
-        }
-        do throws(ControllerError) {
+                        + "deletion.protection.enable=false on the topic.")
+            }
+            guard isWithinQuota(found.partitionCount) else { throw Self.quotaExceeded }
             try retain(found, &draft)
         } catch {
             return TopicDeletionResult(name: found.name, id: found.id, error: error)

@@ -47,10 +47,7 @@ extension Controller {
                 guard !named.isRepeated(request.partition) else {
                     throw ControllerError(.invalidRequest, "Each partition must appear once.")
                 }
-                guard draft.records.count < recordsMax else {
-                    throw ControllerError(
-                        .policyViolation, "Excessively large number of partitions per request.")
-                }
+                guard draft.records.count < recordsMax else { throw Self.tooManyPartitions }
                 try apply(request, mayChangeFactor: mayChangeFactor, admitReplicas, in: &draft)
             } catch {
                 failure = error

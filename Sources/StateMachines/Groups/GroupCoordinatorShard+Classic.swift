@@ -58,9 +58,8 @@ extension GroupCoordinatorShard {
             } else if let group = shard.consumers.groups[request.groupID] {
                 shard.syncConsumerGroup(group, request, ticket, &context)
             } else {
-                var reply = SyncReply()
-                reply.error = request.groupID.isEmpty ? .invalidGroupId : .unknownMemberId
-                context.reply(ticket, .synced(reply))
+                let error: ErrorCode = request.groupID.isEmpty ? .invalidGroupId : .unknownMemberId
+                context.reply(ticket, .synced(SyncReply(error: error)))
             }
         }
     }

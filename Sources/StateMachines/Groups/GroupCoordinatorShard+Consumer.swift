@@ -47,10 +47,8 @@ extension GroupCoordinatorShard {
         let next = updateAndReconcile(
             member, owned: request.owned, isReplaced: isReplaced, &draft, &context)
         updateTimeouts(of: next, in: request.groupID, &context)
-        var reply = ConsumerHeartbeatReply()
-        reply.memberID = id
-        reply.epoch = next.epoch
-        reply.interval = interval(of: draft.group, next, context)
+        var reply = ConsumerHeartbeatReply(
+            memberID: id, epoch: next.epoch, interval: interval(of: draft.group, next, context))
         if request.isFull || next.assigned != before?.assigned { reply.assignment = next.assigned }
         context.reply(ticket, .heartbeat(reply), afterWriting: draft.records)
     }
@@ -63,10 +61,8 @@ extension GroupCoordinatorShard {
         let times = timings(of: request.groupID)
         beginSession(
             of: request.memberID, in: request.groupID, lasting: times.sessionTimeout, &context)
-        var reply = ConsumerHeartbeatReply()
-        reply.memberID = request.memberID
-        reply.epoch = request.epoch
-        reply.interval = times.heartbeatInterval
+        let reply = ConsumerHeartbeatReply(
+            memberID: request.memberID, epoch: request.epoch, interval: times.heartbeatInterval)
         context.reply(ticket, .heartbeat(reply))
     }
 
@@ -193,9 +189,7 @@ extension GroupCoordinatorShard {
         guard let member = group.members[request.memberID] else {
             throw GroupRequestError(.unknownMemberId, "Member \(request.memberID) is unknown.")
         }
-        var reply = ConsumerHeartbeatReply()
-        reply.memberID = member.id
-        reply.epoch = request.epoch
+        let reply = ConsumerHeartbeatReply(memberID: member.id, epoch: request.epoch)
         guard request.epoch == MemberEpoch.leave else {
             consumers.sessions.cancelRebalanceTimeout(
                 GroupMemberKey(group: group.id, member: member.id))

@@ -223,10 +223,8 @@ extension JoinReply {
     /// Creates the JoinGroup response for a classic member of a consumer group. The response specifies no group leader,
     /// so the member sends SyncGroup next without computing an assignment.
     fileprivate init(_ member: ConsumerMember) {
-        self.init()
-        generation = member.epoch
-        protocolType = ClassicGroup.consumerType
-        protocolName = member.classic?.protocols.first?.name
-        memberID = member.id
+        self.init(
+            generation: member.epoch, protocolType: ClassicGroup.consumerType,
+            protocolName: member.classic?.protocols.first?.name, memberID: member.id)
     }
 }

@@ -52,10 +52,8 @@ extension GroupCoordinatorShard {
             draft.group, before == nil ? .memberJoined : .subscriptionChanged, next.id, &context)
         let needed = initialize(topics: next.topics, of: draft.group, context)
         beginSession(ofShare: next.id, in: id, &context)
-        var reply = ConsumerHeartbeatReply()
-        reply.memberID = next.id
-        reply.epoch = next.epoch
-        reply.interval = interval(of: draft.group, context)
+        var reply = ConsumerHeartbeatReply(
+            memberID: next.id, epoch: next.epoch, interval: interval(of: draft.group, context))
         if request.isFull || next.assigned != before?.assigned { reply.assignment = next.assigned }
         context.reply(ticket, .heartbeat(reply), afterWriting: draft.records)
         if let needed { context.write([needed.record], then: .shareStates(needed.task)) }
@@ -125,9 +123,7 @@ extension GroupCoordinatorShard {
                 .unknownMemberId,
                 "Member \(request.memberID) is not a member of group \(request.groupID).")
         }
-        var reply = ConsumerHeartbeatReply()
-        reply.memberID = request.memberID
-        reply.epoch = request.epoch
+        let reply = ConsumerHeartbeatReply(memberID: request.memberID, epoch: request.epoch)
         remove(
             request.memberID, from: group, .memberLeft(reason: nil),
             then: .reply(ticket, .heartbeat(reply)), &context)

@@ -17,10 +17,8 @@ extension MetadataImage {
         appendConfigs(to: &records)
         appendSecurity(to: &records)
         if nextProducerID != ProducerID(0) {
-            var record = ProducerIdsRecord()
-            record.brokerID = -1
-            record.brokerEpoch = -1
-            record.nextProducerID = nextProducerID.rawValue
+            let record = ProducerIdsRecord(
+                brokerID: -1, brokerEpoch: -1, nextProducerID: nextProducerID.rawValue)
             records.append(.producerIds(record))
         }
         return records
@@ -28,10 +26,7 @@ extension MetadataImage {
 
     private func appendFeatures(to records: inout [MetadataRecord]) {
         func append(_ name: String, _ level: Int16) {
-            var record = FeatureLevelRecord()
-            record.name = name
-            record.featureLevel = level
-            records.append(.featureLevel(record))
+            records.append(.featureLevel(FeatureLevelRecord(name: name, featureLevel: level)))
         }
         if let level = features[FeatureName.metadataVersion] {
             append(FeatureName.metadataVersion, level)
@@ -56,11 +51,9 @@ extension MetadataImage {
     private func appendConfigs(to records: inout [MetadataRecord]) {
         for (resource, settings) in configs {
             for (name, value) in settings {
-                var record = ConfigRecord()
-                record.resourceType = resource.kind.rawValue
-                record.resourceName = resource.name
-                record.name = name
-                record.value = value
+                let record = ConfigRecord(
+                    resourceType: resource.kind.rawValue, resourceName: resource.name, name: name,
+                    value: value)
                 records.append(.config(record))
             }
         }

@@ -4,17 +4,12 @@ internal import Model
 /// Conversion between registrations and metadata records.
 extension BrokerRegistration {
     init(_ record: RegisterBrokerRecord) throws(MetadataReplayError) {
-        var endpoints: [Endpoint] = []
-        for point in record.endPoints {
-            endpoints.append(
-                try Endpoint(
-                    record: point.name, point.host, point.port, point.securityProtocol))
+        let endpoints = try record.endPoints.map { point throws(MetadataReplayError) in
+            try Endpoint(record: point.name, point.host, point.port, point.securityProtocol)
         }
-        var features: [FeatureRange] = []
-        for feature in record.features {
-            features.append(
-                try FeatureRange(
-                    record: feature.name, feature.minSupportedVersion, feature.maxSupportedVersion))
+        let features = try record.features.map { feature throws(MetadataReplayError) in
+            try FeatureRange(
+                record: feature.name, feature.minSupportedVersion, feature.maxSupportedVersion)
         }
         self.init(
             id: BrokerID(record.brokerID), epoch: BrokerEpoch(record.brokerEpoch),
@@ -54,17 +49,12 @@ extension BrokerRegistration {
 
 extension ControllerRegistration {
     init(_ record: RegisterControllerRecord) throws(MetadataReplayError) {
-        var endpoints: [Endpoint] = []
-        for point in record.endPoints {
-            endpoints.append(
-                try Endpoint(
-                    record: point.name, point.host, point.port, point.securityProtocol))
+        let endpoints = try record.endPoints.map { point throws(MetadataReplayError) in
+            try Endpoint(record: point.name, point.host, point.port, point.securityProtocol)
         }
-        var features: [FeatureRange] = []
-        for feature in record.features {
-            features.append(
-                try FeatureRange(
-                    record: feature.name, feature.minSupportedVersion, feature.maxSupportedVersion))
+        let features = try record.features.map { feature throws(MetadataReplayError) in
+            try FeatureRange(
+                record: feature.name, feature.minSupportedVersion, feature.maxSupportedVersion)
         }
         self.init(
             id: BrokerID(record.controllerID), incarnationID: record.incarnationID,

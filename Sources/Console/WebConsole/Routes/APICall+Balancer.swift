@@ -31,11 +31,10 @@ extension APICall {
     /// Returns the dynamic cluster-wide configs of the balancer, or nil if the broker runs Apache Kafka.
     private func balancerConfigs(at broker: BrokerID) async throws(ClientError) -> [String: String]?
     {
-        var resource = DescribeConfigsRequest.DescribeConfigsResource()
-        resource.resourceType = ConfigResource.Kind.broker.rawValue
-        resource.resourceName = Identifier(node: broker)
-        resource.configurationKeys =
-            BalancerRequests.Key.all + [BalancerState.key, Self.balancerEnableKey]
+        let keys = BalancerRequests.Key.all + [BalancerState.key, Self.balancerEnableKey]
+        let resource = DescribeConfigsRequest.DescribeConfigsResource(
+            resourceType: ConfigResource.Kind.broker.rawValue,
+            resourceName: Identifier(node: broker), configurationKeys: keys)
         let request = DescribeConfigsRequest(resources: [resource])
         var (stored, hasBalancer) = ([String: String](), false)
         for result in try await view.reader.send(request, to: .node(broker)).message.results {

@@ -30,7 +30,7 @@ package protocol ShareStateTopicData: Sendable {
     associatedtype Part: ShareStatePartitionData
     var topicID: UUID { get set }
     var partitions: [Part] { get set }
-    init()
+    init(topicID: UUID, partitions: [Part])
 }
 
 package protocol ShareStatePartitionData: Sendable {
@@ -115,15 +115,8 @@ extension Array {
     /// Groups consecutive elements that have the same topic ID.
     fileprivate func byShareTopic<Topic: ShareStateTopicData>() -> [Topic]
     where Element == (UUID, Topic.Part) {
-        var topics: [Topic] = []
-        for (id, part) in self {
-            if topics.last?.topicID != id {
-                var topic = Topic()
-                topic.topicID = id
-                topics.append(topic)
-            }
-            topics[topics.count - 1].partitions.append(part)
+        chunked { $0.0 == $1.0 }.map { chunk in
+            Topic(topicID: chunk[chunk.startIndex].0, partitions: chunk.map(\.1))
         }
-        return topics
     }
 }

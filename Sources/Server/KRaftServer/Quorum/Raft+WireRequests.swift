@@ -24,18 +24,15 @@ package enum QuorumProtocol {
 
 /// A listener endpoint, which several request types define with the same fields.
 protocol WireEndpoint {
-    init()
-    var name: String { get set }
-    var host: String { get set }
-    var port: UInt16 { get set }
+    init(name: String, host: String, port: UInt16)
+    var name: String { get }
+    var host: String { get }
+    var port: UInt16 { get }
 }
 
 extension WireEndpoint {
     init(_ endpoint: VoterSet.Endpoint) {
-        self.init()
-        name = endpoint.listener
-        host = endpoint.address.host
-        port = endpoint.address.port
+        self.init(name: endpoint.listener, host: endpoint.address.host, port: endpoint.address.port)
     }
 
     var endpoint: VoterSet.Endpoint {
@@ -202,12 +199,10 @@ extension FetchSnapshotRequest {
         self.clusterID = clusterID
         replicaID = fetch.replica.id.rawValue
         maxBytes = Int32(clamping: fetch.maxBytes)
-        var partition = PartitionSnapshot()
-        partition.currentLeaderEpoch = fetch.term.rawValue
-        partition.snapshotID.endOffset = fetch.id.offset.rawValue
-        partition.snapshotID.epoch = fetch.id.epoch.rawValue
-        partition.position = fetch.position
-        partition.replicaDirectoryID = fetch.replica.directoryID.uuid
+        let partition = PartitionSnapshot(
+            currentLeaderEpoch: fetch.term.rawValue,
+            snapshotID: .init(endOffset: fetch.id.offset.rawValue, epoch: fetch.id.epoch.rawValue),
+            position: fetch.position, replicaDirectoryID: fetch.replica.directoryID.uuid)
         topics = [TopicSnapshot(name: QuorumProtocol.topic, partitions: [partition])]
     }
 

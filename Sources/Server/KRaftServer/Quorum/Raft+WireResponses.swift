@@ -186,15 +186,12 @@ extension FetchSnapshotResponse {
             errorCode = response.error
             return
         }
-        var partition = PartitionSnapshot()
-        partition.errorCode = response.error
-        partition.snapshotID.endOffset = response.id.offset.rawValue
-        partition.snapshotID.epoch = response.id.epoch.rawValue
-        partition.currentLeader.leaderID = response.knownLeader.leaderID
-        partition.currentLeader.leaderEpoch = response.knownLeader.term.rawValue
-        partition.size = response.size
-        partition.position = response.position
-        partition.unalignedRecords = bytes
+        let (id, leader) = (response.id, response.knownLeader)
+        let partition = PartitionSnapshot(
+            errorCode: response.error,
+            snapshotID: .init(endOffset: id.offset.rawValue, epoch: id.epoch.rawValue),
+            currentLeader: .init(leaderID: leader.leaderID, leaderEpoch: leader.term.rawValue),
+            size: response.size, position: response.position, unalignedRecords: bytes)
         topics = [TopicSnapshot(name: QuorumProtocol.topic, partitions: [partition])]
         if version >= 1 { nodeEndpoints = response.knownLeader.nodeEndpoints() }
     }

@@ -31,10 +31,9 @@ enum LoggerLevels {
         let mayAlter = scope.access?.authorize(.alterConfigs) ?? true
         var response = IncrementalAlterConfigsResponse()
         response.responses = request.resources.map { resource in
-            var result = IncrementalAlterConfigsResponse.AlterConfigsResourceResponse()
-            result.resourceType = resource.resourceType
-            result.resourceName = resource.resourceName
-            result.errorMessage = nil
+            var result = IncrementalAlterConfigsResponse.AlterConfigsResourceResponse(
+                errorMessage: nil, resourceType: resource.resourceType,
+                resourceName: resource.resourceName)
             do throws(LevelChangeError) {
                 let levels = try levels(resource, scope.shard.context.node, mayAlter: mayAlter)
                 if !request.validateOnly {

@@ -59,11 +59,7 @@ extension RequestScope {
         _ completion: @escaping @Sendable (Raft.Response, SharedBytes) -> Void
     ) {
         let context = context
-        guard let cluster = shard.controlPlane else {
-            context.closeConnection()
-            return
-        }
-        cluster.run { controlPlane in
+        withControlPlane { controlPlane in
             guard !controlPlane.quorum.isOverloaded else {
                 context.closeConnection()
                 return

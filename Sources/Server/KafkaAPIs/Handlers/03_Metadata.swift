@@ -168,8 +168,7 @@ private struct TopicMetadataBuilder {
             return .init(errorCode: .topicAuthorizationFailed, name: name)
         }
         if let found = shard.context.image.topic(named: name) { return topic(found) }
-        var missing = MetadataResponse.MetadataResponseTopic()
-        missing.name = name
+        var missing = MetadataResponse.MetadataResponseTopic(name: name)
         missing.errorCode =
             failures[name]
             ?? (TopicNameValidator.validationError(in: name) == nil
@@ -182,10 +181,9 @@ private struct TopicMetadataBuilder {
     }
 
     func topic(_ topic: TopicImage) -> MetadataResponse.MetadataResponseTopic {
-        var entry = MetadataResponse.MetadataResponseTopic()
-        entry.name = topic.name
-        entry.topicID = topic.id.uuid
-        entry.isInternal = InternalTopics.contains(topic.name)
+        var entry = MetadataResponse.MetadataResponseTopic(
+            name: topic.name, topicID: topic.id.uuid,
+            isInternal: InternalTopics.contains(topic.name))
         entry.partitions.reserveCapacity(topic.partitionCount)
         topic.forEachPartition { number, partition in
             entry.partitions.append(self.partition(number, partition))

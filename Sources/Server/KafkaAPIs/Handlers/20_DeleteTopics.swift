@@ -54,7 +54,7 @@ enum DeleteTopicsHandler {
         _ access: RequestAuthorizer?, _ quota: ControllerMutationQuota? = nil,
         completion: @escaping (DeleteTopicsResponse) -> Void
     ) {
-        let states = version >= 6 ? request.topics : request.topicNames.map(named)
+        let states = version >= 6 ? request.topics : request.topicNames.map { .init(name: $0) }
         let selectors = states.compactMap(selector)
         driver.execute(
             commitTimeout: Duration(timeoutMs: request.timeoutMs),
@@ -84,10 +84,6 @@ enum DeleteTopicsHandler {
             }
             completion(response)
         }
-    }
-
-    private static func named(_ name: Identifier) -> DeleteTopicsRequest.DeleteTopicState {
-        DeleteTopicsRequest.DeleteTopicState(name: name)
     }
 
     /// Returns the topic name or ID of a DeleteTopics entry, or nil if the entry has both or neither.

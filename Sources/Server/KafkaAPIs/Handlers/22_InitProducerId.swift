@@ -68,8 +68,7 @@ enum InitProducerIdHandler {
 
 extension InitProducerIdResponse {
     fileprivate init(_ reply: TransactionReply, _ version: Int16) {
-        self.init()
-        producerEpoch = -1
+        self.init(producerEpoch: -1)
         switch reply {
         case .error(let error): errorCode = error.downgradingProducerFenced(before: 4, in: version)
         case .producer(let id, let epoch):

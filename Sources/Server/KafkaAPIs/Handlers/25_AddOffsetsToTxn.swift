@@ -17,9 +17,8 @@ enum AddOffsetsToTxnHandler {
         let wire: AddOffsetsToTxnRequest = try scope.request()
         let context = scope.context
         @Sendable func respond(_ error: ErrorCode) {
-            var response = AddOffsetsToTxnResponse()
-            response.errorCode = error.downgradingProducerFenced(before: 2, in: context.version)
-            context.respond(response)
+            let code = error.downgradingProducerFenced(before: 2, in: context.version)
+            context.respond(AddOffsetsToTxnResponse(errorCode: code))
         }
         let shard = scope.shard
         shard.topicWaiter.ensureInternalTopic(InternalTopics.offsets) {

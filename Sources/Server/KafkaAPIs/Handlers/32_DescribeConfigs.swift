@@ -73,10 +73,9 @@ enum DescribeConfigsHandler {
         _ resource: DescribeConfigsRequest.DescribeConfigsResource,
         _ request: DescribeConfigsRequest, _ view: NodeConfigView, _ cache: inout ConfigCache
     ) -> DescribeConfigsResponse.DescribeConfigsResult {
-        var result = DescribeConfigsResponse.DescribeConfigsResult()
-        result.resourceType = resource.resourceType
-        result.resourceName = resource.resourceName
-        result.errorMessage = nil
+        var result = DescribeConfigsResponse.DescribeConfigsResult(
+            errorMessage: nil, resourceType: resource.resourceType,
+            resourceName: resource.resourceName)
         let entries: () -> [DescribedConfigEntry]
         let kind = ConfigResourceKind(rawValue: resource.resourceType)
         switch kind {

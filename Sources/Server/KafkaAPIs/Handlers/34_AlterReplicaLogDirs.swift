@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Configuration
 internal import Controller
+internal import Coordinators
 internal import LogManager
 internal import Metadata
 internal import Model
@@ -67,18 +68,16 @@ enum AlterReplicaLogDirsHandler {
     }
 
     private static func response(
-        _ results: [(TopicPartition, ErrorCode)]
+        _ results: [(name: TopicPartition, error: ErrorCode)]
     ) -> AlterReplicaLogDirsResponse {
-        var response = AlterReplicaLogDirsResponse()
-        for (name, error) in results {
-            if response.results.last?.topicName != name.topic {
-                response.results.append(.init(topicName: name.topic))
-            }
-            let partition = AlterReplicaLogDirsResponse.AlterReplicaLogDirPartitionResult(
-                partitionIndex: name.partition, errorCode: error)
-            response.results[response.results.count - 1].partitions.append(partition)
-        }
-        return response
+        AlterReplicaLogDirsResponse(
+            results: results.chunked { $0.name.topic == $1.name.topic }.map { chunk in
+                .init(
+                    topicName: chunk[chunk.startIndex].name.topic,
+                    partitions: chunk.map {
+                        .init(partitionIndex: $0.name.partition, errorCode: $0.error)
+                    })
+            })
     }
 }
 

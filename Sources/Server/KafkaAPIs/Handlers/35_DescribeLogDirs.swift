@@ -82,14 +82,11 @@ enum DescribeLogDirsHandler {
     private static func result(
         of directory: LogDirectoryHandle, _ space: DirectorySpace, _ replicas: [ReplicaSize]
     ) -> Directory {
-        var result = Directory()
-        result.logDir = directory.path
         guard !directory.isOffline else {
-            result.errorCode = .kafkaStorageError
-            return result
+            return Directory(errorCode: .kafkaStorageError, logDir: directory.path)
         }
-        result.totalBytes = space.total
-        result.usableBytes = space.usable
+        var result = Directory(
+            logDir: directory.path, totalBytes: space.total, usableBytes: space.usable)
         for replica in replicas {
             if result.topics.last?.name != replica.name.topic {
                 result.topics.append(.init(name: replica.name.topic))

@@ -81,16 +81,14 @@ enum CreateDelegationTokenHandler {
         }
 
         func errorResponse(_ error: ErrorCode) -> Response {
-            var response = Response()
-            response.errorCode = error
-            (response.principalType, response.principalName) = (owner.type, owner.name)
+            let noTime = Timestamp.none.rawValue
+            var response = Response(
+                errorCode: error, principalType: owner.type, principalName: owner.name,
+                issueTimestampMs: noTime, expiryTimestampMs: noTime, maxTimestampMs: noTime)
             if version >= 3 {
                 response.tokenRequesterPrincipalType = requester.type
                 response.tokenRequesterPrincipalName = requester.name
             }
-            response.issueTimestampMs = Timestamp.none.rawValue
-            response.expiryTimestampMs = Timestamp.none.rawValue
-            response.maxTimestampMs = Timestamp.none.rawValue
             return response
         }
 

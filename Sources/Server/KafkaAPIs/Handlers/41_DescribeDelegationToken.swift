@@ -65,19 +65,16 @@ extension DescribeDelegationTokenResponse.DescribedDelegationToken {
     fileprivate init(
         _ token: DelegationTokenRecord, _ signature: SharedBytes, version: Int16
     ) {
-        self.init()
         let owner = Principal(token.owner)
-        (principalType, principalName) = (owner.type, owner.name)
+        self.init(
+            principalType: owner.type, principalName: owner.name,
+            issueTimestamp: token.issueTimestamp, expiryTimestamp: token.expirationTimestamp,
+            maxTimestamp: token.maxTimestamp, tokenID: token.tokenID, hmac: signature)
         if version >= 3 {
             let requester = Principal(token.requester)
             tokenRequesterPrincipalType = requester.type
             tokenRequesterPrincipalName = requester.name
         }
-        issueTimestamp = token.issueTimestamp
-        expiryTimestamp = token.expirationTimestamp
-        maxTimestamp = token.maxTimestamp
-        tokenID = token.tokenID
-        hmac = signature
         renewers = token.renewers.map {
             let renewer = Principal($0)
             return .init(principalType: renewer.type, principalName: renewer.name)

@@ -28,8 +28,8 @@ enum AlterPartitionReassignmentsHandler {
                     try memory.admitReplicas(on: brokers)
                 })
         } completion: { outcome in
-            var response = AlterPartitionReassignmentsResponse()
-            response.allowReplicationFactorChange = mayChangeFactor
+            var response = AlterPartitionReassignmentsResponse(
+                allowReplicationFactorChange: mayChangeFactor)
             switch outcome {
             case .success(let results): response.responses = topicResponses(results, in: request)
             case .failure(let error):

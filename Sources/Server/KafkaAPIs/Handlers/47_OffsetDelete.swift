@@ -34,27 +34,22 @@ enum OffsetDeleteHandler {
         _ reply: GroupReply, _ wire: OffsetDeleteRequest, _ isKnown: [Bool]
     ) -> OffsetDeleteResponse {
         let codes = OffsetErrorCodes(reply)
-        var response = OffsetDeleteResponse()
-        response.errorCode = codes.topLevel
+        var response = OffsetDeleteResponse(errorCode: codes.topLevel)
         guard codes.topLevel == .none else { return response }
         var index = 0
         var codeIndex = 0
         response.topics = wire.topics.map { topic in
-            var entry = OffsetDeleteResponse.OffsetDeleteResponseTopic()
-            entry.name = topic.name
-            entry.partitions = topic.partitions.map { partition in
-                var result = OffsetDeleteResponse.OffsetDeleteResponsePartition()
-                result.partitionIndex = partition.partitionIndex
-                if isKnown[index] {
-                    result.errorCode = codes[codeIndex]
-                    codeIndex += 1
-                } else {
-                    result.errorCode = .unknownTopicOrPartition
-                }
-                index += 1
-                return result
-            }
-            return entry
+            .init(
+                name: topic.name,
+                partitions: topic.partitions.map { partition in
+                    var error = ErrorCode.unknownTopicOrPartition
+                    if isKnown[index] {
+                        error = codes[codeIndex]
+                        codeIndex += 1
+                    }
+                    index += 1
+                    return .init(partitionIndex: partition.partitionIndex, errorCode: error)
+                })
         }
         return response
     }

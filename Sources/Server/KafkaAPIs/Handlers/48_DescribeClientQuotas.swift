@@ -111,12 +111,8 @@ private struct QuotaFilter {
 
 extension DescribeClientQuotasResponse.EntryData {
     fileprivate init(_ entity: QuotaEntity, _ limits: [(key: String, value: Double)]) {
-        self.init()
-        self.entity = entity.parts.map { part in
-            DescribeClientQuotasResponse.EntityData(entityType: part.type, entityName: part.name)
-        }
-        values = limits.map { limit in
-            DescribeClientQuotasResponse.ValueData(key: limit.key, value: limit.value)
-        }
+        self.init(
+            entity: entity.parts.map { .init(entityType: $0.type, entityName: $0.name) },
+            values: limits.map { .init(key: $0.key, value: $0.value) })
     }
 }

@@ -53,7 +53,7 @@ enum DescribeQuorumHandler {
                 DescribeQuorumResponse.TopicData(
                     topicName: topic.topicName,
                     partitions: topic.partitions.map {
-                        DescribeQuorumResponse.PartitionData(
+                        .init(
                             partitionIndex: $0.partitionIndex, errorCode: error, errorMessage: nil)
                     })
             })
@@ -76,8 +76,7 @@ enum DescribeQuorumHandler {
             DescribeQuorumResponse.Node(
                 nodeID: voter.key.id.rawValue,
                 listeners: voter.endpoints.map {
-                    DescribeQuorumResponse.Listener(
-                        name: $0.listener, host: $0.address.host, port: $0.address.port)
+                    .init(name: $0.listener, host: $0.address.host, port: $0.address.port)
                 })
         }
         return response
@@ -98,11 +97,13 @@ extension RequestScope {
     /// Forwards the client's admin request unchanged to the active controller (KIP-590).
     func forward() {
         let context = context
-        guard let cluster = shard.controlPlane else {
-            context.closeConnection()
-            return
-        }
         let software = connection?.identity.software
-        cluster.run { $0.forwarder.forward(context, from: software) }
+        withControlPlane { $0.forwarder.forward(context, from: software) }
+    }
+
+    /// Runs `body` on the metadata loop. Closes the connection if the shard has no control plane.
+    func withControlPlane(_ body: @escaping @Sendable (ControlPlane) -> Void) {
+        guard let cluster = shard.controlPlane else { return context.closeConnection() }
+        cluster.run(body)
     }
 }

@@ -1,4 +1,5 @@
 internal import Controller
+internal import Coordinators
 internal import KRaftServer
 internal import Metadata
 internal import Model
@@ -52,14 +53,10 @@ enum AlterPartitionHandler {
     private static func topics(
         _ results: [ISRChangeResult]
     ) -> [AlterPartitionResponse.TopicData] {
-        var topics: [AlterPartitionResponse.TopicData] = []
-        for result in results {
-            if topics.last?.topicID != result.key.topicID.uuid {
-                topics.append(AlterPartitionResponse.TopicData(topicID: result.key.topicID.uuid))
-            }
-            topics[topics.count - 1].partitions.append(makeEntry(result))
+        results.chunked { $0.key.topicID == $1.key.topicID }.map { chunk in
+            .init(
+                topicID: chunk[chunk.startIndex].key.topicID.uuid, partitions: chunk.map(makeEntry))
         }
-        return topics
     }
 
     private static func makeEntry(

@@ -19,9 +19,8 @@ enum DescribeClusterHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeClusterRequest = try scope.request()
         let listener = scope.context.listener
-        var response = DescribeClusterResponse()
-        response.endpointType = request.endpointType
-        response.clusterID = scope.shard.context.node.clusterID
+        var response = DescribeClusterResponse(
+            endpointType: request.endpointType, clusterID: scope.shard.context.node.clusterID)
         let supportedType = listener.kind == .broker ? brokersType : controllersType
         if ![brokersType, controllersType].contains(request.endpointType) {
             response.errorCode = .unsupportedEndpointType

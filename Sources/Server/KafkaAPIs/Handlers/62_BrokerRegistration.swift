@@ -17,10 +17,9 @@ enum BrokerRegistrationHandler {
         completion: @escaping (BrokerRegistrationResponse) -> Void
     ) {
         guard let registration = parseRegistration(request) else {
-            var response = BrokerRegistrationResponse()
-            response.errorCode =
+            let error: ErrorCode =
                 request.isMigratingZkBroker ? .brokerIdNotRegistered : .invalidRequest
-            completion(response)
+            completion(BrokerRegistrationResponse(errorCode: error))
             return
         }
         let nextOffset = driver.nextOffset

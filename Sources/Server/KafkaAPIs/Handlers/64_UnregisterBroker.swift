@@ -13,10 +13,8 @@ enum UnregisterBrokerHandler {
         driver.execute { controller, _ throws(ControllerError) in
             try controller.unregisterBroker(BrokerID(request.brokerID))
         } completion: { outcome in
-            var response = UnregisterBrokerResponse()
-            response.errorCode = outcome.rejection?.code ?? .none
-            response.errorMessage = outcome.rejection?.message
-            completion(response)
+            let error = outcome.rejection
+            completion(.init(errorCode: error?.code ?? .none, errorMessage: error?.message))
         }
     }
 }

@@ -10,20 +10,16 @@ enum ControllerRegistrationHandler {
         _ request: ControllerRegistrationRequest, version: Int16, _ driver: ControllerDriver,
         completion: @escaping (ControllerRegistrationResponse) -> Void
     ) {
-        var response = ControllerRegistrationResponse(errorMessage: nil)
         guard let registration = registration(request) else {
-            response.errorCode = .invalidRequest
-            response.errorMessage = "A listener or a feature range is invalid."
-            completion(response)
+            let message = "A listener or a feature range is invalid."
+            completion(.init(errorCode: .invalidRequest, errorMessage: message))
             return
         }
         driver.execute { controller, _ throws(ControllerError) in
             try controller.registerController(registration)
-        } completion: { [response] outcome in
-            var response = response
-            response.errorCode = outcome.rejection?.code ?? .none
-            response.errorMessage = outcome.rejection?.message
-            completion(response)
+        } completion: { outcome in
+            let error = outcome.rejection
+            completion(.init(errorCode: error?.code ?? .none, errorMessage: error?.message))
         }
     }
 

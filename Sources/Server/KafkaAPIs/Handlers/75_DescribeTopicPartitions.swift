@@ -55,13 +55,11 @@ enum DescribeTopicPartitionsHandler {
 
         mutating func addMissing(_ name: Identifier) {
             guard response.nextCursor == nil else { return }
-            var missing = DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponseTopic()
-            missing.name = name
-            missing.errorCode =
-                TopicNameValidator.validationError(in: name) == nil
-                ? .unknownTopicOrPartition : .invalidTopicException
-            missing.topicAuthorizedOperations = access.operations(onTopic: name)
-            response.topics.append(missing)
+            let isValid = TopicNameValidator.validationError(in: name) == nil
+            response.topics.append(
+                .init(
+                    errorCode: isValid ? .unknownTopicOrPartition : .invalidTopicException,
+                    name: name, topicAuthorizedOperations: access.operations(onTopic: name)))
         }
 
         mutating func add(

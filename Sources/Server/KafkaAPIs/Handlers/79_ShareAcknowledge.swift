@@ -52,18 +52,17 @@ enum ShareAcknowledgeHandler {
         response.acquisitionLockTimeoutMs = Int32(
             clamping: shard.shares.settings(of: member.group).lockDuration.inMilliseconds)
         response.responses = results.chunked { $0.key.topicID == $1.key.topicID }.map { topic in
-            var topicEntry = ShareAcknowledgeResponse.ShareAcknowledgeTopicResponse()
-            topicEntry.topicID = topic.first?.key.topicID.uuid ?? .zero
-            topicEntry.partitions = topic.map { key, result in
-                leaders.add(result.currentLeader)
-                let leader = result.currentLeader
-                return .init(
-                    partitionIndex: key.partition, errorCode: result.error,
-                    currentLeader: .init(
-                        leaderID: (leader?.id ?? .none).rawValue,
-                        leaderEpoch: (leader?.epoch ?? .none).rawValue))
-            }
-            return topicEntry
+            .init(
+                topicID: topic.first?.key.topicID.uuid ?? .zero,
+                partitions: topic.map { key, result in
+                    leaders.add(result.currentLeader)
+                    let leader = result.currentLeader
+                    return .init(
+                        partitionIndex: key.partition, errorCode: result.error,
+                        currentLeader: .init(
+                            leaderID: (leader?.id ?? .none).rawValue,
+                            leaderEpoch: (leader?.epoch ?? .none).rawValue))
+                })
         }
         response.nodeEndpoints = leaders.endpoints.map {
             ShareAcknowledgeResponse.NodeEndpoint(

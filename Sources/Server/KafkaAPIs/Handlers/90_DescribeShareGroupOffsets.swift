@@ -97,17 +97,16 @@ enum DescribeShareGroupOffsetsHandler {
         var error = ErrorCode.none
 
         func makeEntry(_ found: [PartitionKey: ShareGroupOffset]) -> Topic {
-            var topic = Topic()
-            topic.topicName = name
-            topic.topicID = (id ?? .zero).uuid
-            topic.partitions = partitions.map { number in
-                let offset =
-                    id.flatMap { found[PartitionKey($0, number)] } ?? ShareGroupOffset(error: error)
-                return .init(
-                    partitionIndex: number, startOffset: offset.startOffset,
-                    leaderEpoch: offset.leaderEpoch, lag: offset.lag, errorCode: offset.error)
-            }
-            return topic
+            Topic(
+                topicName: name, topicID: (id ?? .zero).uuid,
+                partitions: partitions.map { number in
+                    let offset =
+                        id.flatMap { found[PartitionKey($0, number)] }
+                        ?? ShareGroupOffset(error: error)
+                    return .init(
+                        partitionIndex: number, startOffset: offset.startOffset,
+                        leaderEpoch: offset.leaderEpoch, lag: offset.lag, errorCode: offset.error)
+                })
         }
     }
 }

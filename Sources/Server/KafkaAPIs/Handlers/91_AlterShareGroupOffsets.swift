@@ -35,9 +35,8 @@ enum AlterShareGroupOffsetsHandler {
         _ reply: GroupReply, _ wire: AlterShareGroupOffsetsRequest, _ image: MetadataImage
     ) -> AlterShareGroupOffsetsResponse {
         let codes = OffsetErrorCodes(reply)
-        var response = AlterShareGroupOffsetsResponse()
-        response.errorCode = codes.topLevel
-        response.errorMessage = codes.message
+        var response = AlterShareGroupOffsetsResponse(
+            errorCode: codes.topLevel, errorMessage: codes.message)
         guard codes.topLevel == .none else { return response }
         var index = 0
         response.responses = wire.topics.map { topic in

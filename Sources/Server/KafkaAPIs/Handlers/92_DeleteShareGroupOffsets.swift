@@ -32,9 +32,8 @@ enum DeleteShareGroupOffsetsHandler {
         _ reply: GroupReply, _ wire: DeleteShareGroupOffsetsRequest, _ image: MetadataImage
     ) -> DeleteShareGroupOffsetsResponse {
         let codes = OffsetErrorCodes(reply)
-        var response = DeleteShareGroupOffsetsResponse()
-        response.errorCode = codes.topLevel
-        response.errorMessage = codes.message
+        var response = DeleteShareGroupOffsetsResponse(
+            errorCode: codes.topLevel, errorMessage: codes.message)
         guard codes.topLevel == .none else { return response }
         response.responses = wire.topics.enumerated().map { index, topic in
             let id = image.topicID(named: topic.topicName)

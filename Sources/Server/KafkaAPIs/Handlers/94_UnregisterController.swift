@@ -13,10 +13,8 @@ enum UnregisterControllerHandler {
         driver.execute { controller, _ throws(ControllerError) in
             try controller.unregisterController(BrokerID(request.controllerID))
         } completion: { outcome in
-            var response = UnregisterControllerResponse()
-            response.errorCode = outcome.rejection?.code ?? .none
-            response.errorMessage = outcome.rejection?.message
-            completion(response)
+            let error = outcome.rejection
+            completion(.init(errorCode: error?.code ?? .none, errorMessage: error?.message))
         }
     }
 }

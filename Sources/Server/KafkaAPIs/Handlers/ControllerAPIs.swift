@@ -159,11 +159,7 @@ extension RequestScope {
     /// controller.
     func withController(_ body: @escaping @Sendable (ControllerDriver) -> Void) {
         let context = context
-        guard let cluster = shard.controlPlane else {
-            context.closeConnection()
-            return
-        }
-        cluster.run { controlPlane in
+        withControlPlane { controlPlane in
             guard let controller = controlPlane.controller else {
                 context.closeConnection()
                 return

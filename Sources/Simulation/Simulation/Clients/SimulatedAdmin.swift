@@ -68,8 +68,7 @@ public final class SimulatedAdmin: @unchecked Sendable {
     func undeleteTopic(_ id: TopicID) {
         var command = DeletedTopicsCommand(topicID: id.uuid)
         command.actionCode = DeletedTopicsAction.undelete.rawValue
-        var request = DeleteTopicsRequest()
-        request.timeoutMs = Self.serverTimeout
+        var request = DeleteTopicsRequest(timeoutMs: Self.serverTimeout)
         request.unknownTaggedFields = [command.field()]
         perform("undelete \(id)", request, attemptsMax: 1) { _ in .none }
     }

@@ -28,12 +28,10 @@ enum BootstrapSnapshots {
     /// Builds the initial metadata snapshot for a dynamic quorum, which stores its voters in the log (KIP-853).
     static func voters(_ voters: [VotersRecord.Voter], now: Timestamp) throws -> SharedBytes {
         let header = SnapshotHeaderRecord(lastContainedLogTimestamp: now.rawValue)
-        let version = KRaftVersionRecord(kRaftVersion: 1)
-        let record = VotersRecord(voters: voters)
         var writer = ByteWriter(capacity: 1024)
         writer.bytes(try control(.snapshotHeader, header, at: 0, now))
-        writer.bytes(try control(.kraftVersion, version, at: 1, now))
-        writer.bytes(try control(.kraftVoters, record, at: 2, now))
+        writer.bytes(try control(.kraftVersion, KRaftVersionRecord(kRaftVersion: 1), at: 1, now))
+        writer.bytes(try control(.kraftVoters, VotersRecord(voters: voters), at: 2, now))
         writer.bytes(try control(.snapshotFooter, SnapshotFooterRecord(), at: 3, now))
         return writer.finish()
     }

@@ -120,12 +120,9 @@ extension ClassicGroup {
 
     /// Builds the member's JoinGroup response for the current generation.
     func joinResponse(for member: ClassicMember, isStable: Bool = false) -> JoinReply {
-        var reply = JoinReply()
-        reply.generation = generation
-        reply.protocolType = protocolType
-        reply.protocolName = protocolName
-        reply.leader = leader ?? ""
-        reply.memberID = member.id
+        var reply = JoinReply(
+            generation: generation, protocolType: protocolType, protocolName: protocolName,
+            leader: leader ?? "", memberID: member.id)
         if leader == member.id, !isStable { reply.members = membersForLeader }
         return reply
     }

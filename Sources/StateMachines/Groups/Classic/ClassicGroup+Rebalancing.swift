@@ -187,9 +187,7 @@ extension ClassicGroup {
     private func fail(
         _ ticket: RequestTicket, _ error: ErrorCode, _ context: inout GroupEventContext
     ) {
-        var reply = SyncReply()
-        reply.error = error
-        context.reply(ticket, .synced(reply))
+        context.reply(ticket, .synced(SyncReply(error: error)))
     }
 
     private mutating func markSynced(_ memberID: Identifier) {
@@ -198,11 +196,9 @@ extension ClassicGroup {
     }
 
     private func assignment(of memberID: Identifier) -> SyncReply {
-        var reply = SyncReply()
-        reply.protocolType = protocolType
-        reply.protocolName = protocolName
-        reply.assignment = members[memberID]?.assignment ?? .empty
-        return reply
+        SyncReply(
+            protocolType: protocolType, protocolName: protocolName,
+            assignment: members[memberID]?.assignment ?? .empty)
     }
 
     /// Makes the group stable once the leader's assignment is committed, and responds to waiting SyncGroup requests.

@@ -18,22 +18,19 @@ extension ClassicGroup {
     }
 
     private func metadataValue(_ context: GroupEventContext) -> GroupMetadataValue {
-        var value = GroupMetadataValue()
-        value.protocolType = protocolType ?? ""
-        value.generation = generation
-        value.protocol = members.isEmpty ? nil : protocolName
-        value.leader = members.isEmpty ? nil : leader
-        value.currentStateTimestamp = (stateTime ?? context.time).rawValue
-        value.members = sortedMembers.map { member in
-            GroupMetadataValue.MemberMetadata(
-                memberID: member.id, groupInstanceID: member.instanceID, clientID: member.client.id,
-                clientHost: member.client.host,
-                rebalanceTimeout: member.rebalanceTimeout.int32Milliseconds,
-                sessionTimeout: member.sessionTimeout.int32Milliseconds,
-                subscription: member.metadata(for: protocolName ?? ""),
-                assignment: member.assignment)
-        }
-        return value
+        GroupMetadataValue(
+            protocolType: protocolType ?? "", generation: generation,
+            protocol: members.isEmpty ? nil : protocolName, leader: members.isEmpty ? nil : leader,
+            currentStateTimestamp: (stateTime ?? context.time).rawValue,
+            members: sortedMembers.map { member in
+                GroupMetadataValue.MemberMetadata(
+                    memberID: member.id, groupInstanceID: member.instanceID,
+                    clientID: member.client.id, clientHost: member.client.host,
+                    rebalanceTimeout: member.rebalanceTimeout.int32Milliseconds,
+                    sessionTimeout: member.sessionTimeout.int32Milliseconds,
+                    subscription: member.metadata(for: protocolName ?? ""),
+                    assignment: member.assignment)
+            })
     }
 
     /// The tombstone that deletes the group.

@@ -196,9 +196,7 @@ struct ClassicGroup: Sendable {
             awaitingJoin -= 1
             context.reply(ticket, .joined(.failure(error, member.id)))
         case .sync(let ticket):
-            var reply = SyncReply()
-            reply.error = error
-            context.reply(ticket, .synced(reply))
+            context.reply(ticket, .synced(SyncReply(error: error)))
             // Restart the session, because its timeout was not enforced while the member waited.
             renewSession(of: member.id, &context)
         }

@@ -128,9 +128,8 @@ struct ConsumerGroups: ModernGroupTable, Sendable {
     /// Returns the tombstones that delete a group, starting with those of its members.
     func tombstones(of id: Identifier) -> [GroupRecord] {
         guard let group = groups[id] else { return [] }
-        var records: [GroupRecord] = []
-        for member in group.sortedMembers {
-            records += ConsumerGroupRecordFactory.memberTombstones(id, member.id)
+        var records = group.sortedMembers.flatMap {
+            ConsumerGroupRecordFactory.memberTombstones(id, $0.id)
         }
         records += group.patterns.keys.sorted().map {
             .consumerPattern(.init(groupID: id, regularExpression: $0), nil)

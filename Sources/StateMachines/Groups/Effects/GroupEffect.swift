@@ -83,13 +83,8 @@ public struct JoinReply: Equatable, Sendable {
         }
     }
 
-    public init() {}
-
     static func failure(_ error: ErrorCode, _ memberID: Identifier) -> JoinReply {
-        var reply = JoinReply()
-        reply.error = error
-        reply.memberID = memberID
-        return reply
+        JoinReply(error: error, memberID: memberID)
     }
 }
 
@@ -99,6 +94,4 @@ public struct SyncReply: Equatable, Sendable {
     public var protocolType: Identifier?
     public var protocolName: Identifier?
     public var assignment = SharedBytes.empty
-
-    public init() {}
 }

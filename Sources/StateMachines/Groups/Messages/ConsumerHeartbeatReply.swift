@@ -10,12 +10,7 @@ public struct ConsumerHeartbeatReply: Equatable, Sendable {
     /// The member's assignment, or nil if it is unchanged since the last response.
     public var assignment: PartitionSet?
 
-    public init() {}
-
     static func failure(_ error: ErrorCode, _ message: String? = nil) -> ConsumerHeartbeatReply {
-        var reply = ConsumerHeartbeatReply()
-        reply.error = error
-        reply.message = message
-        return reply
+        ConsumerHeartbeatReply(error: error, message: message)
     }
 }

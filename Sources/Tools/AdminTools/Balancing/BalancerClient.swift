@@ -74,11 +74,11 @@ struct BalancerClient {
     }
 
     private func read(from broker: BrokerID) async throws(ClientError) -> Snapshot? {
-        var resource = DescribeConfigsRequest.DescribeConfigsResource()
-        resource.resourceType = ConfigResource.Kind.broker.rawValue
-        resource.resourceName = Identifier(node: broker)
-        resource.configurationKeys =
+        let keys =
             BalancerRequests.Key.all + [BalancerState.key, Self.thresholdKey, Self.excludeKey]
+        let resource = DescribeConfigsRequest.DescribeConfigsResource(
+            resourceType: ConfigResource.Kind.broker.rawValue,
+            resourceName: Identifier(node: broker), configurationKeys: keys)
         let request = DescribeConfigsRequest(resources: [resource])
         let response = try await admin.send(request, to: .node(broker), within: Self.readTimeout)
             .message

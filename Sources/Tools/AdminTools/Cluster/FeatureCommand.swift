@@ -162,12 +162,7 @@ extension FeatureCommand {
         }
         var levels: [(name: String, level: Int16)] = []
         if let text = arguments.value("metadata") {
-            guard let level = MetadataVersionName.level(text) else {
-                throw .failed(
-                    "Unknown metadata.version '\(text)'. Supported metadata.version are: "
-                        + MetadataVersionName.range)
-            }
-            levels.append((FeatureName.metadataVersion, level))
+            levels.append((FeatureName.metadataVersion, try FeatureLevels.metadataLevel(text)))
         }
         for text in arguments.values("feature") { levels.append(try FeatureLevels.feature(text)) }
         return levels

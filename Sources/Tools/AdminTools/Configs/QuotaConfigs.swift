@@ -133,18 +133,16 @@ enum QuotaConfigs {
     }
 
     static func limits(_ changes: [ConfigChange]) throws(ToolFailure) -> [(String, Double?)] {
-        var limits: [(String, Double?)] = []
-        for change in changes {
+        try changes.map { change throws(ToolFailure) in
             switch change {
-            case .delete(let key): limits.append((key, nil))
+            case .delete(let key): return (key, nil)
             case .set(let key, let text), .append(let key, let text), .subtract(let key, let text):
                 guard let value = Double(text) else {
                     // The message omits the value, because it may be a password under a misspelled key.
                     throw .failed("The quota \(key) must be a number")
                 }
-                limits.append((key, value))
+                return (key, value)
             }
         }
-        return limits
     }
 }

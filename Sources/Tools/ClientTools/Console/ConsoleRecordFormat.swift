@@ -228,14 +228,11 @@ struct ConsoleRecordFormat: Sendable {
 
     private func headers(of record: ConsumerRecord) throws(FormatError) -> String {
         guard !record.headers.isEmpty else { return "NO_HEADERS" }
-        var texts: [String] = []
-        for header in record.headers {
+        return try record.headers.map { header throws(FormatError) in
             var value: [UInt8] = []
             try append(header.value, headersDeserializer, to: &value)
-            texts.append(
-                String(decoding: header.key.array + Array(":".utf8) + value, as: UTF8.self))
-        }
-        return texts.joined(separator: headersSeparator)
+            return String(decoding: header.key.array + Array(":".utf8) + value, as: UTF8.self)
+        }.joined(separator: headersSeparator)
     }
 
     private func append(

@@ -94,11 +94,9 @@ package enum EndToEndLatency: Tool {
                 partitions = [TopicPartition(topic, 0)]
             }
             let found = try await admin.listOffsets(partitions.map { ($0, .latest) })
-            var starts: [(partition: TopicPartition, start: StartPosition)] = []
-            for (partition, result) in found {
-                starts.append((partition, .offset(try result.get().offset)))
+            return try found.map { partition, result throws(ClientError) in
+                (partition, .offset(try result.get().offset))
             }
-            return starts
         }
     }
 

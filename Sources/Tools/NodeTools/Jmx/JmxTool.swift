@@ -69,11 +69,7 @@ struct MBeanReport {
     private static let initialRateInterval = Duration.seconds(1)
 
     init(_ arguments: Arguments) throws(ToolFailure) {
-        var queries: [MBeanName] = []
-        for name in arguments.values("object-name") {
-            queries.append(try MBeanName(parsing: name))
-        }
-        self.queries = queries
+        queries = try arguments.values("object-name").map(MBeanName.init(parsing:))
         attributes = arguments.value("attributes")?.split(separator: ",").map(String.init)
         layout = Layout(rawValue: arguments.value("report-format")?.lowercased() ?? "") ?? .original
         date = try DatePattern.parse(from: arguments)

@@ -180,10 +180,7 @@ package struct StorageFormatter: Sendable {
         let records =
             BootstrapRecords.records(for: bootstrapLevels)
             + credentials.map { MetadataRecord.userScramCredential($0) }
-        var options = RecordBatchBuilder.Options()
-        options.baseOffset = Offset(1)
-        options.partitionLeaderEpoch = .zero
-        var batch = RecordBatchBuilder(options)
+        var batch = RecordBatchBuilder(encoder.options(at: 1))
         for record in records {
             batch.append(timestamp: now, key: nil, value: try record.framed())
         }

@@ -107,10 +107,8 @@ package enum StorageTool: Tool {
         let controllers = try initialControllers(arguments, node)
         try checkQuorumLevel(arguments, hasStaticVoters: !node.staticVoters.isEmpty)
         let entropy = LinuxEntropy()
-        var credentials: [UserScramCredentialRecord] = []
-        for text in arguments.values("add-scram") {
-            let salt = { ScramDefaults.salt(entropy) }
-            credentials.append(try BootstrapScramCredential(text, newSalt: salt).record)
+        let credentials = try arguments.values("add-scram").map { text throws(ToolFailure) in
+            try BootstrapScramCredential(text, newSalt: { ScramDefaults.salt(entropy) }).record
         }
         let format = StorageFormatter(
             clusterID: clusterID, nodeID: node.nodeID, directories: node.directories,

@@ -67,7 +67,7 @@ struct SnapshotEncoder {
         return try batch.finish()
     }
 
-    private func options(at offset: Int64) -> RecordBatchBuilder.Options {
+    func options(at offset: Int64) -> RecordBatchBuilder.Options {
         var options = RecordBatchBuilder.Options()
         options.baseOffset = Offset(offset)
         options.partitionLeaderEpoch = epoch

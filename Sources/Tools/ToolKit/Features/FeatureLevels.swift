@@ -8,6 +8,11 @@ package enum FeatureLevels {
         guard let text = arguments.value("release-version") else {
             return MetadataVersion.defaultForNewCluster.level
         }
+        return try metadataLevel(text)
+    }
+
+    /// Returns the `metadata.version` level of a release name.
+    package static func metadataLevel(_ text: String) throws(ToolFailure) -> Int16 {
         guard let level = MetadataVersionName.level(text) else {
             throw .failed(
                 "Unknown metadata.version '\(text)'. Supported metadata.version are: "

@@ -44,10 +44,8 @@ struct JSONSchemaReader {
                     MapEntry(key: $0["key"] ?? .null, value: $0["value"] ?? .null)
                 }.mergingDuplicateKeys())
         case (.elements(let reader), .object(let members)) where schema.kind == .map:
-            var entries: [MapEntry] = []
-            for member in members {
-                entries.append(
-                    MapEntry(member.name, try reader.connectValue(member.value, &expansion)))
+            let entries = try members.map { member throws(ConnectError) in
+                MapEntry(member.name, try reader.connectValue(member.value, &expansion))
             }
             return .map(entries.mergingDuplicateKeys())
         case (.properties(let readers), .object(let members)):

@@ -53,9 +53,8 @@ struct ProtobufReader {
                 }.mergingDuplicateKeys())
         case .members(let members):
             try expansion.add(members.count)
-            var values: [Value] = []
-            for member in members {
-                values.append(try Self.connectValue(of: member, in: value.fields, &expansion))
+            let values = try members.map { member throws(ConnectError) in
+                try Self.connectValue(of: member, in: value.fields, &expansion)
             }
             converted = .struct(Struct(schema, values: values))
         }

@@ -69,10 +69,8 @@ struct ProtobufSchemaWriter {
                     try fieldDeclaration(name, schema, isInOneof: false, in: &scope))
                 continue
             }
-            var members: [String] = []
-            for member in schema.fields {
-                members.append(
-                    try fieldDeclaration(member.name, member.schema, isInOneof: true, in: &scope))
+            let members = try schema.fields.map { member throws(ConnectError) in
+                try fieldDeclaration(member.name, member.schema, isInOneof: true, in: &scope)
             }
             scope.fields.append(
                 "oneof \(options.protobufIdentifier(name)) { \(members.joined(separator: " ")) }")

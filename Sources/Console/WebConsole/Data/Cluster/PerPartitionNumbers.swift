@@ -72,9 +72,8 @@ extension PerPartitionNumbers {
         for topic in topics {
             var byLeader: [Int32: ListOffsetsRequest.ListOffsetsTopic] = [:]
             for (number, partition) in topic.partitions.enumerated() where partition.leader >= 0 {
-                var entry = ListOffsetsRequest.ListOffsetsPartition()
-                (entry.partitionIndex, entry.timestamp) = (Int32(number), spec.wireValue)
-                byLeader[partition.leader, default: .init()].partitions.append(entry)
+                byLeader[partition.leader, default: .init()].partitions.append(
+                    .init(partitionIndex: Int32(number), timestamp: spec.wireValue))
             }
             for (leader, var entry) in byLeader {
                 entry.name = topic.name

@@ -117,10 +117,7 @@ struct GroupSample: Sendable {
         to samples: inout [Identifier: GroupSample]
     ) async throws(ClientError) {
         guard !ids.isEmpty else { return }
-        var request = OffsetFetchRequest()
-        request.groups = ids.map { id in
-            OffsetFetchRequest.OffsetFetchRequestGroup(groupID: id, topics: nil)
-        }
+        let request = OffsetFetchRequest(groups: ids.map { .init(groupID: $0, topics: nil) })
         // Version 8 added batches of groups (KIP-709), and version 10 replaced topic names by IDs.
         let response = try await admin.send(request, to: .node(broker), versions: 8...9).message
         for group in response.groups where group.errorCode == .none {

@@ -33,17 +33,15 @@ extension Arguments {
     /// usage error for an unknown value.
     func choices(_ flag: String, among known: [String]) throws(ToolFailure) -> [String] {
         guard let text = value(flag), !text.isEmpty else { return [] }
-        var chosen: [String] = []
-        for part in text.split(separator: ",") {
+        return try text.split(separator: ",").map { part throws(ToolFailure) in
             let word = part.drop { $0 == " " }.lowercased()
             guard let name = known.first(where: { $0.lowercased() == word }) else {
                 throw .usage(
                     "Invalid \(flag) list '\(text)'. Valid \(flag)s are: "
                         + known.joined(separator: ", "))
             }
-            chosen.append(name)
+            return name
         }
-        return chosen
     }
 
     /// Checks that `--reset-offsets` has exactly one of `--dry-run` and `--execute`.

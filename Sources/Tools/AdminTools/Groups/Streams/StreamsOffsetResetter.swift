@@ -197,13 +197,11 @@ package struct StreamsOffsetResetter {
             throw .failed(
                 "ERROR: The reset plan names \(unexpected), which is not an input partition.")
         }
-        var plan: [(partition: TopicPartition, offset: Offset)] = []
-        for partition in partitions {
+        return try partitions.map { partition throws(ToolFailure) in
             guard let offset = read[partition] else {
                 throw .failed("ERROR: The reset plan names no offset for \(partition).")
             }
-            plan.append((partition, offset))
+            return (partition, offset)
         }
-        return plan
     }
 }
