@@ -7,10 +7,10 @@ extension String {
     /// - Returns: A negative number if this string sorts first, zero if the bytes are equal, and a
     ///   positive number otherwise.
     public func compareBytes(to other: String) -> Int {
-        var left = self
-        var right = other
-        return left.withUTF8 { left in
-            right.withUTF8 { right in
+        // `withUTF8` needs a mutable copy of each string, which nearly doubles the cost of a comparison.
+        // SAFETY: neither buffer escapes from its closure.
+        let result = unsafe utf8.withContiguousStorageIfAvailable { left in
+            unsafe other.utf8.withContiguousStorageIfAvailable { right in
                 let shared = Swift.min(left.count, right.count)
                 // SAFETY: both buffers hold at least `shared` bytes and live until the closures return.
                 let order =
@@ -18,6 +18,10 @@ extension String {
                 return order == 0 ? left.count - right.count : Int(order)
             }
         }
+        guard case let order?? = result else {
+            preconditionFailure("the bytes of a string are always contiguous on Linux")
+        }
+        return order
     }
 
     /// Feeds the UTF-8 bytes of this string and their count into `hasher`.

@@ -33,16 +33,16 @@ public struct Identifier: Sendable {
 }
 
 extension Identifier: Hashable, Comparable {
-    /// Returns true if `text` is ASCII, in constant time. ASCII text can use the faster `String` operators, which then
-    /// give the same result as a byte comparison.
+    /// Returns true if `text` is ASCII, in constant time. `String` hashes ASCII text by its bytes, without
+    /// Unicode normalization.
     private static func isASCII(_ text: String) -> Bool { text.utf8.count == text.utf16.count }
 
     public static func == (a: Self, b: Self) -> Bool {
-        isASCII(a.text) && isASCII(b.text) ? a.text == b.text : a.text.compareBytes(to: b.text) == 0
+        a.text.compareBytes(to: b.text) == 0
     }
 
     public static func < (a: Self, b: Self) -> Bool {
-        isASCII(a.text) && isASCII(b.text) ? a.text < b.text : a.text.compareBytes(to: b.text) < 0
+        a.text.compareBytes(to: b.text) < 0
     }
 
     public func hash(into hasher: inout Hasher) {

@@ -24,6 +24,21 @@ struct IdentifierTests {
         #expect(sorted.reversed().sorted() == sorted)
     }
 
+    @Test func `identifiers of any length compare like arrays of their bytes`() {
+        // A `String` stores up to 15 bytes inline, and longer text on the heap.
+        let prefixes = [0, 1, 13, 14, 15, 16, 100].map { String(repeating: "a", count: $0) }
+        let suffixes = ["", "\0", "\0a", "a", "b", "\u{7F}", "\u{E9}", "e\u{301}"]
+        let names = prefixes.flatMap { prefix in suffixes.map { Identifier(prefix + $0) } }
+        for a in names {
+            let mismatches = names.filter { b in
+                let (left, right) = (Array(a.utf8), Array(b.utf8))
+                return (a == b) != (left == right)
+                    || (a < b) != left.lexicographicallyPrecedes(right)
+            }
+            #expect(mismatches.isEmpty, "compared with \(a.debugDescription)")
+        }
+    }
+
     @Test func `identifier prefixes are matched by bytes, not by Unicode characters`() {
         #expect(Identifier("e\u{301}x").hasPrefix("e"))
         #expect(!Identifier("\u{212A}eys").hasPrefix("Ke"))
