@@ -42,8 +42,10 @@ public final class RequestContext: Sendable {
     private let onRedirect: (@Sendable (SharedBytes?) -> Void)?
     /// The budget to which the request frame is charged until this object is released.
     private let budget: RequestBudget?
-    /// The filter that adds authorization errors to the response, and the original request context.
-    private let responseFilter: (by: any AnyResponseFilter, of: RequestContext)?
+    /// The filter that adds authorization errors to the response.
+    private let responseFilter: (any AnyResponseFilter)?
+    /// The request's original context, which holds the memory charges. Nil unless this context has a `responseFilter`.
+    private let original: RequestContext?
 
     /// The budget that a large response reserves its memory from.
     private let responseBudget: ResponseBudget?
@@ -69,6 +71,7 @@ public final class RequestContext: Sendable {
         self.isTokenAuthenticated = isTokenAuthenticated
         self.forwardingID = forwardingID
         responseFilter = nil
+        original = nil
         self.onRedirect = onRedirect
         self.budget = budget
         budget?.acquire(frame.count + Self.overheadBytes)
@@ -98,25 +101,26 @@ public final class RequestContext: Sendable {
         quota = original.quota
         responseBudget = original.responseBudget
         reservation = original.reservation
-        self.responseFilter = (by: responseFilter, of: original)
+        self.responseFilter = responseFilter
+        self.original = original
     }
 
     deinit { budget?.release(frame.count + Self.overheadBytes + entryBytes) }
 
     /// True if more than half of the budget to which this request is charged is in use.
     package var isBudgetHalfUsed: Bool {
-        if let responseFilter { return responseFilter.of.isBudgetHalfUsed }
+        if let original { return original.isBudgetHalfUsed }
         return budget.map { $0.used > $0.limit / 2 } ?? false
     }
 
     /// The memory that is charged for the decoded entries of the request, in addition to its frame.
     var entryBytes: Int {
-        responseFilter?.of.entryBytes ?? chargedEntryBytes.load(ordering: .relaxed)
+        original?.entryBytes ?? chargedEntryBytes.load(ordering: .relaxed)
     }
 
     /// Raises `entryBytes` to at least `count` and returns the increase. Called on the connection's loop.
     package func raiseEntryBytes(to count: Int) -> Int {
-        if let responseFilter { return responseFilter.of.raiseEntryBytes(to: count) }
+        if let original { return original.raiseEntryBytes(to: count) }
         let added = max(count - entryBytes, 0)
         chargedEntryBytes.add(added, ordering: .relaxed)
         budget?.acquire(added)
@@ -136,7 +140,7 @@ public final class RequestContext: Sendable {
     public func respond(_ response: some ResponseMessage, version: Int16? = nil) {
         // Optional chaining would look up the metadata of an optional type for every response.
         var response = response
-        if let responseFilter { response = responseFilter.by.apply(response) }
+        if let responseFilter { response = responseFilter.apply(response) }
         if let quota {
             response.throttleTimeMs = max(
                 response.throttleTimeMs, Int32(clamping: quota.throttleTime.inMilliseconds))
@@ -237,7 +241,7 @@ public final class RequestContext: Sendable {
     /// also carries `response`, because the request may have executed.
     package func redirect(with response: some ResponseMessage) {
         guard let onRedirect else { preconditionFailure("The request was not forwarded.") }
-        let response = responseFilter?.by.apply(response) ?? response
+        let response = responseFilter?.apply(response) ?? response
         do throws(EncodeError) {
             let frame = try encodeResponse(
                 response, version: version, correlationID: header.correlationID)

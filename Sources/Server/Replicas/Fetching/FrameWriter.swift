@@ -5,9 +5,11 @@ package import Wire
 /// A writer for response frames that include records without copying them. The bytes between record sets become
 /// separate chunks.
 package struct FrameWriter: ~Copyable {
+    /// A record set to insert into the frame, with the number of bytes written before it.
+    private typealias Gap = (position: Int, records: [OutgoingChunk])
+
     package var writer: ByteWriter
-    /// The record sets to insert into the frame, each with the number of bytes written before it.
-    private var gaps: [(position: Int, records: [OutgoingChunk])] = []
+    private var gaps: [Gap] = []
 
     /// Starts a frame with a length placeholder and the response header.
     package init(correlationID: Int32, isFlexible: Bool, capacity: Int) {
@@ -24,6 +26,15 @@ package struct FrameWriter: ~Copyable {
     /// Returns the complete frame, including the length prefix.
     package consuming func finish() throws(EncodeError) -> [OutgoingChunk] {
         let written = writer.finish()
+        let pieces = gaps.isEmpty ? [.bytes(written)] : Self.insert(gaps, into: written)
+        let size = pieces.reduce(0) { $0 + $1.count }
+        guard let length = Int32(exactly: size - 4) else { throw .tooLarge(size) }
+        written.overwrite(length, at: 0)
+        return pieces
+    }
+
+    /// Splits `written` at the gaps, and returns its parts with the record sets between them.
+    private static func insert(_ gaps: [Gap], into written: SharedBytes) -> [OutgoingChunk] {
         var pieces: [OutgoingChunk] = []
         pieces.reserveCapacity(2 * gaps.count + 1)
         var start = 0
@@ -33,9 +44,6 @@ package struct FrameWriter: ~Copyable {
             start = position
         }
         if start < written.count { pieces.append(.bytes(written.suffix(from: start))) }
-        let size = pieces.reduce(0) { $0 + $1.count }
-        guard let length = Int32(exactly: size - 4) else { throw .tooLarge(size) }
-        written.overwrite(length, at: 0)
         return pieces
     }
 }

@@ -29,7 +29,8 @@ extension Partition {
         guard !isOffline, !directory.isOffline else {
             return .rejected(.failure(.kafkaStorageError))
         }
-        guard let leader else {
+        // Binding `leader` itself would copy the whole state machine for every batch.
+        guard let epoch = leader?.leaderEpoch else {
             var outcome = ProducePartitionResult.failure(.notLeaderOrFollower)
             outcome.currentLeader = currentLeader
             return .rejected(outcome)
@@ -42,7 +43,7 @@ extension Partition {
         }
         // The error is retriable, so the producer sends the batch again.
         guard !areAppendsBlocked else { return .rejected(.failure(.notLeaderOrFollower)) }
-        if acknowledgement == .all, !leader.hasEnoughInSync {
+        if acknowledgement == .all, leader?.hasEnoughInSync == false, let leader {
             return .rejected(
                 .failure(
                     .notEnoughReplicas,
@@ -50,7 +51,7 @@ extension Partition {
                         + "\(leader.effectiveMinInSync) (min.insync.replicas)."
                 ))
         }
-        if let end = part.end { return append(end, epoch: leader.leaderEpoch) }
+        if let end = part.end { return append(end, epoch: epoch) }
         let validated: ValidatedBatch
         do throws(BatchRejection) {
             if let checked = part.validationResult {
@@ -76,7 +77,7 @@ extension Partition {
                 .failure(.invalidTxnState, "A transactional batch requires a producer ID."))
         }
         return append(
-            validated.batch, epoch: leader.leaderEpoch,
+            validated.batch, epoch: epoch,
             origin: part.isFromCoordinator ? .coordinator : .client,
             mustStartAtZero: part.requiresProducerState)
     }
