@@ -1,5 +1,4 @@
 internal import ClusterMembership
-internal import Metadata
 internal import Model
 internal import Ports
 internal import Replicas
@@ -22,7 +21,7 @@ extension RequestScope {
             for topic in request.topics {
                 let id =
                     context.version >= 13
-                    ? TopicID(topic.topicID) : shard.context.image.topicID(named: topic.topic)
+                    ? TopicID(topic.topicID) : shard.context.topicID(named: topic.topic)
                 if let id { connection.recordTopicUse(id) }
             }
         }

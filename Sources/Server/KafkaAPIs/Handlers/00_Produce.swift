@@ -29,7 +29,7 @@ enum ProduceHandler {
             return
         }
         let plan = FlattenedProduceRequest(
-            request, version: context.version, image: shard.context.image, connection: connection)
+            request, version: context.version, shard: shard.context, connection: connection)
         let acknowledgement = RequiredAcks(rawValue: request.acks)
         // As in Kafka, a request without a response is exempt, because the client would never see the throttle time.
         if request.acks == 0 { context.quota?.isExempt = true }
@@ -93,14 +93,14 @@ private struct FlattenedProduceRequest {
     private(set) var rejected: [(Int, ProducePartitionResult)] = []
 
     init(
-        _ request: ProduceRequest, version: Int16, image: MetadataImage,
+        _ request: ProduceRequest, version: Int16, shard: ShardContext,
         connection: ClientConnection?
     ) {
         self.request = request
         parts.reserveCapacity(request.topicData.reduce(0) { $0 + $1.partitionData.count })
         for topic in request.topicData {
-            let id = version >= 13 ? TopicID(topic.topicID) : image.topicID(named: topic.name)
-            let known = id.flatMap { image.topic($0) }
+            let id = version >= 13 ? TopicID(topic.topicID) : shard.topicID(named: topic.name)
+            let name = version >= 13 ? shard.image.topic(TopicID(topic.topicID))?.name : topic.name
             if let id { connection?.recordTopicUse(id) }
             for partition in topic.partitionData {
                 let position = count
@@ -112,18 +112,18 @@ private struct FlattenedProduceRequest {
                     requiresProducerState = trackFirstBatch(
                         position, topic, partition.index, header, connection)
                 }
-                guard let known else {
+                guard let id, let name else {
                     let error =
                         version >= 13 ? ErrorCode.unknownTopicId : .unknownTopicOrPartition
                     rejected.append((position, .failure(error)))
                     continue
                 }
-                guard !InternalTopics.contains(known.name) else {
+                guard !InternalTopics.contains(name) else {
                     rejected.append((position, .failure(.invalidTopicException)))
                     continue
                 }
                 var part = PartitionProduceRequest(
-                    index: position, key: PartitionKey(known.id, partition.index),
+                    index: position, key: PartitionKey(id, partition.index),
                     records: records, requiresProducerState: requiresProducerState)
                 if let header, header.isTransactional {
                     guard let id = request.transactionalID, !id.isEmpty else {

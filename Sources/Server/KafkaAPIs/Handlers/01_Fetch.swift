@@ -105,9 +105,11 @@ enum FetchHandler {
         }
         let isFollower = params.reader.isFollower
         let access = scope.access
+        // Capturing all of `params` in the closure would copy its strings.
+        let (isByNode, isDiskFull) = (params.isByNode, params.isFollowerDiskFull)
         scope.charge(entries: use.targets.count)
         let operation = FetchOperation(home: shard.replicaManager, params: params) {
-            plan(use, shard, access, params)
+            plan(use, shard, access, isByNode: isByNode, isFollowerDiskFull: isDiskFull)
         } finish: { results in
             completed(respond(context, shard, use, results, isFollower: isFollower))
         }
@@ -117,30 +119,30 @@ enum FetchHandler {
     }
 
     private static func plan(
-        _ use: FetchContext, _ shard: Shard, _ access: RequestAuthorizer?, _ params: FetchParams
+        _ use: FetchContext, _ shard: Shard, _ access: RequestAuthorizer?, isByNode: Bool,
+        isFollowerDiskFull: Bool
     ) -> FetchPlan {
         // Avoid `Array(repeating:)`, which looks up the type metadata on every call.
         var results = use.targets.indices.map { _ in FetchPartitionResult() }
         var found: [ResolvedFetchPartition] = []
         found.reserveCapacity(results.count)
         var topic: (reference: TopicReference, id: TopicID?, isAllowed: Bool)?
-        for (index, target) in use.targets.enumerated() {
+        for index in use.targets.indices {
+            var target = use.targets[index]
+            let reference = target.key.topic
             // The partitions of a topic are adjacent, so each topic is resolved and authorized once.
-            if topic?.reference != target.key.topic {
-                let found = shard.context.topic(target.key.topic)
-                let isAllowed =
-                    access?.mayFetch(target.key.topic, found, isFromNode: params.isByNode) ?? true
-                topic = (target.key.topic, found?.id, isAllowed)
+            if topic?.reference != reference {
+                let isAllowed = access?.mayFetch(reference, in: shard.context, isFromNode: isByNode)
+                topic = (reference, shard.context.topicID(of: reference), isAllowed ?? true)
             }
             if topic?.isAllowed == false {
                 results[index] = .failure(.topicAuthorizationFailed)
             } else if let id = topic?.id {
                 let key = PartitionKey(id, target.key.partition)
-                var target = target
-                target.isFollowerDiskFull = params.isFollowerDiskFull
+                target.isFollowerDiskFull = isFollowerDiskFull
                 found.append(ResolvedFetchPartition(index: index, key: key, target: target))
             } else {
-                results[index] = .failure(target.key.topic.errorIfUnknown)
+                results[index] = .failure(reference.errorIfUnknown)
             }
         }
         // Put this shard last, so that the other shards read their partitions in parallel with it.
@@ -159,11 +161,11 @@ enum FetchHandler {
     ) -> Duration {
         var leaders = LeaderEndpoints(image: shard.context.image, listener: context.listener.name)
         var topics = FetchResultsByTopic()
-        for (index, result) in results.enumerated() {
-            let target = use.targets[index]
+        for index in results.indices {
+            let result = results[index]
             guard shard.fetchSessions.recordSent(result, of: index, in: use) else { continue }
             leaders.add(result.currentLeader)
-            topics.add(result, of: target.key)
+            topics.add(result, of: use.targets[index].key)
         }
         for topic in topics.list {
             shard.fetchSessions.recordFetchMetrics(topic, isFollower: isFollower)
@@ -192,12 +194,13 @@ extension RequestAuthorizer {
     /// Returns whether the client may fetch a topic. A topic given by name is authorized whether or not it exists, so
     /// that the error does not reveal its existence.
     fileprivate func mayFetch(
-        _ reference: TopicReference, _ topic: TopicImage?, isFromNode: Bool
+        _ reference: TopicReference, in context: ShardContext, isFromNode: Bool
     ) -> Bool {
         guard !isFromNode else { return authorize(.clusterAction) }
         switch reference {
         case .name(let name): return authorize(.read, .topic, name)
-        case .id: return topic.map { authorize(.read, .topic, $0.name) } ?? true
+        case .id(let id):
+            return context.image.topic(id).map { authorize(.read, .topic, $0.name) } ?? true
         }
     }
 }
@@ -219,7 +222,7 @@ private struct FetchResultsByTopic {
 
 extension FetchClient {
     /// Identifies the sender of a Fetch request. Replica ID -2, which debugging tools send, may read from any replica.
-    init(_ request: FetchRequest, version: Int16, listener: String) {
+    init(_ request: borrowing FetchRequest, version: Int16, listener: String) {
         let replica = version >= 15 ? request.replicaState.replicaID : request.replicaID
         if replica >= 0 {
             self = .follower(BrokerID(replica), BrokerEpoch(request.replicaState.replicaEpoch))

@@ -78,7 +78,6 @@ package final class FetchSessionManager: SessionWatchListener {
         as principal: Identifier = AclBinding.anonymous
     ) -> FetchSessionLookup {
         let requested = Self.targets(of: request, version: version)
-        let isOwn = sessions[request.sessionID]?.principal == principal
         guard version >= 7, request.sessionEpoch != -1 || request.sessionID != 0 else {
             return .granted(FetchContext(requested))
         }
@@ -92,7 +91,9 @@ package final class FetchSessionManager: SessionWatchListener {
             sessions[context.sessionID]?.principal = principal
             return .granted(context)
         }
-        guard isOwn else { return .rejected(.fetchSessionIdNotFound) }
+        guard sessions[request.sessionID]?.principal == principal else {
+            return .rejected(.fetchSessionIdNotFound)
+        }
         return advance(request, requested, version: version, by: reader)
     }
 
@@ -222,7 +223,7 @@ package final class FetchSessionManager: SessionWatchListener {
     package func recordFetchMetrics(_ topic: FetchResponseEncoder.Topic, isFollower: Bool) {
         let bytes = topic.partitions.reduce(0) { $0 + $1.result.recordBytes }
         // For followers, only bytes are counted.
-        guard bytes > 0 || !isFollower, let name = self.context.topic(topic.reference)?.name else {
+        guard bytes > 0 || !isFollower, let name = context.topicName(of: topic.reference) else {
             return
         }
         context.metrics.read(

@@ -31,8 +31,13 @@ public final class ShardContext {
     public let metrics: ShardMetrics
     /// The metadata as last published to this loop.
     public var image = MetadataImage() {
-        didSet { advertisedBrokerLists.removeAll() }
+        didSet {
+            advertisedBrokerLists.removeAll()
+            lastResolvedTopic = nil
+        }
     }
+    /// The topic that `topicID(named:)` has most recently found in `image`.
+    private var lastResolvedTopic: (name: Identifier, id: TopicID)?
     /// The broker lists that Metadata responses have derived from `image`, at most one for each listener.
     public var advertisedBrokerLists: [AdvertisedBrokerList] = []
     /// The ACL authorizer, or nil if authorization is disabled.
@@ -68,6 +73,17 @@ public final class ShardContext {
         authorizer = node.configuration.authorization.map { Authorizer(beforeAclsLoaded: $0) }
         nodeID = node.configuration.nodeID
         metrics = ShardMetrics(registry: node.metrics, shard: index)
+    }
+
+    /// Returns the ID of the named topic in `image`, or nil if the topic does not exist.
+    ///
+    /// The last result is cached, because a Fetch request resolves a topic name three times: to record the
+    /// connection's topics, to find the partitions, and to update the metrics.
+    public func topicID(named name: Identifier) -> TopicID? {
+        if let lastResolvedTopic, lastResolvedTopic.name == name { return lastResolvedTopic.id }
+        guard let id = image.topicID(named: name) else { return nil }
+        lastResolvedTopic = (name, id)
+        return id
     }
 
     /// Replaces the dynamic broker configs with those in `image`.

@@ -1,0 +1,40 @@
+import InternalRecords
+import Metadata
+import Model
+import Testing
+
+@testable import RequestDispatch
+@testable import ServerCore
+
+@Suite("Topic name resolution")
+struct TopicResolutionTests {
+    private let first = TopicID(UUID(high: 5, low: 6))
+    private let second = TopicID(UUID(high: 7, low: 8))
+
+    private func image(with topics: [Identifier: TopicID]) throws -> MetadataImage {
+        var image = MetadataImage()
+        for (name, id) in topics {
+            var record = TopicRecord()
+            (record.name, record.topicID) = (name, id.uuid)
+            _ = try image.apply(.topic(record))
+        }
+        return image
+    }
+
+    @Test func `a shard resolves each topic name to its own ID, whichever name came before`() throws
+    {
+        let context = try VirtualReplica(0).shard.context
+        context.image = try image(with: ["orders": first, "payments": second])
+        let names: [Identifier] = ["orders", "orders", "payments", "unknown", "payments", "orders"]
+        let ids = names.map { context.topicID(named: $0) }
+        #expect(ids == [first, first, second, nil, second, first])
+    }
+
+    @Test func `a shard forgets a topic's ID when the topic is recreated or deleted`() throws {
+        let context = try VirtualReplica(0).shard.context
+        for id in [first, second, nil] {
+            context.image = try image(with: id.map { ["orders": $0] } ?? [:])
+            #expect(context.topicID(named: "orders") == id)
+        }
+    }
+}
