@@ -12,6 +12,7 @@ import subprocess
 import tempfile
 import threading
 import time
+import zlib
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 
@@ -120,7 +121,9 @@ class ApplicationCase:
     """A mixin for a test case that has a running `cluster`. Each test is an application with its own topics."""
 
     def setUp(self):
-        self.name = self.id().split(".")[-1][5:45]
+        # The checksum distinguishes tests whose names start with the same words.
+        test_name = self.id().split(".")[-1]
+        self.name = f"{test_name[5:36]}_{zlib.crc32(test_name.encode()):08x}"
         self.directory = self.enterContext(tempfile.TemporaryDirectory(prefix="martlet-streams-"))
         self.producer = Producer(
             {"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True, "log_level": 0}
