@@ -18,7 +18,7 @@ package final class SlotConversion {
 
     private let settings: PostgresSettings
     private let catalog: PostgresCatalog
-    /// The LSN after which all transactions are newer than the publication, so that pgoutput can decode them.
+    /// An LSN at which the publication already existed. pgoutput can decode the transactions after this LSN.
     private var decodableLSN: LSN?
 
     package var slot: String { settings[PostgresKeys.slot] }

@@ -56,6 +56,6 @@ struct TypeAnnotations {
         return shortest...(end - 1)
     }
 
-    /// The number of possible lengths if the annotation `length` has a `min` but no `max`.
+    /// If a schema's `length` annotation has no `max`, the generator chooses among this many lengths from `min` upward.
     private static let defaultLengthSpan = 16
 }

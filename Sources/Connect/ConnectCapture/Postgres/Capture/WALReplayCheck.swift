@@ -27,7 +27,7 @@ struct WALReplayCheck {
     /// The last transaction before the offset, or nil if the server is not expected to send the transaction again.
     private var expected: LastSentTransaction?
 
-    /// Returns nil if no check is possible, because the slot has confirmed all WAL that the task has read.
+    /// Returns nil if the slot has confirmed all WAL that the task has read, because the server cannot resend that WAL.
     init?(offset: LSN, last: LastSentTransaction, confirmed: LSN) {
         self.offset = offset
         start = max(confirmed, min(last.lsn, offset))
