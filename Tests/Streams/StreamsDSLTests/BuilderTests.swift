@@ -37,7 +37,7 @@ import Testing
 
     @Test func `the documented word count topology emits the count of each word`() throws {
         builder.stream("in", key: .string, value: .string)
-            .flatMapValues { $0.split(separator: " ").map(String.init) }
+            .flatMapValues { $0?.split(separator: " ").map(String.init) ?? [] }
             .groupBy { _, word in word }
             .count(as: "counts")
             .toStream()
@@ -47,23 +47,6 @@ import Testing
         #expect(try counts.readTable() == ["a": 3, "b": 1])
     }
 
-    @Test func `a stateless operator forwards a tombstone only if the operator preserves keys`()
-        throws
-    {
-        let input = input
-        input.filter { _, _ in false }.mapValues { $0 + "!" }.to("kept")
-        input.map { key, value in (value, key) }.to("mapped")
-        input.selectKey { _, value in value }.to("rekeyed")
-        let driver = try runTopology([("a", "1"), ("b", nil)])
-        func readOutput(_ topic: String) throws -> [String] {
-            try driver.output(topic, key: .string, value: .string).readRecords()
-                .map { "\($0.key ?? "~")=\($0.value ?? "~")" }
-        }
-        #expect(try readOutput("kept") == ["b=~"])
-        #expect(try readOutput("mapped") == ["1=a"])
-        #expect(try readOutput("rekeyed") == ["1=1"])
-    }
-
     @Test func `an operator prefers the serde of its input to the default serde of the type`()
         throws
     {
@@ -71,7 +54,7 @@ import Testing
             serialize: { text, _ in text.utf8.reversed() },
             deserialize: { bytes, _ in String(decoding: bytes.reversed(), as: UTF8.self) })
         builder.stream("in", key: reversed, value: .string)
-            .mapValues { Order(total: $0.count) }.groupByKey()
+            .mapValues { try Order(total: $0.requireNonNull().count) }.groupByKey()
             .reduce { Order(total: $0.total + $1.total) }.toStream().to("out")
         let output = try runTopology([("ab", "x"), ("ab", "yz")]).output(
             "out", key: .string, value: .string)
@@ -85,6 +68,9 @@ import Testing
                 "no serde for TypeWithoutSerde",
                 { $1.mapValues { _ in TypeWithoutSerde() }.to("out") }
             ),
+            ("has an optional type", { _ = $1.mapValues { $0.map { Int($0) } } }),
+            ("has an optional type", { _ = $1.selectKey { key, _ in key.map { Int($0) } } }),
+            ("has an optional type", { _ = $1.toTable().mapValues { [Int($0)].first } }),
             ("already used", { $1.peek(named: "a") { _, _ in }.to("out", named: "a") }),
             ("not valid", { _ = $1.groupByKey().windowed(by: .tumbling(.zero)).count() }),
             ("not valid", { _ = $1.groupByKey().sessions(by: .inactivity(.zero)).count() }),

@@ -47,7 +47,7 @@ struct CaseInterpreter {
                 topic, key: .string, value: .string, as: op.materialized(), named: op.name)
         case "windowedToStream":
             let table: WindowedTable = try input(op, 0)
-            return table.toStream(named: op.name).withNulls.selectKey { key, _ in
+            return table.toStream(named: op.name).selectKey { key, _ in
                 newKey(key.map { "\($0.key)\($0.window.start)\($0.window.end)" })
             }
         case "suppressFinal":
@@ -64,25 +64,25 @@ struct CaseInterpreter {
     }
 
     private func applyOperator(_ op: Operator, to stream: Stream) throws -> Any {
-        let (name, all) = (op.name, stream.withNulls)
-        @Sendable func flatMappedPairs(_ key: String?, _ value: String?) -> [(String, String)] {
-            [("a", concat(value, "f", key)), ("b", concat(value, "g", key))]
-        }
-        switch (op.op, op.nulls ?? false) {
-        case ("filter", true): return all.filter(named: name) { passesFilter($0, $1) }
-        case ("filter", false): return stream.filter(named: name) { passesFilter($0, $1) }
-        case ("filterNot", _): return stream.filterNot(named: name) { passesFilter($0, $1) }
-        case ("map", _): return all.map(named: name) { (newKey($1), newValue($1)) } as Stream
-        case ("selectKey", _): return all.selectKey(named: name) { newKey($1) } as Stream
-        case ("mapValues", true): return all.mapValues(named: name) { newValue($1) } as Stream
-        case ("mapValues", false): return stream.mapValues(named: name) { newValue($0) } as Stream
-        case ("flatMap", true):
-            return all.flatMap(named: name) { flatMappedPairs($0, $1).map { ($0, $1) } } as Stream
-        case ("flatMap", false): return stream.flatMap(named: name, flatMappedPairs)
-        case ("flatMapValues", true):
-            return all.flatMapValues(named: name) { flatMappedValues($1) } as Stream
-        case ("flatMapValues", false):
-            return stream.flatMapValues(named: name) { flatMappedValues($0) }
+        let (name, nulls) = (op.name, op.nulls ?? false)
+        switch (op.op, nulls) {
+        case ("filter", _):
+            return stream.filter(named: name) { $1 == nil && !nulls || passesFilter($0, $1) }
+        case ("filterNot", _):
+            return stream.filterNot(named: name) { $1 != nil && passesFilter($0, $1) }
+        case ("map", _): return stream.map(named: name) { (newKey($1), newValue($1)) }
+        case ("selectKey", _): return stream.selectKey(named: name) { newKey($1) }
+        case ("mapValues", _):
+            return stream.mapValues(named: name) { $0 == nil && !nulls ? nil : newValue($0) }
+                as Stream
+        case ("flatMap", _):
+            return stream.flatMap(named: name) {
+                $1 == nil && !nulls ? [] : [("a", concat($1, "f", $0)), ("b", concat($1, "g", $0))]
+            } as Stream
+        case ("flatMapValues", _):
+            return stream.flatMapValues(named: name) {
+                $0 == nil && !nulls ? [nil] : flatMappedValues($0)
+            } as Stream
         case ("peek", _): return stream.peek(named: name) { _, _ in }
         case ("forEach", _): return stream.forEach(named: name) { _, _ in }
         case ("print", _): return stream.print(named: name) { _ in }
@@ -102,11 +102,9 @@ struct CaseInterpreter {
 
     private func applySplit(_ op: Operator, _ stream: Stream) -> Stream {
         let split = stream.split(named: op.name)
-        let first =
-            op.nulls == true
-            ? split.branchWithNulls { !passesFilter($0, $1) }
-            : split.branch { !passesFilter($0, $1) }
-        _ = split.branch(named: "second") { checksum($1) % 4 == 0 }
+        let nulls = op.nulls ?? false
+        let first = split.branch { ($1 != nil || nulls) && !passesFilter($0, $1) }
+        _ = split.branch(named: "second") { $1 != nil && checksum($1) % 4 == 0 }
         let rest = split.defaultBranch()
         first.to("first\(position)")
         return rest
@@ -139,9 +137,11 @@ struct CaseInterpreter {
     private func applyAggregation(_ op: Operator, _ group: KGroupedStream<String, String>) -> Any {
         if op.twice == true { group.count().toStream().to("twice\(position)") }
         let (name, store): (_, Materialized<String, String>?) = (op.name, op.materialized())
-        let add: @Sendable (String, String, String) -> String? = { addToAggregate($1, to: $2) }
-        let tombstone: @Sendable (String, String) -> String? = { concat($1, "+", nil) }
-        let reduce: @Sendable (String, String) -> String = { concat($0, "r", $1) }
+        let add: @Sendable (String, String?, String) -> String? = { _, value, sum in
+            guard let value else { return concat(sum, "+", nil) }
+            return addToAggregate(value, to: sum)
+        }
+        let reduce: @Sendable (String, String?) -> String = { $1 == nil ? $0 : concat($0, "r", $1) }
         guard let windows = op.windows else {
             if op.function == "count" {
                 return countsAsText(group.count(as: op.materialized(), named: name))
@@ -157,24 +157,23 @@ struct CaseInterpreter {
             }
             if op.function == "reduce" { return sessions.reduce(as: store, named: name, reduce) }
             return sessions.aggregate(
-                from: "i", as: store, named: name, add, merge: { concat($1, "|", $2) },
-                onTombstone: tombstone)
+                from: "i", as: store, named: name, add, merge: { concat($1, "|", $2) })
         }
         let windowed = group.windowed(by: time, emit: emit)
         if op.function == "count" {
             return countsAsText(windowed.count(as: op.materialized(), named: name))
         }
         if op.function == "reduce" { return windowed.reduce(as: store, named: name, reduce) }
-        return windowed.aggregate(from: "i", as: store, named: name, add, onTombstone: tombstone)
+        return windowed.aggregate(from: "i", as: store, named: name, add)
     }
 
     private func applyCogroup(_ op: Operator, _ stream: Stream) throws -> Any {
         let (first, second) = (
             op.group(stream, suffix: "a"), op.group(try input(op, 1), suffix: "b")
         )
-        let both = first.cogroup(from: "i") { addToAggregate($1, to: $2) }.cogroup(second) {
-            concat($2, "*", $1)
-        }
+        let both = first.cogroup(from: "i") { _, value, sum in
+            if let value { addToAggregate(value, to: sum) } else { sum }
+        }.cogroup(second) { $1 == nil ? $2 : concat($2, "*", $1) }
         guard let windows = op.windows else {
             return both.aggregate(as: op.materialized(), named: op.name)
         }
@@ -323,7 +322,7 @@ extension DifferentialCase.Operator {
     {
         let name = group.map { $0 + suffix }
         guard rekey == true else { return stream.groupByKey(named: name) }
-        return stream.withNulls.groupBy(named: name) { newKey($1) }
+        return stream.groupBy(named: name) { newKey($1) }
     }
 }
 

@@ -36,7 +36,7 @@ import Testing
         throws -> String
     {
         let driver = try makeDriver { input, _ in
-            aggregate(input.groupByKey()).toStream().withNulls.map { key, count in
+            aggregate(input.groupByKey()).toStream().map { key, count in
                 (key.map { "\($0.window.start)-\($0.window.end)" }, count.map { String($0) })
             }
         }
@@ -134,7 +134,7 @@ import Testing
         (options.processingErrorHandler, options.deadLetterTopic) = (.resume, "dead")
         let driver = try makeDriver(options: options) { input, other in
             input.merge(other).toTable().suppress(for: .milliseconds(10)).toStream()
-                .filter { _, _ in throw SerializationError("The filter failed.") }
+                .filter { _, _ in try Bool?.none.requireNonNull() }
         }
         try pipeRecords([0], in: driver)
         // This record also has offset 0. It advances stream time, which emits the first record's result.

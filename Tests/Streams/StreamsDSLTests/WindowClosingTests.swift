@@ -11,7 +11,7 @@ import Testing
         let input = builder.stream("in", key: .string, value: .string)
         let (group, second) = (input.groupByKey(), Duration.seconds(1))
         func writeCounts(_ table: KTable<Windowed<String>, Int64>, to topic: String) {
-            table.toStream().mapValues { String($0) }.to(topic)
+            table.toStream().mapValues { $0?.description }.to(topic)
         }
         writeCounts(
             group.windowed(by: .tumbling(second), emit: .onWindowClose).count(), to: "tumbling")

@@ -99,7 +99,7 @@ extension Scenario {
         let builder = StreamsBuilder()
         builder.stream(.names([topic("in", properties)]), key: .string, value: .string)
             .groupByKey().windowed(by: windows, emit: emit).count(as: "counts")
-            .toStream().mapValues { String($0) }.to(topic("out", properties))
+            .toStream().mapValues { $0?.description }.to(topic("out", properties))
         return try builder.build()
     }
 
@@ -108,7 +108,8 @@ extension Scenario {
         let builder = StreamsBuilder(StreamsBuilderOptions(optimizations: .reuseSourceTopics))
         builder.table(topic("in", properties), key: .string, value: .string, as: "rows")
             .groupBy(named: "values") { key, value -> (String?, String?) in (value, key) }
-            .count(as: "counts").toStream().mapValues { String($0) }.to(topic("out", properties))
+            .count(as: "counts").toStream().mapValues { $0?.description }.to(
+                topic("out", properties))
         return try builder.build()
     }
 }

@@ -29,17 +29,17 @@ struct Workload {
 
     /// Keeps the values that start with "a".
     func filter() {
-        stream("in").filter { _, value in value.hasPrefix("a") }.to(output)
+        stream("in").filter { _, value in value?.hasPrefix("a") == true }.to(output)
     }
 
     /// Emits each word's running count as text. The store and the repartition topic have generated names.
     func wordCount() {
         stream("in")
-            .flatMapValues { $0.split(separator: " ").map(String.init) }
+            .flatMapValues { $0?.split(separator: " ").map { String($0) } ?? [] }
             .groupBy { _, word in word }
             .count()
             .toStream()
-            .mapValues { String($0) }
+            .mapValues { $0?.description }
             .to(output)
     }
 
@@ -71,7 +71,7 @@ struct Workload {
     func table() {
         builder.table(topic("in"), key: .string, value: .bytes, as: "rows")
             .toStream()
-            .mapValues { String($0.count) }
+            .mapValues { $0?.count.description }
             .to(output)
     }
 }

@@ -4,7 +4,7 @@ extension KStream {
     /// Splits the stream into branches (KIP-418). Each record goes to the first branch whose predicate returns true.
     ///
     ///     let orders = stream.split()
-    ///     orders.branch { _, order in order.total > 1000 }.to("large-orders")
+    ///     orders.branch { _, order in order?.isLarge == true }.to("large-orders")
     ///     orders.defaultBranch().to("small-orders")
     public func split(named: String? = nil) -> BranchedKStream<Key, Value> {
         BranchedKStream(self, name: graph.name("KSTREAM-BRANCH-", given: named))
@@ -37,21 +37,10 @@ public struct BranchedKStream<Key, Value> {
         splitter = source.continuedStream(by: node, serdes: source.serdes)
     }
 
-    /// Adds a branch for the records that `accepts` selects. The branch receives no tombstones. `named` is appended to
-    /// the name of the split.
+    /// Adds a branch for the records that `accepts` selects. `named` is appended to the name of the split.
     public func branch(
-        named: String? = nil, _ accepts: @escaping @Sendable (Key?, Value) throws -> Bool
-    )
-        -> KStream<Key, Value>
-    {
-        branchWithNulls(named: named) { key, value in
-            try value.map { try accepts(key, $0) } ?? false
-        }
-    }
-
-    /// Adds a branch whose predicate also receives tombstones.
-    public func branchWithNulls(
-        named: String? = nil, _ accepts: @escaping @Sendable (Key?, Value?) throws -> Bool
+        named: String? = nil,
+        @OperatorResult<Bool> _ accepts: @escaping @Sendable (Key?, Value?) throws -> Bool
     ) -> KStream<Key, Value> {
         let graph = splitter.graph
         let name = splitter.node.name + (named ?? String(routes.branches.count + 1))
@@ -70,6 +59,6 @@ public struct BranchedKStream<Key, Value> {
     /// Adds the default branch, which receives all records that no other branch accepts.
     public func defaultBranch(named: String? = nil) -> KStream<Key, Value> {
         defer { routes.hasDefault = true }
-        return branchWithNulls(named: named ?? "0") { _, _ in true }
+        return branch(named: named ?? "0") { _, _ in true }
     }
 }

@@ -7,9 +7,13 @@ extension KGroupedStream {
     ///     let customers = carts.cogroup(from: Customer()) { _, cart, customer in customer.adding(cart) }
     ///         .cogroup(purchases) { _, purchase, customer in customer.adding(purchase) }
     ///         .aggregate(as: "customers")
+    ///
+    /// The value is optional because tumbling, hopping, unlimited and session windows pass tombstones to `add`, as in
+    /// Kafka Streams. The other aggregations drop tombstones. If `add` returns nil, the row is deleted.
     public func cogroup<Aggregate>(
         from initial: @autoclosure @escaping @Sendable () -> Aggregate,
-        _ add: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?
+        @OperatorResult<Aggregate?> _ add:
+            @escaping @Sendable (Key, Value?, Aggregate) throws -> Aggregate?
     ) -> CogroupedKStream<Key, Aggregate> {
         CogroupedKStream(
             graph: input.graph, keySerde: input.serdes.key, initial: initial, members: []
@@ -28,7 +32,8 @@ public struct CogroupedKStream<Key, Aggregate> {
     /// Adds another grouped stream to the cogroup, with the function that adds its values to the aggregate.
     public func cogroup<Value>(
         _ group: KGroupedStream<Key, Value>,
-        _ add: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?
+        @OperatorResult<Aggregate?> _ add:
+            @escaping @Sendable (Key, Value?, Aggregate) throws -> Aggregate?
     ) -> Self {
         var copy = self
         copy.members.append(
@@ -60,7 +65,8 @@ public struct CogroupedKStream<Key, Aggregate> {
     public func aggregateSessions(
         _ windows: SessionWindows, as materialized: Materialized<Key, Aggregate>? = nil,
         named: String? = nil,
-        merge: @escaping @Sendable (Key, Aggregate, Aggregate) throws -> Aggregate
+        @OperatorResult<Aggregate> merge:
+            @escaping @Sendable (Key, Aggregate, Aggregate) throws -> Aggregate
     ) -> KTable<Windowed<Key>, Aggregate> {
         addCogroupAggregation(
             SessionAggregation(windows: windows, emit: .onUpdate), as: materialized, named: named,

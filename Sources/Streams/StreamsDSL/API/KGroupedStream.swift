@@ -18,7 +18,7 @@ extension KStream {
     @inlinable
     public func groupBy<NewKey>(
         named: String? = nil, key: Serde<NewKey>? = nil, value: Serde<Value>? = nil,
-        _ select: @escaping @Sendable (Key?, Value) throws -> NewKey?
+        @OperatorResult<NewKey?> _ select: @escaping @Sendable (Key?, Value?) throws -> NewKey?
     ) -> KGroupedStream<NewKey, Value> {
         selectKey(named: named, select).groupByKey(named: named, key: key, value: value)
     }
@@ -26,8 +26,9 @@ extension KStream {
 
 /// A stream whose records are grouped by key, ready to be aggregated into a table.
 ///
-/// Aggregations drop records that have no key or no value. An aggregate has the timestamp of its latest record. In each
-/// method, the `as` parameter configures the store, and the `named` parameter names the processor.
+/// As in Kafka Streams, aggregations without windows drop records that have no key or no value, and count them in the
+/// dropped records metric. An aggregate has the timestamp of its latest record. In each method, the `as` parameter
+/// configures the store, and the `named` parameter names the processor.
 public struct KGroupedStream<Key, Value> {
     let input: KStream<Key, Value>
     let name: String?
@@ -51,22 +52,28 @@ public struct KGroupedStream<Key, Value> {
     /// Combines the values of each key into one value. The first value of a key becomes its initial aggregate.
     public func reduce(
         as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
-        _ combine: @escaping @Sendable (_ aggregate: Value, _ value: Value) throws -> Value
+        @OperatorResult<Value> _ combine:
+            @escaping @Sendable (_ aggregate: Value, _ value: Value) throws -> Value
     ) -> KTable<Key, Value> {
-        reduce(keyed, keyed.makeRecordHandler, as: materialized, named: named, combine)
+        reduce(keyed, keyed.makeRecordHandler, as: materialized, named: named) { aggregate, value in
+            try value.map { try combine(aggregate, $0) }
+        }
     }
 
-    /// Folds the values of each key into an aggregate. If `add` returns nil, the row is deleted.
+    /// Folds the values of each key into an aggregate. If `add` returns nil, the row is deleted. The type of `initial`
+    /// is the type of the aggregate, so write `Int64(0)` or `[String]()` where a literal has another default type.
     ///
     ///     orders.groupByKey().aggregate(from: 0.0) { _, order, total in total + order.price }
     public func aggregate<Aggregate>(
         from initial: @autoclosure @escaping @Sendable () -> Aggregate,
         as materialized: Materialized<Key, Aggregate>? = nil, named: String? = nil,
-        _ add: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?
+        @OperatorResult<Aggregate?> _ add:
+            @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?
     ) -> KTable<Key, Aggregate> {
-        aggregate(
-            keyed, keyed.makeRecordHandler, .foldingAggregator(from: initial, add),
-            as: materialized, named: named)
+        let aggregator = Aggregator<Key, Value, Aggregate>.foldingAggregator(from: initial) {
+            key, value, aggregate in try value.flatMap { try add(key, $0, aggregate) }
+        }
+        return aggregate(keyed, keyed.makeRecordHandler, aggregator, as: materialized, named: named)
     }
 
     /// Groups the records of each key into time windows for a following aggregation.
@@ -96,7 +103,7 @@ public struct KGroupedStream<Key, Value> {
         _ kind: some AggregationKind<Key, ResultKey>,
         _ handler: @escaping AggregationHandlerFactory<Key, Value, ResultKey, Value>,
         as materialized: Materialized<Key, Value>?,
-        named: String?, _ combine: @escaping @Sendable (Value, Value) throws -> Value
+        named: String?, _ combine: @escaping @Sendable (Value, Value?) throws -> Value?
     ) -> KTable<ResultKey, Value> {
         var materialized = materialized ?? Materialized()
         materialized.valueSerde = materialized.valueSerde ?? input.serdes.value
@@ -140,7 +147,8 @@ public struct KGroupedStream<Key, Value> {
 
 /// A grouped stream that is aggregated in time windows. The store uses the stream's keys.
 ///
-/// Except in sliding windows, the aggregation counts a tombstone like any other record and updates its windows.
+/// As in Kafka Streams, the aggregation drops records without a key, and passes a tombstone to its closure as a nil
+/// value. Only sliding windows drop tombstones.
 public struct TimeWindowedKStream<Key, Value> {
     fileprivate let group: KGroupedStream<Key, Value>
     fileprivate let kind: TimeWindowAggregation<Key>
@@ -154,24 +162,26 @@ public struct TimeWindowedKStream<Key, Value> {
             kind, kind.makeRecordHandler, .counting, as: materialized, named: named)
     }
 
-    /// Combines the values of each key and window.
+    /// Combines the values of each key and window. The first value of a window becomes its initial aggregate. If
+    /// `combine` returns nil, the window's row is deleted.
     public func reduce(
         as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
-        _ combine: @escaping @Sendable (_ aggregate: Value, _ value: Value) throws -> Value
+        @OperatorResult<Value?> _ combine:
+            @escaping @Sendable (_ aggregate: Value, _ value: Value?) throws -> Value?
     ) -> KTable<Windowed<Key>, Value> {
         group.reduce(kind, kind.makeRecordHandler, as: materialized, named: named, combine)
     }
 
-    /// Folds the values of each key and window. Without `onTombstone`, a tombstone leaves the aggregate unchanged.
+    /// Folds the values of each key and window. If `add` returns nil, the window's row is deleted.
     public func aggregate<Aggregate>(
         from initial: @autoclosure @escaping @Sendable () -> Aggregate,
         as materialized: Materialized<Key, Aggregate>? = nil, named: String? = nil,
-        _ add: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?,
-        onTombstone: (@Sendable (Key, Aggregate) throws -> Aggregate?)? = nil
+        @OperatorResult<Aggregate?> _ add:
+            @escaping @Sendable (Key, Value?, Aggregate) throws -> Aggregate?
     ) -> KTable<Windowed<Key>, Aggregate> {
         group.aggregate(
             kind, kind.makeRecordHandler,
-            .foldingAggregator(from: initial, onTombstone: onTombstone, add),
+            .foldingAggregator(from: initial, add),
             as: materialized,
             named: named)
     }
@@ -179,7 +189,8 @@ public struct TimeWindowedKStream<Key, Value> {
 
 /// A grouped stream that is aggregated in sessions. When sessions merge, the table deletes the original sessions.
 ///
-/// The aggregation counts a tombstone like any other record, and the tombstone extends its session.
+/// `toStream()` therefore emits tombstones, even if the input has none. As in Kafka Streams, the aggregation drops
+/// records without a key. An input tombstone extends its session, and reaches the closure as a nil value.
 public struct SessionWindowedKStream<Key, Value> {
     fileprivate let group: KGroupedStream<Key, Value>
     fileprivate let kind: SessionAggregation<Key>
@@ -193,25 +204,27 @@ public struct SessionWindowedKStream<Key, Value> {
             kind, kind.makeRecordHandler, .counting, as: materialized, named: named)
     }
 
-    /// Combines the values of each session. `combine` also merges sessions.
+    /// Combines the values of each session. `combine` also merges sessions. If it returns nil, the session is deleted.
     public func reduce(
         as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
-        _ combine: @escaping @Sendable (_ aggregate: Value, _ value: Value) throws -> Value
+        @OperatorResult<Value?> _ combine:
+            @escaping @Sendable (_ aggregate: Value, _ value: Value?) throws -> Value?
     ) -> KTable<Windowed<Key>, Value> {
         group.reduce(kind, kind.makeRecordHandler, as: materialized, named: named, combine)
     }
 
     /// Aggregates the values of each session. For each record, `merge` first combines the initial value with the
-    /// aggregates of the sessions that the record joins, and `add` then adds the record's value. Without `onTombstone`,
-    /// a tombstone leaves the aggregate unchanged.
+    /// aggregates of the sessions that the record joins, and `add` then adds the record's value. If `add` returns nil,
+    /// the session is deleted.
     public func aggregate<Aggregate>(
         from initial: @autoclosure @escaping @Sendable () -> Aggregate,
         as materialized: Materialized<Key, Aggregate>? = nil, named: String? = nil,
-        _ add: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?,
-        merge: @escaping @Sendable (Key, Aggregate, Aggregate) throws -> Aggregate,
-        onTombstone: (@Sendable (Key, Aggregate) throws -> Aggregate?)? = nil
+        @OperatorResult<Aggregate?> _ add:
+            @escaping @Sendable (Key, Value?, Aggregate) throws -> Aggregate?,
+        @OperatorResult<Aggregate> merge:
+            @escaping @Sendable (Key, Aggregate, Aggregate) throws -> Aggregate
     ) -> KTable<Windowed<Key>, Aggregate> {
-        var aggregator = Aggregator.foldingAggregator(from: initial, onTombstone: onTombstone, add)
+        var aggregator = Aggregator.foldingAggregator(from: initial, add)
         aggregator.merge = merge
         return group.aggregate(
             kind, kind.makeRecordHandler, aggregator, as: materialized, named: named)

@@ -9,7 +9,8 @@ extension KTable {
     ///     employees.groupBy { _, employee in (employee.team, employee.salary) }.reduce(add: +, subtract: -)
     public func groupBy<NewKey, NewValue>(
         named: String? = nil, key: Serde<NewKey>? = nil, value: Serde<NewValue>? = nil,
-        _ select: @escaping @Sendable (Key, Value) throws -> (NewKey?, NewValue?)
+        @OperatorResult<(NewKey?, NewValue?)> _ select:
+            @escaping @Sendable (Key, Value) throws -> (NewKey?, NewValue?)
     ) -> KGroupedTable<NewKey, NewValue> {
         let name = graph.name("KTABLE-SELECT-", given: named)
         let serdes = SerdePair(key, value)
@@ -85,8 +86,10 @@ public struct KGroupedTable<Key, Value> {
     /// Combines the values of each group into one value. The first value of a group becomes its initial aggregate.
     public func reduce(
         as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
-        add: @escaping @Sendable (_ aggregate: Value, _ value: Value) throws -> Value,
-        subtract: @escaping @Sendable (_ aggregate: Value, _ value: Value) throws -> Value
+        @OperatorResult<Value> add:
+            @escaping @Sendable (_ aggregate: Value, _ value: Value) throws -> Value,
+        @OperatorResult<Value> subtract:
+            @escaping @Sendable (_ aggregate: Value, _ value: Value) throws -> Value
     ) -> KTable<Key, Value> {
         addTableAggregation(
             graph.store(materialized, inheriting: serdes, prefix: "KTABLE-AGGREGATE-"),
@@ -99,8 +102,10 @@ public struct KGroupedTable<Key, Value> {
     public func aggregate<Aggregate>(
         from initial: @autoclosure @escaping @Sendable () -> Aggregate,
         as materialized: Materialized<Key, Aggregate>? = nil, named: String? = nil,
-        add: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?,
-        subtract: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?
+        @OperatorResult<Aggregate?> add:
+            @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?,
+        @OperatorResult<Aggregate?> subtract:
+            @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?
     ) -> KTable<Key, Aggregate> {
         addTableAggregation(
             graph.store(

@@ -16,7 +16,7 @@ extension KStream {
     public func join<Other, Result>(
         stream other: KStream<Key, Other>, window: JoinWindow,
         with settings: StreamJoined<Key, Value, Other> = StreamJoined(),
-        _ joiner: @escaping @Sendable (Key, Value, Other) throws -> Result?
+        @OperatorResult<Result?> _ joiner: @escaping @Sendable (Key, Value, Other) throws -> Result?
     ) -> KStream<Key, Result> {
         joinStream(other, .inner, window, settings) { key, left, right in
             guard let key, let left, let right else { return nil }
@@ -28,7 +28,8 @@ extension KStream {
     public func leftJoin<Other, Result>(
         stream other: KStream<Key, Other>, window: JoinWindow,
         with settings: StreamJoined<Key, Value, Other> = StreamJoined(),
-        _ joiner: @escaping @Sendable (Key?, Value, Other?) throws -> Result?
+        @OperatorResult<Result?> _ joiner:
+            @escaping @Sendable (Key?, Value, Other?) throws -> Result?
     ) -> KStream<Key, Result> {
         joinStream(other, .left, window, settings) { key, left, right in
             try left.flatMap { try joiner(key, $0, right) }
@@ -39,7 +40,8 @@ extension KStream {
     public func outerJoin<Other, Result>(
         stream other: KStream<Key, Other>, window: JoinWindow,
         with settings: StreamJoined<Key, Value, Other> = StreamJoined(),
-        _ joiner: @escaping @Sendable (Key?, Value?, Other?) throws -> Result?
+        @OperatorResult<Result?> _ joiner:
+            @escaping @Sendable (Key?, Value?, Other?) throws -> Result?
     ) -> KStream<Key, Result> {
         joinStream(other, .outer, window, settings, joiner)
     }
@@ -54,7 +56,7 @@ extension KStream {
     public func join<Row, Result>(
         table: KTable<Key, Row>, grace: Duration? = nil, named: String? = nil,
         key: Serde<Key>? = nil, value: Serde<Value>? = nil,
-        _ joiner: @escaping @Sendable (Key, Value, Row) throws -> Result?
+        @OperatorResult<Result?> _ joiner: @escaping @Sendable (Key, Value, Row) throws -> Result?
     ) -> KStream<Key, Result> {
         partitionedForJoin(named: named, serdes: serdes.overridingSerdes(key: key, value: value))
             .joinTable(table, isLeftJoin: false, grace: grace, named: named) { key, value, row in
@@ -67,7 +69,7 @@ extension KStream {
     public func leftJoin<Row, Result>(
         table: KTable<Key, Row>, grace: Duration? = nil, named: String? = nil,
         key: Serde<Key>? = nil, value: Serde<Value>? = nil,
-        _ joiner: @escaping @Sendable (Key?, Value, Row?) throws -> Result?
+        @OperatorResult<Result?> _ joiner: @escaping @Sendable (Key?, Value, Row?) throws -> Result?
     ) -> KStream<Key, Result> {
         partitionedForJoin(named: named, serdes: serdes.overridingSerdes(key: key, value: value))
             .joinTable(table, isLeftJoin: true, grace: grace, named: named, joiner)
@@ -77,8 +79,9 @@ extension KStream {
     /// matching row. The stream is not repartitioned.
     public func join<TableKey, Row, Result>(
         global table: GlobalKTable<TableKey, Row>,
-        on tableKey: @escaping @Sendable (Key?, Value) throws -> TableKey?, named: String? = nil,
-        _ joiner: @escaping @Sendable (Key?, Value, Row) throws -> Result?
+        @OperatorResult<TableKey?> on tableKey:
+            @escaping @Sendable (Key?, Value) throws -> TableKey?, named: String? = nil,
+        @OperatorResult<Result?> _ joiner: @escaping @Sendable (Key?, Value, Row) throws -> Result?
     ) -> KStream<Key, Result> {
         joinGlobal(table, isLeftJoin: false, on: tableKey, named: named) { key, value, row in
             try row.flatMap { try joiner(key, value, $0) }
@@ -88,8 +91,9 @@ extension KStream {
     /// Joins each record with the row of a global table that `tableKey` selects, or with nil if no row matches.
     public func leftJoin<TableKey, Row, Result>(
         global table: GlobalKTable<TableKey, Row>,
-        on tableKey: @escaping @Sendable (Key?, Value) throws -> TableKey?, named: String? = nil,
-        _ joiner: @escaping @Sendable (Key?, Value, Row?) throws -> Result?
+        @OperatorResult<TableKey?> on tableKey:
+            @escaping @Sendable (Key?, Value) throws -> TableKey?, named: String? = nil,
+        @OperatorResult<Result?> _ joiner: @escaping @Sendable (Key?, Value, Row?) throws -> Result?
     ) -> KStream<Key, Result> {
         joinGlobal(table, isLeftJoin: true, on: tableKey, named: named, joiner)
     }

@@ -3,14 +3,16 @@ public import StreamsCore
 
 /// An unbounded sequence of independent records.
 ///
-/// A record may have no key, so the closures of stateless operators receive an optional key. A record without a value
-/// is a tombstone, and closures never receive tombstones:
+/// Any record can have a null key or a null value (a tombstone). As in Kafka Streams, the closure of a stateless
+/// operator receives every record, so its parameters are optional. A closure that returns nil produces a null key or a
+/// tombstone.
 ///
-/// - `filter`, `peek`, `mapValues` and `flatMapValues` pass a tombstone on unchanged.
-/// - `map`, `flatMap`, `selectKey`, `groupBy` and `forEach` drop it.
+///     changes.filter { _, order in order != nil }                  // Removes tombstones.
+///     changes.mapValues { order in order?.total }                  // Keeps tombstones.
+///     changes.mapValues { try $0.requireNonNull().total }          // Fails on a tombstone.
 ///
-/// To handle tombstones yourself, use the same operators on ``withNulls``. A closure that returns nil produces a
-/// null key or a tombstone. An error that a closure throws goes to the application's processing error handler.
+/// An error that a closure throws goes to the application's processing error handler. A trap, such as `!` on nil, ends
+/// the process.
 ///
 /// `named` replaces the generated name of an operator's processor.
 public struct KStream<Key, Value> {
@@ -24,23 +26,22 @@ public struct KStream<Key, Value> {
     /// The repartition topic that the unnamed joins of this stream share.
     let joinRepartition = SharedRepartition()
 
-    /// A view of this stream whose stateless operators also pass tombstones to their closures, as Kafka's API does.
-    public var withNulls: NullableStream<Key, Value> { NullableStream(base: self) }
-
     /// Keeps the records for which `isIncluded` returns true.
     @inlinable
     public func filter(
-        named: String? = nil, _ isIncluded: @escaping @Sendable (Key?, Value) throws -> Bool
+        named: String? = nil,
+        @OperatorResult<Bool> _ isIncluded: @escaping @Sendable (Key?, Value?) throws -> Bool
     ) -> KStream {
-        withNulls.filter(named: named) { key, value in
-            try value.map { try isIncluded(key, $0) } ?? true
+        addRecordPreservingStep("KSTREAM-FILTER-", named: named) { record, context in
+            if try isIncluded(record.key, record.value) { try context.forward(record) }
         }
     }
 
     /// Removes the records for which `isExcluded` returns true.
     @inlinable
     public func filterNot(
-        named: String? = nil, _ isExcluded: @escaping @Sendable (Key?, Value) throws -> Bool
+        named: String? = nil,
+        @OperatorResult<Bool> _ isExcluded: @escaping @Sendable (Key?, Value?) throws -> Bool
     ) -> KStream {
         filter(named: named) { try !isExcluded($0, $1) }
     }
@@ -48,22 +49,47 @@ public struct KStream<Key, Value> {
     /// Replaces the value of each record. The key stays, so no repartitioning follows.
     @inlinable
     public func mapValues<NewValue>(
-        named: String? = nil, _ transform: @escaping @Sendable (Value) throws -> NewValue?
+        named: String? = nil,
+        @OperatorResult<NewValue?> _ transform: @escaping @Sendable (Value?) throws -> NewValue?
     ) -> KStream<Key, NewValue> {
-        withNulls.mapValues(named: named) { _, value in try value.flatMap(transform) }
+        mapValuesWithKey(named: named) { try transform($1) }
     }
 
-    /// Replaces each record with one record for each returned value.
+    /// Replaces the value of each record with a function of its key and value. No repartitioning follows.
+    @inlinable
+    public func mapValuesWithKey<NewValue>(
+        named: String? = nil,
+        @OperatorResult<NewValue?> _ transform:
+            @escaping @Sendable (Key?, Value?) throws -> NewValue?
+    ) -> KStream<Key, NewValue> {
+        addValueStep("KSTREAM-MAPVALUES-", named: named) {
+            (record, context: ProcessorContext<Key, NewValue>) in
+            try context.forward(record.withValue(transform(record.key, record.value)))
+        }
+    }
+
+    /// Replaces each record with one record for each returned value. The key stays, so no repartitioning follows.
     @inlinable
     public func flatMapValues<NewValue>(
-        named: String? = nil, _ transform: @escaping @Sendable (Value) throws -> [NewValue]
+        named: String? = nil,
+        @OperatorResult<[NewValue?]> _ transform: @escaping @Sendable (Value?) throws -> [NewValue?]
+    ) -> KStream<Key, NewValue> {
+        flatMapValuesWithKey(named: named) { try transform($1) }
+    }
+
+    /// Replaces each record with one record for each value that `transform` computes from the record's key and value.
+    /// No repartitioning follows.
+    @inlinable
+    public func flatMapValuesWithKey<NewValue>(
+        named: String? = nil,
+        @OperatorResult<[NewValue?]> _ transform:
+            @escaping @Sendable (Key?, Value?) throws -> [NewValue?]
     ) -> KStream<Key, NewValue> {
         addValueStep("KSTREAM-FLATMAPVALUES-", named: named) {
             (record, context: ProcessorContext<Key, NewValue>) in
-            guard let value = record.value else {
-                return try context.forward(record.withValue(nil))
+            for value in try transform(record.key, record.value) {
+                try context.forward(record.withValue(value))
             }
-            for value in try transform(value) { try context.forward(record.withValue(value)) }
         }
     }
 
@@ -71,12 +97,12 @@ public struct KStream<Key, Value> {
     @inlinable
     public func map<NewKey, NewValue>(
         named: String? = nil,
-        _ transform: @escaping @Sendable (Key?, Value) throws -> (NewKey?, NewValue?)
+        @OperatorResult<(NewKey?, NewValue?)> _ transform:
+            @escaping @Sendable (Key?, Value?) throws -> (NewKey?, NewValue?)
     ) -> KStream<NewKey, NewValue> {
         addRekeyingStep("KSTREAM-MAP-", named: named) {
             (record, context: ProcessorContext<NewKey, NewValue>) in
-            guard let old = record.value else { return }
-            let (key, value) = try transform(record.key, old)
+            let (key, value) = try transform(record.key, record.value)
             try context.forward(record.withKey(key).withValue(value))
         }
     }
@@ -86,12 +112,12 @@ public struct KStream<Key, Value> {
     @inlinable
     public func flatMap<NewKey, NewValue>(
         named: String? = nil,
-        _ transform: @escaping @Sendable (Key?, Value) throws -> [(NewKey, NewValue)]
+        @OperatorResult<[(NewKey?, NewValue?)]> _ transform:
+            @escaping @Sendable (Key?, Value?) throws -> [(NewKey?, NewValue?)]
     ) -> KStream<NewKey, NewValue> {
         addRekeyingStep("KSTREAM-FLATMAP-", named: named) {
             (record, context: ProcessorContext<NewKey, NewValue>) in
-            guard let old = record.value else { return }
-            for (key, value) in try transform(record.key, old) {
+            for (key, value) in try transform(record.key, record.value) {
                 try context.forward(record.withKey(key).withValue(value))
             }
         }
@@ -100,28 +126,32 @@ public struct KStream<Key, Value> {
     /// Replaces the key of each record. A later aggregation or join repartitions the stream.
     @inlinable
     public func selectKey<NewKey>(
-        named: String? = nil, _ select: @escaping @Sendable (Key?, Value) throws -> NewKey?
+        named: String? = nil,
+        @OperatorResult<NewKey?> _ select: @escaping @Sendable (Key?, Value?) throws -> NewKey?
     ) -> KStream<NewKey, Value> {
         addKeySelectingStep(named: named) { (record, context: ProcessorContext<NewKey, Value>) in
-            guard let value = record.value else { return }
-            try context.forward(record.withKey(select(record.key, value)))
+            try context.forward(record.withKey(select(record.key, record.value)))
         }
     }
 
     /// Calls `action` with each record and forwards the record. After a failure, `action` can receive a record again.
     public func peek(
-        named: String? = nil, _ action: @escaping @Sendable (Key?, Value) throws -> Void
-    )
-        -> KStream
-    {
-        withNulls.peek(named: named) { key, value in if let value { try action(key, value) } }
+        named: String? = nil, _ action: @escaping @Sendable (Key?, Value?) throws -> Void
+    ) -> KStream {
+        addRecordPreservingStep("KSTREAM-PEEK-", named: named) { record, context in
+            try action(record.key, record.value)
+            try context.forward(record)
+        }
     }
 
     /// Calls `action` with each record. After a failure, `action` can receive a record again.
     public func forEach(
-        named: String? = nil, _ action: @escaping @Sendable (Key?, Value) throws -> Void
+        named: String? = nil, _ action: @escaping @Sendable (Key?, Value?) throws -> Void
     ) {
-        withNulls.forEach(named: named) { key, value in if let value { try action(key, value) } }
+        _ = addStep("KSTREAM-FOREACH-", named: named) {
+            (record, _: ProcessorContext<Never, Never>) in
+            try action(record.key, record.value)
+        }
     }
 
     /// Writes a line `[label]: key, value` for each record. The label defaults to the name of the upstream processor.
@@ -207,7 +237,8 @@ public struct KStream<Key, Value> {
     public func route(
         key: Serde<Key>? = nil, value: Serde<Value>? = nil,
         partitioner: StreamPartitioner<Key, Value>? = nil, named: String? = nil,
-        to topic: @escaping @Sendable (StreamRecord<Key, Value>, InputPosition?) throws -> String
+        @OperatorResult<String> to topic:
+            @escaping @Sendable (StreamRecord<Key, Value>, InputPosition?) throws -> String
     ) {
         let name = graph.name("KSTREAM-SINK-", given: named)
         let serdes = serdes.overridingSerdes(key: key, value: value)

@@ -12,10 +12,11 @@ extension KTable {
     /// The serde of this table's values must always produce the same bytes for the same value.
     public func join<ForeignKey, Other, Result>(
         foreign other: KTable<ForeignKey, Other>,
-        on foreignKey: @escaping @Sendable (Key, Value) throws -> ForeignKey?,
+        @OperatorResult<ForeignKey?> on foreignKey:
+            @escaping @Sendable (Key, Value) throws -> ForeignKey?,
         with settings: TableJoined<Key, ForeignKey> = TableJoined(),
         as materialized: Materialized<Key, Result>? = nil,
-        _ joiner: @escaping @Sendable (Key, Value, Other) throws -> Result?
+        @OperatorResult<Result?> _ joiner: @escaping @Sendable (Key, Value, Other) throws -> Result?
     ) -> KTable<Key, Result> {
         ForeignKeyJoinBuilder(self, other, settings: settings, isLeftJoin: false, on: foreignKey) {
             key, value, row in
@@ -26,10 +27,12 @@ extension KTable {
     /// Joins each row with the row of `other` that `foreignKey` selects, or with nil if no row matches.
     public func leftJoin<ForeignKey, Other, Result>(
         foreign other: KTable<ForeignKey, Other>,
-        on foreignKey: @escaping @Sendable (Key, Value) throws -> ForeignKey?,
+        @OperatorResult<ForeignKey?> on foreignKey:
+            @escaping @Sendable (Key, Value) throws -> ForeignKey?,
         with settings: TableJoined<Key, ForeignKey> = TableJoined(),
         as materialized: Materialized<Key, Result>? = nil,
-        _ joiner: @escaping @Sendable (Key, Value, Other?) throws -> Result?
+        @OperatorResult<Result?> _ joiner:
+            @escaping @Sendable (Key, Value, Other?) throws -> Result?
     ) -> KTable<Key, Result> {
         ForeignKeyJoinBuilder(
             self, other, settings: settings, isLeftJoin: true, on: foreignKey, joiner

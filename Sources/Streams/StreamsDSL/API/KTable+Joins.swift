@@ -6,7 +6,8 @@ extension KTable {
     /// Joins the rows that have the same key in both tables. The tables must have the same partition count.
     public func join<Other, Result>(
         _ other: KTable<Key, Other>, as materialized: Materialized<Key, Result>? = nil,
-        named: String? = nil, _ joiner: @escaping @Sendable (Key, Value, Other) throws -> Result?
+        named: String? = nil,
+        @OperatorResult<Result?> _ joiner: @escaping @Sendable (Key, Value, Other) throws -> Result?
     ) -> KTable<Key, Result> {
         joinTable(other, .inner, as: materialized, named: named) { key, left, right in
             guard let left, let right else { return nil }
@@ -17,7 +18,9 @@ extension KTable {
     /// Joins each row of this table with the row of its key in `other`, or with nil if no row matches.
     public func leftJoin<Other, Result>(
         _ other: KTable<Key, Other>, as materialized: Materialized<Key, Result>? = nil,
-        named: String? = nil, _ joiner: @escaping @Sendable (Key, Value, Other?) throws -> Result?
+        named: String? = nil,
+        @OperatorResult<Result?> _ joiner:
+            @escaping @Sendable (Key, Value, Other?) throws -> Result?
     ) -> KTable<Key, Result> {
         joinTable(other, .left, as: materialized, named: named) { key, left, right in
             try left.flatMap { try joiner(key, $0, right) }
@@ -27,7 +30,9 @@ extension KTable {
     /// Performs an outer join, which produces a row for each key that is in either table.
     public func outerJoin<Other, Result>(
         _ other: KTable<Key, Other>, as materialized: Materialized<Key, Result>? = nil,
-        named: String? = nil, _ joiner: @escaping @Sendable (Key, Value?, Other?) throws -> Result?
+        named: String? = nil,
+        @OperatorResult<Result?> _ joiner:
+            @escaping @Sendable (Key, Value?, Other?) throws -> Result?
     ) -> KTable<Key, Result> {
         joinTable(other, .outer, as: materialized, named: named, joiner)
     }

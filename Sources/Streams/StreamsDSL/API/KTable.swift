@@ -29,7 +29,7 @@ public struct KTable<Key, Value> {
     /// Keeps the rows for which `isIncluded` returns true. An update that the predicate rejects deletes the row.
     public func filter(
         as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
-        _ isIncluded: @escaping @Sendable (Key, Value) throws -> Bool
+        @OperatorResult<Bool> _ isIncluded: @escaping @Sendable (Key, Value) throws -> Bool
     ) -> KTable {
         let table = addDerivedTable(
             "KTABLE-FILTER-", as: materialized, named: named, serdes: serdes,
@@ -43,7 +43,7 @@ public struct KTable<Key, Value> {
     /// Removes the rows for which `isExcluded` returns true.
     public func filterNot(
         as materialized: Materialized<Key, Value>? = nil, named: String? = nil,
-        _ isExcluded: @escaping @Sendable (Key, Value) throws -> Bool
+        @OperatorResult<Bool> _ isExcluded: @escaping @Sendable (Key, Value) throws -> Bool
     ) -> KTable {
         filter(as: materialized, named: named) { try !isExcluded($0, $1) }
     }
@@ -51,7 +51,7 @@ public struct KTable<Key, Value> {
     /// Replaces the value of each row.
     public func mapValues<NewValue>(
         as materialized: Materialized<Key, NewValue>? = nil, named: String? = nil,
-        _ transform: @escaping @Sendable (Value) throws -> NewValue?
+        @OperatorResult<NewValue?> _ transform: @escaping @Sendable (Value) throws -> NewValue?
     ) -> KTable<Key, NewValue> {
         mapValuesWithKey(as: materialized, named: named) { try transform($1) }
     }
@@ -59,7 +59,7 @@ public struct KTable<Key, Value> {
     /// Replaces the value of each row with a function of its key and value.
     public func mapValuesWithKey<NewValue>(
         as materialized: Materialized<Key, NewValue>? = nil, named: String? = nil,
-        _ transform: @escaping @Sendable (Key, Value) throws -> NewValue?
+        @OperatorResult<NewValue?> _ transform: @escaping @Sendable (Key, Value) throws -> NewValue?
     ) -> KTable<Key, NewValue> {
         addDerivedTable(
             "KTABLE-MAPVALUES-", as: materialized, named: named, serdes: SerdePair(serdes.key)

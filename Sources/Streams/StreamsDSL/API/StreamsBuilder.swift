@@ -5,7 +5,7 @@ public import StreamsCore
 ///
 ///     let builder = StreamsBuilder()
 ///     builder.stream("lines", key: .string, value: .string)
-///         .flatMapValues { $0.split(separator: " ").map(String.init) }
+///         .flatMapValues { $0?.split(separator: " ").map(String.init) ?? [] }
 ///         .groupBy { _, word in word }
 ///         .count(as: "counts")
 ///         .toStream()

@@ -99,6 +99,13 @@ final class GraphNode {
 
 typealias RecordHandler<Key, Value> = (StreamRecord<Key, Value>) throws -> Void
 
+/// A type that must not be the key type or the value type of an operator, because it has a nil of its own. The compiler
+/// infers such a type from a closure that returns a nested optional, such as `{ $0.map { Int($0) } }`.
+private protocol OptionalType {}
+
+extension Optional: OptionalType {}
+extension Change: OptionalType where Value: OptionalType {}
+
 extension Topology {
     /// Adds a processor that owns `stores`, and connects it to the existing stores that `reading` names.
     mutating func addOperator<Key, Value, NewKey, NewValue>(
@@ -108,6 +115,12 @@ extension Topology {
             @escaping @Sendable (ProcessorContext<NewKey, NewValue>) throws ->
             RecordHandler<Key, Value>
     ) throws {
+        for type in [NewKey.self, NewValue.self] as [Any.Type] where type is any OptionalType.Type {
+            throw TopologyError(
+                "The result of \(name) has an optional type, so a nil result would not be treated as null. Return a "
+                    + "single level of optional, for example with Optional.flatMap instead of Optional.map."
+            )
+        }
         let parents = parents.map { TopologyNode<Key, Value>(named: $0) }
         try addProcessor(name, parents: parents, stores: stores) {
             ClosureProcessor<Key, Value>(try make($0))

@@ -9,18 +9,14 @@ struct Aggregator<Key, Value, Aggregate>: Sendable {
     /// Adds a value to an aggregate. The value is nil for a tombstone, and a result of nil deletes the aggregate.
     var add: @Sendable (Key, Value?, Aggregate?) throws -> Aggregate?
     /// Combines the aggregates of two sessions.
-    var merge: @Sendable (Key, Aggregate, Aggregate) throws -> Aggregate = { _, _, later in later }
+    var merge: @Sendable (Key, Aggregate, Aggregate) throws -> Aggregate? = { _, _, later in later }
 
     static func foldingAggregator(
         from initial: @escaping @Sendable () throws -> Aggregate,
-        onTombstone: (@Sendable (Key, Aggregate) throws -> Aggregate?)? = nil,
-        _ add: @escaping @Sendable (Key, Value, Aggregate) throws -> Aggregate?
+        _ add: @escaping @Sendable (Key, Value?, Aggregate) throws -> Aggregate?
     ) -> Self {
         Self(initial: initial) { key, value, aggregate in
-            let aggregate = try aggregate ?? initial()
-            if let value { return try add(key, value, aggregate) }
-            guard let onTombstone else { return aggregate }
-            return try onTombstone(key, aggregate)
+            try add(key, value, aggregate ?? initial())
         }
     }
 }
@@ -32,13 +28,13 @@ extension Aggregator where Aggregate == Int64 {
 }
 
 extension Aggregator where Aggregate == Value {
-    static func reducingAggregator(_ combine: @escaping @Sendable (Value, Value) throws -> Value)
+    static func reducingAggregator(_ combine: @escaping @Sendable (Value, Value?) throws -> Value?)
         -> Self
     {
         Self(
             initial: { nil },
             add: { _, value, aggregate in
-                guard let value, let aggregate else { return aggregate ?? value }
+                guard let aggregate else { return value }
                 return try combine(aggregate, value)
             }, merge: { try combine($1, $2) })
     }

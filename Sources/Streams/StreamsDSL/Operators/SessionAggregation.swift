@@ -103,8 +103,11 @@ private final class SessionProcessor<Key, Value, Aggregate> {
         var window = Window(start: time, end: time)
         var aggregate = try aggregator.initial()
         for session in neighbors {
-            aggregate =
-                try aggregate.map { try aggregator.merge(key, $0, session.value) } ?? session.value
+            if let merged = aggregate {
+                aggregate = try aggregator.merge(key, merged, session.value)
+            } else {
+                aggregate = session.value
+            }
             window.start = min(window.start, session.key.window.start)
             window.end = max(window.end, session.key.window.end)
         }

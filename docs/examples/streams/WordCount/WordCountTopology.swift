@@ -4,11 +4,11 @@ import MartletStreams
 func wordCountTopology() throws -> Topology {
     let builder = StreamsBuilder()
     builder.stream("lines", key: .string, value: .string)
-        .flatMapValues { line in line.lowercased().split { !$0.isLetter }.map(String.init) }
+        .flatMapValues { $0?.lowercased().split { !$0.isLetter }.map { String($0) } ?? [] }
         .groupBy(named: "words") { _, word in word }
         .count(as: "counts")
         .toStream()
-        .mapValues { count in String(count) }
+        .mapValues { count in count?.description }
         .to("word-counts")
     return try builder.build()
 }
