@@ -115,8 +115,9 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("Simulation", uses: "Broker", "ClientRuntime", "SimulatedIO"),
     ],
     "Sources/Streams": [
-        module("StreamsCore", uses: "Patterns", "Serialization"),
+        module("StreamsCore", uses: "Serialization"),
         module("StreamsDSL", uses: "StreamsCore"),
+        module("MartletStreamsDSL", uses: "StreamsDSL"),
         module("StreamsRuntime", uses: "ClientRuntime", "StreamsCore"),
         module(
             "MartletStreams", uses: "CRocksDB", "MartletClient", "StreamsDSL", "StreamsRuntime"),
@@ -251,13 +252,15 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
     "Tests/Streams": [
         executable(
             "StreamsScenarios", uses: "MartletStreams", "MartletStreamsTesting"),
-        tests("StreamsDSLTests", uses: "MartletStreamsTesting"),
+        tests("StreamsDSLTests", uses: "MartletStreamsDSL", "MartletStreamsTesting"),
         tests("StreamsEngineTests", uses: "MartletStreams", "MartletStreamsTesting"),
         tests("StreamsRuntimeTests", uses: "MartletStreamsSimulation", "StreamsDSL"),
     ],
     "Tests/Schemas": [
         executable("SchemaScenarios", uses: "Platform", "SchemaFormats", for: .buildTime),
-        executable("SerdeScenarios", uses: "ConnectFormats", "MartletSchemas", for: .buildTime),
+        executable(
+            "SerdeScenarios", uses: "ConnectFormats", "MartletClient", "MartletSchemas",
+            for: .buildTime),
         tests("RegistryClientTests"),
         tests("RegistryCoreTests"),
         tests("RegistryTests", uses: "simulate"),
@@ -295,8 +298,8 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
 ]
 
 let libraryNames = [
-    "MartletClient", "MartletConnect", "MartletSchemas", "MartletStreams", "MartletStreamsTesting",
-    "MartletStreamsSimulation",
+    "MartletClient", "MartletConnect", "MartletSchemas", "MartletStreams", "MartletStreamsDSL",
+    "MartletStreamsTesting", "MartletStreamsSimulation",
 ]
 
 // A broker runs almost none of this code. Keeping it apart from the broker's code saves memory (decision 0131).
@@ -304,8 +307,10 @@ let foldersLinkedLast = ["Client", "Streams", "Schemas", "Connect", "Console", "
     "Sources/\($0)"
 }
 
+// Only MartletStreamsDSL and MartletStreamsTesting avoid Linux-only code. They use `Span`, which needs macOS 26.
 let package = Package(
-    name: "martlet", products: libraryNames.map { .library(name: $0, targets: [$0]) },
+    name: "martlet", platforms: [.macOS(.v26)],
+    products: libraryNames.map { .library(name: $0, targets: [$0]) },
     targets: prefixingInternalModules(
         of: targets(in: sources, testsAndExamples),
         linkingLast: sources.filter { foldersLinkedLast.contains($0.key) }.flatMap(\.value)))

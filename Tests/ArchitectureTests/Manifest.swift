@@ -1,3 +1,5 @@
+import Testing
+
 /// The targets that `Package.swift` declares, parsed from its text.
 struct Manifest {
     struct Target: Equatable {
@@ -30,21 +32,31 @@ struct Manifest {
         }
     }
 
+    /// Returns the manifest of this package.
+    static func ofPackage() throws -> Manifest {
+        Manifest(try #require(SourceTree.shared.files.first { $0.path == "Package.swift" }))
+    }
+
+    /// Returns the targets that `roots` depend on directly or indirectly, including `roots` themselves.
+    func targets(neededBy roots: Set<String>) -> Set<String> {
+        var (reached, pending) = (Set<String>(), Array(roots))
+        while let next = pending.popLast() {
+            guard reached.insert(next).inserted else { continue }
+            pending += targets.first { $0.name == next }?.dependencies ?? []
+        }
+        return reached
+    }
+
     /// Returns a message for each import in `files` that does not follow from the dependencies of its target, and for
     /// each listed dependency that its target does not import.
     func mismatches(with files: [SourceTree.File]) -> [String] {
-        let direct = Dictionary(uniqueKeysWithValues: targets.map { ($0.name, $0.dependencies) })
-        let names = Set(direct.keys)
+        let names = Set(targets.map(\.name))
         let filesByModule = Dictionary(grouping: files, by: \.module)
         var messages = Set(filesByModule.keys).subtracting(names).sorted()
             .map { "Package.swift does not declare \($0)" }
         for target in targets {
-            var reachable: Set<String> = []
-            var pending =
-                target.dependencies + names.filter { $0 + "Tests" == target.name }.sorted()
-            while let next = pending.popLast() {
-                if reachable.insert(next).inserted { pending += direct[next] ?? [] }
-            }
+            let reachable = targets(
+                neededBy: target.dependencies.union(names.filter { $0 + "Tests" == target.name }))
             let imported = names.intersection(filesByModule[target.name]?.flatMap(\.imports) ?? [])
             messages += imported.subtracting(reachable).sorted()
                 .map { "\(target.name) imports \($0), but does not depend on it in Package.swift" }

@@ -4,10 +4,6 @@ import Testing
 struct ModuleLayersTests {
     private let tree = SourceTree.shared
 
-    private func manifest() throws -> Manifest {
-        Manifest(try #require(tree.files.first { $0.path == "Package.swift" }))
-    }
-
     @Test func `every source file belongs to a module in a known layer`() {
         #expect(tree.sources.count > 500)
         for file in tree.sources where file.layer == nil {
@@ -63,6 +59,7 @@ struct ModuleLayersTests {
         let known: Set<String> = [
             "Package.swift", "Sources", "Tests", "cluster-configs", "docker", "Makefile", "docs",
             "README.md", "LICENSE", "NOTICE", ".ci", ".swift-format", ".gitignore", ".github",
+            ".devcontainer",
         ]
         let found = Set(tree.files.map { $0.folders.first ?? $0.name })
         #expect(found.subtracting(known).isEmpty)
@@ -72,13 +69,15 @@ struct ModuleLayersTests {
         throws
     {
         let files = tree.files.filter { $0.isSwift && !$0.module.isEmpty }
-        for message in try manifest().mismatches(with: files) { Issue.record("\(message)") }
+        for message in try Manifest.ofPackage().mismatches(with: files) {
+            Issue.record("\(message)")
+        }
     }
 
     /// The declaration order in `Package.swift` defines the allowed dependencies between modules of the same layer.
     @Test func `a module depends only on modules that the manifest declares before it`() throws {
         var declared: Set<String> = []
-        for target in try manifest().targets {
+        for target in try Manifest.ofPackage().targets {
             let later = target.dependencies.subtracting(declared).sorted()
             #expect(later.isEmpty, "\(target.name) must not depend on \(later)")
             declared.insert(target.name)

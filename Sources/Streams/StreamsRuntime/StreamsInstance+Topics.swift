@@ -48,7 +48,7 @@ extension StreamsInstance {
         for part in plan.subtopologies {
             topics[part.id] =
                 (part.inputTopics
-                + (try names.filter { try part.reads($0) && taken.insert($0).inserted })).sorted()
+                + (try part.topicsRead(among: names).filter { taken.insert($0).inserted })).sorted()
         }
         return topics
     }

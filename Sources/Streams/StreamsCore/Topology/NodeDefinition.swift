@@ -12,7 +12,7 @@ public enum SourceTopics: Hashable, Sendable, ExpressibleByArrayLiteral, Express
 {
     /// The topics with exactly these names.
     case names([String])
-    /// All topics whose whole name matches a regular expression in RE2 syntax.
+    /// All topics whose whole name matches a regular expression in the syntax of Swift's `Regex`.
     case pattern(String)
 
     /// Creates a subscription to the listed topics.

@@ -1,4 +1,3 @@
-internal import Patterns
 public import Serialization
 
 /// A graph of sources, processors and sinks, with the stores that the processors use.
@@ -342,9 +341,15 @@ public struct Topology: Sendable {
 
 extension SourceTopics {
     package func contains(_ topic: String) throws(TopologyError) -> Bool {
-        guard let pattern else { return names.contains(topic) }
+        try !filter([topic]).isEmpty
+    }
+
+    /// Returns the elements of `topics` that belong to these source topics. A pattern is compiled only once.
+    func filter(_ topics: [String]) throws(TopologyError) -> [String] {
+        guard let pattern else { return topics.filter(names.contains) }
         do {
-            return try TopicPattern.compile(pattern).matches(topic)
+            let regex = try Regex(pattern)
+            return try topics.filter { try regex.wholeMatch(in: $0) != nil }
         } catch {
             throw TopologyError("The topic pattern \(pattern) is not valid: \(error)")
         }

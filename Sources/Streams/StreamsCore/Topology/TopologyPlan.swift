@@ -130,6 +130,13 @@ package struct Subtopology: Sendable {
         try source(of: topic) != nil
     }
 
+    /// Returns the elements of `topics` that a source reads, by name or by pattern.
+    package func topicsRead(among topics: [String]) throws(TopologyError) -> [String] {
+        var read: Set<String> = []
+        for node in nodes { read.formUnion(try node.sourceTopics?.filter(topics) ?? []) }
+        return topics.filter { read.contains($0) }
+    }
+
     private static let repartitionConfigs = [
         "cleanup.policy": "delete", "message.timestamp.type": "CreateTime", "retention.ms": "-1",
         "segment.bytes": "52428800",
