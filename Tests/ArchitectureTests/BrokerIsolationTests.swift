@@ -39,6 +39,16 @@ struct BrokerIsolationTests {
         #expect(reached.isDisjoint(with: ["Platform", "Networking", "CRocksDB"]))
     }
 
+    /// FoundationEssentials would add 7 MB to the executable, and 0.7 MB to the memory of each broker (decision 0230).
+    @Test func `the martlet executable links no module that imports Foundation`() throws {
+        let linked = try Manifest.ofPackage().targets(neededBy: ["martlet"])
+        let importers = sources.filter { $0.imports.contains { $0.hasPrefix("Foundation") } }
+            .map(\.module)
+        #expect(linked.isSuperset(of: ["Broker", "RegistryClient", "MartletConnect"]))
+        #expect(importers.contains("Serialization"))
+        #expect(linked.intersection(importers).sorted() == [])
+    }
+
     @Test func `only the entry point of the child process creates a console or a registry`() {
         let initializers = ["ConsoleServer(", "BrokerHostedRegistry(", "RegistryInstance("]
         let creators = sources.filter { file in

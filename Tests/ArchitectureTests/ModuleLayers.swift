@@ -176,16 +176,22 @@ enum ModuleLayers {
         "Glibc": ModuleSet(modules: [
             "SQLClient", "Bytes", "Platform", "Networking", "wire-generator", "asset-generator",
         ]),
-        // The generators and their plugins run only at build time.
-        "FoundationEssentials": ModuleSet(modules: ["wire-generator", "asset-generator"]),
-        "Foundation": ModuleSet(modules: ["WireGeneratorPlugin", "AssetGeneratorPlugin"]),
+        "Darwin": ModuleSet(modules: ["Bytes"]),
+        // The generators and their plugins run only at build time. The serdes are not part of `martlet`, and import
+        // Foundation only on systems that lack FoundationEssentials.
+        "FoundationEssentials": ModuleSet(modules: [
+            "wire-generator", "asset-generator", "Serialization", "MartletSchemas",
+        ]),
+        "Foundation": ModuleSet(modules: [
+            "WireGeneratorPlugin", "AssetGeneratorPlugin", "Serialization", "MartletSchemas",
+        ]),
         "PackagePlugin": ModuleSet(modules: ["WireGeneratorPlugin", "AssetGeneratorPlugin"]),
     ]
 
-    /// Additional toolchain modules for specific test targets, which need semaphores or a JSON parser.
+    /// Additional toolchain modules for specific test targets, which need semaphores, a JSON parser or `Date`.
     static let testSystem: [String: Set<String>] = [
         "Dispatch": ["PlatformTests", "NetworkingTests"],
-        "FoundationEssentials": ["WireMessagesTests"],
+        "FoundationEssentials": ["WireMessagesTests", "SerializationTests", "SerdeScenarios"],
     ]
 
     /// The modules that must not use Swift concurrency, because they run on event loops or perform no I/O.

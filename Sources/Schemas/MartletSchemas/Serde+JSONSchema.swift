@@ -5,9 +5,11 @@ public import Serialization
 extension Serde where Value: Codable & SendableMetatype {
     /// Returns a serde that represents a `Codable` value as JSON with a schema ID, like Confluent's
     /// `KafkaJsonSchemaSerializer` and `KafkaJsonSchemaDeserializer`. The JSON encoding is the same as for
-    /// `Serde.json()`.
+    /// `Serde.json(_:)`. By default, a `Date` has the format `date-time`, a `UUID` has the format `uuid`, a `Decimal` is a
+    /// number, and `Data` has the content encoding `base64`.
     ///
-    /// The first record with a schema in a topic blocks the calling thread for a request to the registry. The serde
+    /// The first record with a schema in a topic needs a request to the registry. The producer and the consumers suspend
+    /// for the request, whereas a direct call of the serde blocks its thread. The serde
     /// throws `RegistryClientError` if a schema cannot be obtained, `SerializationError` if validation fails, and
     /// `DecodingError` if the JSON does not match `Value`.
     ///
@@ -16,11 +18,12 @@ extension Serde where Value: Codable & SendableMetatype {
     ///   - references: The registered schemas to which `schema` refers with `$ref`.
     ///   - validates: Whether the serde validates each value that it writes against the schema that it writes with, and
     ///     each value that it reads against `schema`, or against the record's schema if `schema` is nil.
+    ///   - options: The representations of dates, data, member names, non-finite numbers and dictionaries.
     ///   - registry: The client with which the serde registers and fetches schemas.
     ///   - settings: The rules that select the subject and the schema ID of a written record.
     public static func jsonSchema(
         schema: String?, references: [SchemaReference] = [], validates: Bool = true,
-        registry: SchemaRegistryClient,
+        options: JSONOptions = JSONOptions(), registry: SchemaRegistryClient,
         settings: SerializerSettings = SerializerSettings()
     ) -> Serde {
         let local = schema.map {
@@ -28,7 +31,7 @@ extension Serde where Value: Codable & SendableMetatype {
         }
         let shared = RegistrySerde(.json, local: local, registry: registry, settings: settings)
         // The plain JSON serde does not use its context.
-        let (json, context) = (Serde.json(), SerializationContext(topic: "", isKey: false))
+        let (json, context) = (Serde.json(options), SerializationContext(topic: "", isKey: false))
         return shared.serde { value, writer in
             guard writer.schema.type == .json else { throw shared.wrongFormatError(writer.schema) }
             let payload = try json.serialize(value, context: context)

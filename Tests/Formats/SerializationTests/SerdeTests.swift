@@ -68,7 +68,7 @@ struct SerdeTests {
         let text =
             #"{"counts":{"x":2,"y":-1},"history":[1,null],"id":18446744073709551615,"#
             + #""state":{"paid":{"amount":1.5}},"tags":["a","b","c","d"],"#
-            + #""weights":[false,2.0,true,0.1]}"#
+            + #""weights":{"false":2,"true":0.1}}"#
         try check(.json(), order, Array(text.utf8))
     }
 

@@ -1,3 +1,5 @@
+import FoundationEssentials
+
 /// A type that all three formats can represent.
 struct Order: Codable {
     enum Status: String, Codable {
@@ -21,6 +23,19 @@ struct Order: Codable {
 struct Summary: Codable {
     var id: Int64
     var channel: String
+}
+
+/// A type with Foundation's value types. The schema determines their representations.
+struct Payment: Codable {
+    var id: UUID
+    var token: UUID
+    var amount: Decimal
+    var fee: Decimal
+    var paidAt: Date
+    var settledAt: Date?
+    var dueOn: Date
+    var receipt: Data
+    var link: URL
 }
 
 /// A type with the features that only Avro has: unions, decimals, fixed types and recursion.

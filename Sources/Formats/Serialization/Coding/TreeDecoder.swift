@@ -12,8 +12,13 @@ extension TreeDecoder {
 
     package func singleValueContainer() -> any SingleValueDecodingContainer { self }
 
-    package func container<Key: CodingKey>(members: [String: Node]) -> KeyedDecodingContainer<Key> {
-        KeyedDecodingContainer(ObjectContainer<Self, Key>(members: members, codingPath: codingPath))
+    /// Returns a container of `members`. If no member has the name of a key, the container tries `alternativeName`.
+    package func container<Key: CodingKey>(
+        members: [String: Node], alternativeName: @escaping (String) -> String = { $0 }
+    ) -> KeyedDecodingContainer<Key> {
+        KeyedDecodingContainer(
+            ObjectContainer<Self, Key>(
+                members: members, alternativeName: alternativeName, codingPath: codingPath))
     }
 
     package func container(elements: [Node]) -> any UnkeyedDecodingContainer {
@@ -21,9 +26,9 @@ extension TreeDecoder {
     }
 
     /// Returns the error for a node that does not represent a value of `type`.
-    package func mismatch(_ type: Any.Type) -> DecodingError {
-        let context = DecodingError.Context(
-            codingPath: codingPath, debugDescription: "The value is not a valid \(type).")
+    package func mismatch(_ type: Any.Type, remedy: String? = nil) -> DecodingError {
+        let description = "The value is not a valid \(type)." + (remedy.map { " " + $0 } ?? "")
+        let context = DecodingError.Context(codingPath: codingPath, debugDescription: description)
         return decodeNil() ? .valueNotFound(type, context) : .typeMismatch(type, context)
     }
 }
@@ -72,11 +77,16 @@ private struct ArrayContainer<Tree: TreeDecoder>: UnkeyedDecodingContainer {
 
 private struct ObjectContainer<Tree: TreeDecoder, Key: CodingKey>: KeyedDecodingContainerProtocol {
     let members: [String: Tree.Node]
+    let alternativeName: (String) -> String
     let codingPath: [any CodingKey]
     var allKeys: [Key] { members.keys.sorted().compactMap { Key(stringValue: $0) } }
 
+    private func node(for key: some CodingKey) -> Tree.Node? {
+        members[key.stringValue] ?? members[alternativeName(key.stringValue)]
+    }
+
     private func member(_ key: some CodingKey) throws -> Tree {
-        guard let node = members[key.stringValue] else {
+        guard let node = node(for: key) else {
             let description = "The object has no member \"\(key.stringValue)\"."
             throw DecodingError.keyNotFound(
                 key, .init(codingPath: codingPath, debugDescription: description))
@@ -84,7 +94,7 @@ private struct ObjectContainer<Tree: TreeDecoder, Key: CodingKey>: KeyedDecoding
         return Tree(node, codingPath: codingPath + [key])
     }
 
-    func contains(_ key: Key) -> Bool { members[key.stringValue] != nil }
+    func contains(_ key: Key) -> Bool { node(for: key) != nil }
     func decodeNil(forKey key: Key) throws -> Bool { try member(key).decodeNil() }
     func superDecoder() throws -> any Decoder { try member(TreeKey.super) }
     func superDecoder(forKey key: Key) throws -> any Decoder { try member(key) }

@@ -1,10 +1,18 @@
-import TextFormats
+internal import TextFormats
+
+#if canImport(FoundationEssentials)
+internal import FoundationEssentials
+#else
+internal import Foundation
+#endif
 
 /// A JSON value under construction. It is a class because containers fill it after their parent has stored it.
 final class JSONNode {
     var scalar: JSONValue?
     var elements: [JSONNode]?
     var members: [String: JSONNode] = [:]
+    /// True if the node represents a dictionary, to whose keys the key strategy does not apply.
+    var isDictionary = false
 
     /// The finished value, with members sorted by their UTF-8 bytes. A node that received nothing is an empty object.
     var json: JSONValue {
@@ -22,25 +30,24 @@ final class JSONNode {
             .sorted { $0.text.utf8.lexicographicallyPrecedes($1.text.utf8) }
             .flatMap(\.run)
     }
-}
 
-/// A set or dictionary, whose encoded element order can differ between processes unless the encoder sorts it.
-private protocol UnorderedCollection {
-    /// The number of array elements that one entry occupies.
-    static var entryWidth: Int { get }
-}
-
-extension Set: UnorderedCollection {
-    fileprivate static var entryWidth: Int { 1 }
-}
-
-extension Dictionary: UnorderedCollection {
-    fileprivate static var entryWidth: Int { 2 }
+    /// Converts an array of alternating keys and values to an object, if the keys are scalars with distinct texts.
+    func convertEntriesToMembers() {
+        guard let elements, elements.count.isMultiple(of: 2) else { return }
+        var converted: [String: JSONNode] = [:]
+        for index in stride(from: 0, to: elements.count, by: 2) {
+            guard let key = elements[index].scalar, key != .null,
+                converted.updateValue(elements[index + 1], forKey: key.string ?? key.text()) == nil
+            else { return }
+        }
+        (self.elements, members) = (nil, converted)
+    }
 }
 
 /// An `Encoder` that builds a `JSONNode`.
 struct JSONTreeEncoder: TreeEncoder {
     let node: JSONNode
+    let options: SharedJSONOptions
     let codingPath: [any CodingKey]
     var elementCount: Int { node.elements?.count ?? 0 }
 
@@ -49,13 +56,16 @@ struct JSONTreeEncoder: TreeEncoder {
     func appendElement(codingPath: [any CodingKey]) -> JSONTreeEncoder {
         let child = JSONNode()
         node.elements?.append(child)
-        return JSONTreeEncoder(node: child, codingPath: codingPath)
+        return JSONTreeEncoder(node: child, options: options, codingPath: codingPath)
     }
 
     func member(_ key: some CodingKey) -> JSONTreeEncoder {
-        let child = node.members[key.stringValue] ?? JSONNode()
-        node.members[key.stringValue] = child
-        return JSONTreeEncoder(node: child, codingPath: codingPath + [key])
+        let name =
+            node.isDictionary
+            ? key.stringValue : options.value.keys.memberName(forKey: key.stringValue)
+        let child = node.members[name] ?? JSONNode()
+        node.members[name] = child
+        return JSONTreeEncoder(node: child, options: options, codingPath: codingPath + [key])
     }
 
     func encodeNull() { node.scalar = .null }
@@ -69,20 +79,71 @@ struct JSONTreeEncoder: TreeEncoder {
             node.scalar = .string(text)
         } else if Value.self == Bool.self, let flag = value as? Bool {
             node.scalar = .bool(flag)
-        } else if Value.self == Double.self || Value.self == Float.self {
-            guard let number = JSONNumber(text: "\(value)") else {
-                throw SerializationError("JSON cannot represent the number \(value).")
-            }
-            node.scalar = .number(number)
+        } else if Value.self == Double.self || Value.self == Float.self
+            || Value.self == Decimal.self
+        {
+            try encodeNumber("\(value)")
+        } else if Value.self == Date.self, let date = value as? Date {
+            try encodeDate(date)
+        } else if Value.self == Data.self, let data = value as? Data {
+            try encodeData(data)
+        } else if Value.self == URL.self, let url = value as? URL {
+            node.scalar = .string(url.absoluteString)
         } else if Value.self is any FixedWidthInteger.Type,
             let integer = value as? any FixedWidthInteger
         {
             node.scalar = .number(JSONNumber(integer))
+        } else if Value.self is any AnyDictionaryType.Type {
+            node.isDictionary = true
+            try value.encode(to: self)
+            if options.value.dictionaries == .object { node.convertEntriesToMembers() }
+            node.sortElements(width: 2)
         } else {
             try value.encode(to: self)
-            if let type = Value.self as? any UnorderedCollection.Type {
-                node.sortElements(width: type.entryWidth)
+            if Value.self is any AnySetType.Type { node.sortElements(width: 1) }
+        }
+    }
+
+    /// Encodes the description of a floating-point number or a decimal. Like `JSONEncoder`, it omits the suffix `.0`.
+    private func encodeNumber(_ text: String) throws {
+        if let number = JSONNumber(text: text.hasSuffix(".0") ? String(text.dropLast(2)) : text) {
+            node.scalar = .number(number)
+            return
+        }
+        guard
+            case .convertToString(let positive, let negative, let nan) = options.value
+                .nonConformingFloats
+        else {
+            throw SerializationError(
+                "JSON cannot represent the number \(text). Set JSONOptions.nonConformingFloats to write it as a string."
+            )
+        }
+        node.scalar = .string(text == "inf" ? positive : text == "-inf" ? negative : nan)
+    }
+
+    private func encodeDate(_ date: Date) throws {
+        func inRange<Converted>(_ converted: Converted?) throws -> Converted {
+            guard let converted else {
+                throw SerializationError(
+                    "The date \(date.timeIntervalSince1970) s after 1970 is outside the range of JSONOptions.dates."
+                )
             }
+            return converted
+        }
+        switch options.value.dates {
+        case .iso8601: try encodeValue(inRange(date.rfc3339))
+        case .millisecondsSince1970: try encodeValue(inRange(date.unixTime(unitsPerSecond: 1_000)))
+        case .secondsSince1970: try encodeValue(date.timeIntervalSince1970)
+        case .deferredToDate: try date.encode(to: self)
+        case .custom(let encode, _): try encode(date, self)
+        }
+    }
+
+    private func encodeData(_ data: Data) throws {
+        switch options.value.data {
+        case .base64: node.scalar = .string(data.base64EncodedString())
+        case .deferredToData: try data.encode(to: self)
+        case .custom(let encode, _): try encode(data, self)
         }
     }
 }

@@ -1,4 +1,11 @@
 internal import SchemaFormats
+internal import Serialization
+
+#if canImport(FoundationEssentials)
+internal import FoundationEssentials
+#else
+internal import Foundation
+#endif
 
 /// A converter between a `Datum` and a value of an Avro schema.
 struct AvroMapping {
@@ -75,23 +82,37 @@ struct AvroMapping {
         switch (schema.kind(of: id), datum) {
         case (.null, .null): .null
         case (.boolean, .bool(let flag)): .boolean(flag)
+        case (.int, .date(let date)), (.long, .date(let date)): dateValue(date, as: id)
         case (.int, _): datum.integer(as: Int32.self).map { .int($0) }
         case (.long, _): datum.integer(as: Int64.self).map { .long($0) }
         case (.float, _): datum.double.map { .float(Float($0)) }
         case (.double, _): datum.double.map { .double($0) }
-        case (.string, .string(let text)): .string(text)
+        case (.string, _): datum.text.map { .string($0) }
         case (.enumeration, .string(let symbol)):
             schema[id].position(of: symbol).map { .enumeration($0) }
-        case (.bytes, .string(let text)): decimalValue(text, as: id, size: nil)
-        case (.fixed(let size), .string(let text)): decimalValue(text, as: id, size: size)
+        case (.bytes, .string), (.bytes, .decimal): decimalValue(datum, as: id, size: nil)
+        case (.fixed(let size), .string), (.fixed(let size), .decimal):
+            decimalValue(datum, as: id, size: size)
         case (.bytes, _): datum.bytes.map { .bytes($0) }
         case (.fixed(let size), _): datum.bytes.flatMap { $0.count == size ? .bytes($0) : nil }
         default: nil
         }
     }
 
-    private func decimalValue(_ text: String, as id: AvroTypeID, size: Int?) -> AvroValue? {
-        guard case .decimal(let precision, let scale) = schema[id].logicalType else { return nil }
+    /// Returns nil for a number without a logical type, because the number's unit and epoch are unknown.
+    private func dateValue(_ date: Date, as id: AvroTypeID) -> AvroValue? {
+        switch schema[id].logicalType {
+        case .date: date.daysSince1970.map { .int($0) }
+        case .timestamp(let unit), .localTimestamp(let unit):
+            unit.count(since1970: date).map { .long($0) }
+        case .decimal, .uuid, .time, .duration, nil: nil
+        }
+    }
+
+    private func decimalValue(_ datum: Datum, as id: AvroTypeID, size: Int?) -> AvroValue? {
+        guard case .decimal(let precision, let scale) = schema[id].logicalType,
+            let text = datum.text
+        else { return nil }
         return DecimalText.unscaled(text, precision: precision, scale: scale, size: size).map {
             .bytes($0)
         }
@@ -148,8 +169,8 @@ struct AvroMapping {
         switch (schema.kind(of: id), value) {
         case (_, .null): return .null
         case (_, .boolean(let flag)): return .bool(flag)
-        case (_, .int(let number)): return .integer(Int128(number))
-        case (_, .long(let number)): return .integer(Int128(number))
+        case (_, .int(let number)): return makeDatum(integer: Int64(number), as: id)
+        case (_, .long(let number)): return makeDatum(integer: number, as: id)
         case (_, .float(let number)): return .double(Double(number))
         case (_, .double(let number)): return .double(number)
         case (_, .string(let text)): return .string(text)
@@ -180,5 +201,32 @@ struct AvroMapping {
         case (_, .enumeration), (_, .array), (_, .map), (_, .record), (_, .union):
             preconditionFailure("A decoded Avro value must match the schema that decoded it.")
         }
+    }
+
+    private func makeDatum(integer number: Int64, as id: AvroTypeID) -> Datum {
+        let integer = Datum.integer(Int128(number))
+        switch schema[id].logicalType {
+        case .date: return .dated(Date(daysSince1970: number), other: integer)
+        case .timestamp(let unit), .localTimestamp(let unit):
+            return .dated(Date(unixTime: number, unitsPerSecond: unit.perSecond), other: integer)
+        case .decimal, .uuid, .time, .duration, nil: return integer
+        }
+    }
+}
+
+extension AvroLogicalType.Unit {
+    fileprivate var perSecond: Int64 {
+        switch self {
+        case .millis: 1_000
+        case .micros: 1_000_000
+        case .nanos: 1_000_000_000
+        }
+    }
+
+    /// Returns the number of units since the Unix epoch, or nil if the number is out of range. Nanoseconds are rounded
+    /// to microseconds, because the lower digits of a `Date` are rounding errors.
+    fileprivate func count(since1970 date: Date) -> Int64? {
+        guard self == .nanos else { return date.unixTime(unitsPerSecond: perSecond) }
+        return Self.micros.count(since1970: date).flatMap { Int64(exactly: Int128($0) * 1_000) }
     }
 }

@@ -1,5 +1,11 @@
 internal import Serialization
 
+#if canImport(FoundationEssentials)
+internal import FoundationEssentials
+#else
+internal import Foundation
+#endif
+
 extension Datum {
     init(encoding value: some Encodable) throws {
         let encoder = DatumEncoder(codingPath: [])
@@ -57,6 +63,16 @@ private final class DatumEncoder: TreeEncoder {
             scalar = .double(Double(number))
         } else if Value.self == [UInt8].self, let bytes = value as? [UInt8] {
             scalar = .bytes(bytes)
+        } else if Value.self == Data.self, let data = value as? Data {
+            scalar = .bytes(Array(data))
+        } else if Value.self == Date.self, let date = value as? Date {
+            scalar = .date(date)
+        } else if Value.self == Decimal.self, let number = value as? Decimal {
+            scalar = .decimal(number)
+        } else if Value.self == UUID.self, let uuid = value as? UUID {
+            scalar = .uuid(uuid)
+        } else if Value.self == URL.self, let url = value as? URL {
+            scalar = .string(url.absoluteString)
         } else if Value.self is any FixedWidthInteger.Type,
             let number = value as? any FixedWidthInteger
         {

@@ -10,6 +10,9 @@ struct ProtobufMapping {
         -> ProtobufValue.Fields
     {
         guard case .object(let members) = datum else {
+            if let fields = ProtobufLogicalType(rawValue: message.fullName)?.fields(for: datum) {
+                return fields
+            }
             throw PayloadError("The value is not a valid \(message.fullName).")
         }
         var fields: ProtobufValue.Fields = [:]
@@ -68,7 +71,7 @@ struct ProtobufMapping {
         let value: ProtobufValue? =
             switch (ProtobufValue.zero(of: field.kind), datum) {
             case (.bool, .bool(let flag)): .bool(flag)
-            case (.string, .string(let text)): .string(text)
+            case (.string, _): datum.text.map { .string($0) }
             case (.int, .string(let name)):
                 types.enumeration(of: field)?.number(of: name).map { .int(Int64($0)) }
             case (.int, _): datum.integer(as: Int64.self).map { .int($0) }
@@ -119,7 +122,8 @@ struct ProtobufMapping {
             members[field.jsonName] = member
             members[field.name] = member
         }
-        return .object(members)
+        let logicalType = ProtobufLogicalType(rawValue: message.fullName)
+        return logicalType?.makeDatum(fields, message: .object(members)) ?? .object(members)
     }
 
     private mutating func makeCollectionDatum(_ elements: [ProtobufValue], of field: ProtobufField)
