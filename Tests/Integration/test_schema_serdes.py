@@ -1,6 +1,7 @@
 """Tests the serdes of MartletSchemas and the registry client against Confluent's Python serializers."""
 
 import base64
+import importlib
 import json
 import os
 import re
@@ -9,19 +10,33 @@ import ssl
 import subprocess
 import tempfile
 import unittest
+from datetime import UTC, date, datetime
 from decimal import Decimal
+from uuid import UUID
 
 from confluent_kafka.schema_registry import header_schema_id_serializer
 
 from certificates import Certificates
 from cluster import ROOT, run
 from databases import eventually
-from serde_scenarios import ORDER, ORDER_SCHEMAS, REGISTRY_URL, RegistryCase, Scenarios, as_text, forward
+from serde_scenarios import ORDER, ORDER_SCHEMAS, REGISTRY_URL, RegistryCase, Scenarios, as_text, encoded, forward
 from standalone_worker import TopicReader
 from swift_client import program
 from test_avro_schema import record
 
 ADDRESS = record(("city", "string"), name="Address", namespace="shop")
+# The value of the Swift type `Payment`, as `Serde.json()` writes it.
+PAYMENT = {
+    "id": "AB010203-0405-0607-0809-0A0B0C0D0E0F",
+    "token": "00112233-4455-6677-8899-AABBCCDDEEFF",
+    "amount": -9.99,
+    "fee": 0.5,
+    "paidAt": "2026-11-21T09:00:00.123Z",
+    "settledAt": "1969-12-31T23:59:59.000001Z",
+    "dueOn": "1969-07-20T00:00:00Z",
+    "receipt": "APv/",
+    "link": "https://example.com/a?b=c",
+}
 
 
 def serde(kind, schema, model="order", url=REGISTRY_URL, **more):
@@ -133,6 +148,100 @@ class Serdes(RegistryCase):
         self.assertEqual(self.swift.call("deserialize", serde=shapes, topic="shapes", payload=data), value)
         failure = self.swift.attempt("serialize", serde=shapes, topic="shapes", value={**value, "amount": "1.234"})
         self.assertRegex(failure["error"], "'amount'.*decimal")
+
+    def exchange_payment(self, kind, schema, expected):
+        """Checks that Python reads the payment as `expected`, and that Swift reads what Python writes for that."""
+        payments, topic = serde(kind, schema, "payment"), f"payments-{kind}"
+        ours = self.swift.call("serialize", serde=payments, topic=topic, value=PAYMENT)
+        self.assertEqual(self.python_read(kind, topic, ours), expected)
+        theirs = self.python_write(kind, f"python-{topic}", int.from_bytes(ours[1:5]), expected)
+        self.assertEqual(self.swift.call("deserialize", serde=payments, topic=topic, payload=theirs), PAYMENT)
+
+    def test_dates_decimals_uuids_and_data_map_to_avros_logical_types(self):
+        decimal = {"logicalType": "decimal", "precision": 9, "scale": 2}
+        fields = {
+            "id": {"type": "string", "logicalType": "uuid"},
+            "token": {"type": "fixed", "name": "Token", "size": 16},
+            "amount": {"type": "bytes", **decimal},
+            "fee": {"type": "fixed", "name": "Fee", "size": 8, **decimal},
+            "paidAt": {"type": "long", "logicalType": "timestamp-millis"},
+            "settledAt": ["null", {"type": "long", "logicalType": "timestamp-micros"}],
+            "dueOn": {"type": "int", "logicalType": "date"},
+            "receipt": "bytes",
+            "link": "string",
+        }
+        expected = {
+            "id": UUID(PAYMENT["id"]),
+            "token": UUID(PAYMENT["token"]).bytes,
+            "amount": Decimal("-9.99"),
+            "fee": Decimal("0.50"),
+            "paidAt": datetime(2026, 11, 21, 9, 0, 0, 123_000, UTC),
+            "settledAt": datetime(1969, 12, 31, 23, 59, 59, 1, UTC),
+            "dueOn": date(1969, 7, 20),
+            "receipt": b"\0\xfb\xff",
+            "link": PAYMENT["link"],
+        }
+        self.exchange_payment("avro", record(*fields.items()), expected)
+        for topic, changed_fields, value, cause in [
+            ("rounded", {}, {**PAYMENT, "amount": 1.234}, "'amount'.*decimal"),
+            ("unitless", {"paidAt": "long"}, PAYMENT, "'paidAt'.*long"),
+        ]:
+            payments = serde("avro", record(*{**fields, **changed_fields}.items()), "payment")
+            self.assertRegex(self.swift.attempt("serialize", serde=payments, topic=topic, value=value)["error"], cause)
+
+    def test_dates_decimals_uuids_and_data_map_to_protobufs_published_types(self):
+        # Importing the generated modules makes their files known to Python's Protobuf library.
+        for module in (
+            "google.protobuf.timestamp",
+            "google.type.date",
+            "confluent_kafka.schema_registry.confluent.types.decimal",
+        ):
+            importlib.import_module(f"{module}_pb2")
+        schema = """syntax = "proto3"; import "google/protobuf/timestamp.proto"; import "google/type/date.proto";
+            import "confluent/types/decimal.proto";
+            message Payment { string id = 1; bytes token = 2; confluent.type.Decimal amount = 3; string fee = 4;
+              google.protobuf.Timestamp paidAt = 5; google.protobuf.Timestamp settledAt = 6;
+              google.type.Date dueOn = 7; bytes receipt = 8; string link = 9; }"""
+        expected = {
+            **PAYMENT,
+            "id": PAYMENT["id"].lower(),
+            "token": encoded(UUID(PAYMENT["token"]).bytes),
+            "amount": {"value": encoded((-999).to_bytes(2, signed=True)), "precision": 3, "scale": 2},
+            "fee": "0.5",
+            "dueOn": {"year": 1969, "month": 7, "day": 20},
+        }
+        self.exchange_payment("protobuf", schema, expected)
+
+    def test_dates_decimals_uuids_and_data_have_the_formats_of_json_schema(self):
+        schema = {
+            "title": "Payment",
+            "type": "object",
+            "properties": {
+                "id": {"type": "string", "format": "uuid"},
+                "amount": {"type": "number"},
+                "paidAt": {"type": "string", "format": "date-time"},
+                "receipt": {"type": "string", "contentEncoding": "base64"},
+            },
+        }
+        self.exchange_payment("json", schema, PAYMENT)
+
+    def test_other_tasks_make_progress_while_a_producer_or_a_consumer_waits_for_a_slow_registry(self):
+        bootstrap = "--bootstrap-server", self.cluster.bootstrap
+        for topic in "numbers", "ticks":
+            run("topics", *bootstrap, "--create", "--topic", topic, "--partitions", "1")
+        run("configs", *bootstrap, "--alter", "--group", "queue", "--add-config", "share.auto.offset.reset=earliest")
+        reader = TopicReader(self.cluster)
+        self.addCleanup(reader.close)
+
+        def respond_after_more_ticks(request):
+            start = reader.end("ticks")
+            eventually(lambda: reader.end("ticks") >= start + 3, "another task to make progress")
+            return forward(request)
+
+        slow = self.endpoint(respond_after_more_ticks)
+        properties = {"bootstrap.servers": self.cluster.bootstrap, "auto.offset.reset": "earliest"}
+        self.assertEqual(self.swift.call("slowRegistry", properties=properties, url=slow.url), [1, 2, 1, 2])
+        self.assertEqual([request.command for request in slow.requests], ["POST", "POST", "GET", "GET"])
 
     def test_the_record_name_strategies_derive_the_subject_from_the_name_of_the_record_type(self):
         two_messages = ORDER_SCHEMAS["protobuf"].replace("package shop;", "package shop; message First {}")

@@ -15,7 +15,8 @@ extension Serde {
                     }
                     return element
                 }
-            })
+            }
+        ).blocking(if: element.mayBlock)
     }
 
     /// Returns a serde for lists that may contain null elements, in the same format as ``list(_:)``.
@@ -24,7 +25,8 @@ extension Serde {
         let format = ListFormat(element: element)
         return Serde(
             serialize: { try format.serialize($0, context: $1) },
-            deserialize: { try format.deserialize($0, context: $1) })
+            deserialize: { try format.deserialize($0, context: $1) }
+        ).blocking(if: element.mayBlock)
     }
 }
 

@@ -17,8 +17,12 @@ public struct Serde<Value>: Sendable {
     var fixedSize: Int?
     /// The number of trailing bytes of a key that a Streams sink excludes from partitioning, such as a window.
     package var unpartitionedSuffix = 0
+    /// The functions that async callers try first, or nil if the serde never blocks.
+    @usableFromInline
+    package var nonBlockingAttempts: NonBlockingAttempts<Value>?
 
-    /// Creates a serde from two functions, which may be called concurrently.
+    /// Creates a serde from two functions, which may be called concurrently. If a function can block its thread, also
+    /// call ``blocking(if:)``.
     public init(
         serialize: @escaping @Sendable (Value, SerializationContext) throws -> [UInt8],
         deserialize: @escaping @Sendable ([UInt8], SerializationContext) throws -> Value

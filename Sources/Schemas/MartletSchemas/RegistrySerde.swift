@@ -26,30 +26,51 @@ struct RegistrySerde: Sendable {
         serialize: @escaping @Sendable (Value, WriterSchema) throws -> [UInt8],
         deserialize: @escaping @Sendable (FramedPayload, _ reader: AnySchema?) throws -> Value
     ) -> Serde<Value> {
-        Serde(
+        @Sendable func write(_ value: Value, with writer: WriterSchema) throws -> [UInt8] {
+            do {
+                return writer.prefix + (try serialize(value, writer))
+            } catch let error as PayloadError {
+                throw SerializationError(
+                    "The value does not match the schema with ID \(writer.id). \(error)")
+            }
+        }
+        @Sendable func read(_ record: FramedPayload, with reader: AnySchema?) throws -> Value {
+            do {
+                return try deserialize(record, reader)
+            } catch let error as PayloadError {
+                throw SerializationError(
+                    "The data with the schema \(record.identifier.text) cannot be read. \(error)")
+            }
+        }
+        let decoder = RecordDecoder(registry)
+        var serde = Serde<Value>(
             serialize: { value, context in
-                let writer = try selector.writerSchema(
-                    for: local, topic: context.topic, isKey: context.isKey)
-                do {
-                    return writer.prefix + (try serialize(value, writer))
-                } catch let error as PayloadError {
-                    throw SerializationError(
-                        "The value does not match the schema with ID \(writer.id). \(error)")
-                }
+                try write(
+                    value,
+                    with: selector.writerSchema(
+                        for: local, topic: context.topic, isKey: context.isKey))
             },
             deserialize: { bytes, context in
-                let name = RecordDecoder.schemaHeaderName(isKey: context.isKey)
-                let record = try RecordDecoder(registry).split(
+                let record = try decoder.split(
                     bytes, topic: context.topic, isKey: context.isKey,
-                    schemaHeader: context.headers.last { $0.key == name }?.value)
-                do {
-                    return try deserialize(record, try local.map(registry.schema(for:)))
-                } catch let error as PayloadError {
-                    throw SerializationError(
-                        "The data with the schema \(record.identifier.text) cannot be read. \(error)"
-                    )
-                }
+                    schemaHeader: context.schemaHeader)
+                return try read(record, with: local.map(registry.schema(for:)))
             })
+        serde.nonBlockingAttempts = NonBlockingAttempts(
+            serialize: { value, context in
+                try selector.cachedWriterSchema(
+                    for: local, topic: context.topic, isKey: context.isKey
+                ).map { try write(value, with: $0) }
+            },
+            deserialize: { bytes, context in
+                let record = try decoder.splitIfCached(
+                    bytes, topic: context.topic, isKey: context.isKey,
+                    schemaHeader: context.schemaHeader)
+                let reader = local.flatMap(registry.cachedSchema(for:))
+                guard let record, local == nil || reader != nil else { return nil }
+                return .some(try read(record, with: reader))
+            })
+        return serde
     }
 
     /// Returns the error for a schema whose format differs from this serde's format.
@@ -57,5 +78,13 @@ struct RegistrySerde: Sendable {
         PayloadError(
             "The schema has the type \(schema.type.rawValue), but the serde is for \(type.rawValue)."
         )
+    }
+}
+
+extension SerializationContext {
+    /// The value of the header that identifies the schema, if the record has that header.
+    fileprivate var schemaHeader: [UInt8]? {
+        let name = RecordDecoder.schemaHeaderName(isKey: isKey)
+        return headers.last { $0.key == name }?.value
     }
 }

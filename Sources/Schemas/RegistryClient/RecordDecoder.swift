@@ -3,9 +3,11 @@ public import TextFormats
 
 /// A serialized record key or value, split into its schema and its payload.
 public struct FramedPayload: Sendable {
+    /// The ID or GUID of the schema with which the data was written.
     public let identifier: SchemaIdentifier
     /// The schema with which the payload was written.
     public let schema: AnySchema
+    /// The bytes that follow the schema ID.
     public let payload: ArraySlice<UInt8>
     /// The subject whose context was used to look up the schema ID.
     public let subject: String
@@ -13,8 +15,11 @@ public struct FramedPayload: Sendable {
 
 /// A key or value in the JSON form that the console consumers print.
 public struct DecodedRecord: Sendable {
+    /// The ID or GUID of the schema with which the data was written.
     public let identifier: SchemaIdentifier
+    /// The format of the schema.
     public let type: SchemaType
+    /// The decoded data.
     public let value: JSONValue
 }
 
@@ -22,6 +27,7 @@ public struct DecodedRecord: Sendable {
 public struct RecordDecoder: Sendable {
     private let client: SchemaRegistryClient
 
+    /// Creates a decoder that loads schemas with `client`.
     public init(_ client: SchemaRegistryClient) { self.client = client }
 
     /// Returns the name of the header that may identify the schema of a key or a value.
@@ -36,12 +42,7 @@ public struct RecordDecoder: Sendable {
     public func split(
         _ bytes: [UInt8], topic: String, isKey: Bool, schemaHeader: [UInt8]? = nil
     ) throws(RegistryClientError) -> FramedPayload {
-        let (identifier, payload): (SchemaIdentifier, ArraySlice<UInt8>)
-        do {
-            (identifier, payload) = try SchemaFraming.split(bytes, header: schemaHeader)
-        } catch {
-            throw RegistryClientError(.invalidPayload, error.description)
-        }
+        let (identifier, payload) = try Self.unframe(bytes, header: schemaHeader)
         let subject = SubjectNameStrategy.subject(ofTopic: topic, isKey: isKey)
         return FramedPayload(
             identifier: identifier, schema: try client.schema(identifier, subject: subject),
@@ -49,7 +50,31 @@ public struct RecordDecoder: Sendable {
             subject: subject)
     }
 
+    /// Returns the result of `split` if the record's schema is cached. This method never blocks.
+    package func splitIfCached(_ bytes: [UInt8], topic: String, isKey: Bool, schemaHeader: [UInt8]?)
+        throws(RegistryClientError) -> FramedPayload?
+    {
+        let (identifier, payload) = try Self.unframe(bytes, header: schemaHeader)
+        let subject = SubjectNameStrategy.subject(ofTopic: topic, isKey: isKey)
+        return client.cachedSchema(identifier, subject: subject).map {
+            FramedPayload(identifier: identifier, schema: $0, payload: payload, subject: subject)
+        }
+    }
+
+    private static func unframe(_ bytes: [UInt8], header: [UInt8]?) throws(RegistryClientError)
+        -> (SchemaIdentifier, ArraySlice<UInt8>)
+    {
+        do {
+            return try SchemaFraming.split(bytes, header: header)
+        } catch {
+            throw RegistryClientError(.invalidPayload, error.description)
+        }
+    }
+
     /// Decodes a key or value with the schema that it was written with.
+    ///
+    /// - Throws: `invalidPayload` if the data has no schema ID or does not match its schema, or the error from loading
+    ///   the schema.
     public func decode(
         _ bytes: [UInt8], topic: String, isKey: Bool, schemaHeader: [UInt8]? = nil
     ) throws(RegistryClientError) -> DecodedRecord {

@@ -3,11 +3,14 @@ internal import TextFormats
 
 /// The text of a schema, with its type and its references.
 public struct SchemaDefinition: Hashable, Sendable {
+    /// The format of the schema.
     public var type: SchemaType
+    /// The schema in the syntax of its format.
     public var text: String
     /// The registered schemas that the text refers to directly.
     public var references: [SchemaReference]
 
+    /// Creates a definition without parsing its text.
     public init(type: SchemaType, text: String, references: [SchemaReference] = []) {
         self.type = type
         self.text = text
@@ -48,10 +51,12 @@ public struct SchemaDefinition: Hashable, Sendable {
 /// The schema that an application defines for its own data. Caches use the object's identity as the key, so create each
 /// `LocalSchema` only once.
 public final class LocalSchema: Hashable, Sendable {
+    /// The schema's format, text and references.
     public let definition: SchemaDefinition
     /// A name that replaces the schema's `fullName` in the record name strategies, or nil to use `fullName`.
     let recordName: String?
 
+    /// Creates a local schema. A `recordName` replaces the schema's own name in the record name strategies.
     public init(_ definition: SchemaDefinition, recordName: String? = nil) {
         self.definition = definition
         self.recordName = recordName
@@ -63,6 +68,7 @@ public final class LocalSchema: Hashable, Sendable {
 
 /// A schema as it is registered under one version of a subject.
 public struct RegisteredSchema: Hashable, Sendable {
+    /// The subject under which the schema is registered.
     public let subject: String
     /// The version number. The first version of a subject is 1.
     public let version: Int32
@@ -70,6 +76,7 @@ public struct RegisteredSchema: Hashable, Sendable {
     public let id: Int32
     /// The GUID in the text form of a UUID, if the registry provides one.
     public let guid: String?
+    /// The schema's format, text and references.
     public let definition: SchemaDefinition
 
     init(response json: JSONValue) throws(RegistryClientError) {

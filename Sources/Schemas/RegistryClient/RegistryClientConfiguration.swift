@@ -26,6 +26,7 @@ public struct RegistryClientConfiguration: Sendable {
     /// The maximum number of entries in each cache.
     public var cacheCapacity = 1_000
 
+    /// Creates a configuration with the base URLs of a registry, no credentials and the default limits.
     public init(urls: [String]) { self.urls = urls }
 
     /// Reads the properties of Confluent's client, and ignores all others.
@@ -40,6 +41,8 @@ public struct RegistryClientConfiguration: Sendable {
     /// | `http.connect.timeout.ms`, `http.read.timeout.ms` | `connectTimeout` and `timeout` |
     /// | `max.retries`, `retries.wait.ms`, `retries.max.wait.ms` | `retriesMax` and the backoff |
     /// | `max.schemas.per.subject` | `cacheCapacity` |
+    ///
+    /// - Throws: `invalidConfiguration` if the URL is missing or a property is invalid.
     public init(properties: [String: String]) throws(RegistryClientError) {
         let reader = SettingsReader(Properties(properties), ignoresEmpty: true)
         let urls = (reader["schema.registry.url"] ?? "").split { $0 == "," || $0.isWhitespace }

@@ -16,10 +16,12 @@ public struct RegistryClientError: Error, Hashable, Sendable, CustomStringConver
         case invalidPayload
     }
 
+    /// The category of the error.
     public let kind: Kind
     /// The cause of the error. The text contains no credentials.
     public let description: String
 
+    /// Creates an error from its category and its cause.
     public init(_ kind: Kind, _ description: String) {
         self.kind = kind
         self.description = description

@@ -48,6 +48,7 @@ public final class SchemaRegistryClient: Sendable {
     /// Sends a request to any endpoint and returns the body of a successful response.
     ///
     /// - Parameter path: The segments of the path, which this method percent-encodes.
+    /// - Throws: ``RegistryClientError`` if the request fails.
     public func request(
         _ method: String, _ path: [String], query: [(String, String)] = [], body: JSONValue? = nil
     ) throws(RegistryClientError) -> JSONValue {
@@ -61,6 +62,8 @@ public final class SchemaRegistryClient: Sendable {
     // MARK: Subjects
 
     /// Returns the names of all subjects.
+    ///
+    /// - Throws: ``RegistryClientError`` if the request fails.
     public func subjects(includingDeleted: Bool = false) throws(RegistryClientError) -> [String] {
         try request("GET", ["subjects"], query: booleanQueryParameter("deleted", includingDeleted))
             .list(
@@ -68,6 +71,8 @@ public final class SchemaRegistryClient: Sendable {
     }
 
     /// Returns the version numbers of a subject in ascending order.
+    ///
+    /// - Throws: ``RegistryClientError`` if the request fails. The error code is 40401 for an unknown subject.
     public func versions(of subject: String, includingDeleted: Bool = false)
         throws(RegistryClientError) -> [Int32]
     {
@@ -79,6 +84,9 @@ public final class SchemaRegistryClient: Sendable {
     }
 
     /// Returns one version of a subject. The version -1 is the latest.
+    ///
+    /// - Throws: ``RegistryClientError`` if the request fails. The error code is 40401 for an unknown subject, and
+    ///   40402 for an unknown version.
     public func version(
         _ version: Int32 = -1, of subject: String, includingDeleted: Bool = false
     ) throws(RegistryClientError) -> RegisteredSchema {
@@ -89,6 +97,9 @@ public final class SchemaRegistryClient: Sendable {
     }
 
     /// Registers a schema under a subject, unless it is already registered there, and returns its ID.
+    ///
+    /// - Throws: ``RegistryClientError`` if the request fails. The error code is 409 for an incompatible schema, and
+    ///   42201 for an invalid schema.
     @discardableResult
     public func register(
         _ definition: SchemaDefinition, subject: String, normalize: Bool = false
@@ -100,7 +111,9 @@ public final class SchemaRegistryClient: Sendable {
         ).int32("id")
     }
 
-    /// Returns the version of a subject that has this schema. Throws error code 40403 if no version has it.
+    /// Returns the version of a subject that has this schema.
+    ///
+    /// - Throws: ``RegistryClientError`` if the request fails. The error code is 40403 if no version has the schema.
     public func lookUp(
         _ definition: SchemaDefinition, subject: String, normalize: Bool = false
     ) throws(RegistryClientError) -> RegisteredSchema {
@@ -112,6 +125,8 @@ public final class SchemaRegistryClient: Sendable {
 
     /// Checks a schema's compatibility with one version of a subject (-1 is the latest). If `version` is nil, the
     /// registry checks the same versions as for a registration.
+    ///
+    /// - Throws: ``RegistryClientError`` if the request fails. An incompatible schema is not an error.
     public func checkCompatibility(
         _ definition: SchemaDefinition, subject: String, version: Int32? = nil
     ) throws(RegistryClientError) -> (isCompatible: Bool, messages: [String]) {
@@ -127,6 +142,8 @@ public final class SchemaRegistryClient: Sendable {
     }
 
     /// Returns the compatibility level that applies to a subject, or the global level if `subject` is nil.
+    ///
+    /// - Throws: ``RegistryClientError`` if the request fails.
     public func compatibilityLevel(of subject: String?) throws(RegistryClientError) -> String {
         try request(
             "GET", ["config"] + (subject.map { [$0] } ?? []),
@@ -140,6 +157,7 @@ public final class SchemaRegistryClient: Sendable {
     /// Fetches the schema with an ID or a GUID.
     ///
     /// - Parameter subject: The subject of the record, which selects the context of an ID.
+    /// - Throws: ``RegistryClientError`` if the request fails. The error code is 40403 for an unknown schema.
     public func definition(
         _ identifier: SchemaIdentifier, subject: String? = nil
     ) throws(RegistryClientError) -> SchemaDefinition {
@@ -155,6 +173,9 @@ public final class SchemaRegistryClient: Sendable {
     }
 
     /// Returns the parsed schema with an ID or a GUID. Only the first call for a schema sends requests.
+    ///
+    /// - Throws: ``RegistryClientError`` if a request fails, or with the kind `invalidSchema` if the schema cannot be
+    ///   parsed.
     public func schema(_ identifier: SchemaIdentifier, subject: String? = nil)
         throws(RegistryClientError) -> AnySchema
     {
@@ -183,6 +204,8 @@ public final class SchemaRegistryClient: Sendable {
     /// - Parameters:
     ///   - subject: The subject of the schema. The subject's context also applies to the references.
     ///   - isNew: Whether to apply the stricter checks for a schema that is being registered.
+    /// - Throws: ``RegistryClientError`` if a request fails, or with the kind `invalidSchema` if the schema cannot be
+    ///   parsed.
     public func parse(
         _ definition: SchemaDefinition, subject: String? = nil, isNew: Bool = false
     ) throws(RegistryClientError) -> AnySchema {
@@ -190,12 +213,23 @@ public final class SchemaRegistryClient: Sendable {
     }
 
     /// Returns the parsed form of an application's schema. Only the first call fetches its references.
+    ///
+    /// - Throws: ``RegistryClientError`` if a request fails, or with the kind `invalidSchema` if the schema cannot be
+    ///   parsed.
     public func schema(for local: LocalSchema) throws(RegistryClientError) -> AnySchema {
         if let schema = localSchemas[local] { return schema }
         let (schema, bytes) = try parseWithReferences(local.definition, subject: nil, isNew: false)
         localSchemas.insert(schema, for: local, bytes: bytes)
         return schema
     }
+
+    /// Returns the result of `schema(_:subject:)` if the schema is cached. This method never blocks.
+    func cachedSchema(_ identifier: SchemaIdentifier, subject: String?) -> AnySchema? {
+        schemas[SchemaKey(identifier: identifier, subject: subject)]
+    }
+
+    /// Returns the result of `schema(for:)` if the schema is cached. This method never blocks.
+    package func cachedSchema(for local: LocalSchema) -> AnySchema? { localSchemas[local] }
 
     /// Returns the parsed schema, and the total size of its text and the texts of its references.
     private func parseWithReferences(

@@ -42,7 +42,9 @@ public struct SerializerSettings: Sendable {
         case id(Int32)
     }
 
+    /// The way in which the serializer obtains a schema ID.
     public var selection: Selection
+    /// The rule that derives the subject from a record.
     public var subjectNameStrategy: SubjectNameStrategy
     /// Whether the registry normalizes the schema when it registers it or looks it up (`normalize.schemas`).
     public var normalizes = false
@@ -53,6 +55,7 @@ public struct SerializerSettings: Sendable {
     /// fetches the latest version only once.
     public var latestLifetime: Duration?
 
+    /// Creates settings. The defaults are those of Confluent's serializers.
     public init(
         selection: Selection = .register, subjectNameStrategy: SubjectNameStrategy = .topicName
     ) {
@@ -62,6 +65,8 @@ public struct SerializerSettings: Sendable {
 
     /// Reads the properties of Confluent's serializers, and ignores all other properties. As in Confluent's
     /// serializers, `use.schema.id` and `use.latest.version` apply only if `auto.register.schemas` is false.
+    ///
+    /// - Throws: `invalidConfiguration` if a property is invalid.
     public init(properties: [String: String], isKey: Bool) throws(RegistryClientError) {
         self.init()
         let reader = SettingsReader(Properties(properties), ignoresEmpty: true)

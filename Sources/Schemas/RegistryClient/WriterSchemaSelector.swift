@@ -2,7 +2,9 @@ public import SchemaFormats
 
 /// The registered schema with which a serializer writes a record.
 public struct WriterSchema: Sendable {
+    /// The ID of the schema in the registry.
     public let id: Int32
+    /// The parsed schema.
     public let schema: AnySchema
     /// The application's own schema if the serializer writes with a different schema, and nil otherwise.
     public let local: AnySchema?
@@ -23,16 +25,26 @@ public final class WriterSchemaSelector: Sendable {
     private let settings: SerializerSettings
     private let selected: BoundedCache<Key, WriterSchema>
 
+    /// Creates a selector that sends its requests with `client`.
     public init(_ client: SchemaRegistryClient, settings: SerializerSettings) {
         self.client = client
         self.settings = settings
         selected = BoundedCache(capacity: client.cacheCapacity)
     }
 
+    /// Returns the result of `writerSchema(for:topic:isKey:)` if the result is cached. This method never blocks.
+    package func cachedWriterSchema(for local: LocalSchema?, topic: String, isKey: Bool)
+        -> WriterSchema?
+    {
+        selected[Key(local: local, topic: topic, isKey: isKey)]
+    }
+
     /// Returns the schema with which to write a key or value.
     ///
     /// - Parameter local: The application's schema. The result has the same format. If `local` is nil, the result is
     ///   the latest version of the subject, unless the settings select an ID.
+    /// - Throws: ``RegistryClientError`` if a request fails, or with the kind `invalidSchema` if the selected schema
+    ///   cannot be used for the application's schema.
     public func writerSchema(
         for local: LocalSchema?, topic: String, isKey: Bool
     ) throws(RegistryClientError) -> WriterSchema {

@@ -7,6 +7,7 @@
 //     serialize   serde, topic, value (JSON of the serde's model)  -> payload
 //     deserialize serde, topic, payload, header                    -> value
 //     convert     from, to, topic, payload, header                 -> payload
+//     slowRegistry  properties, url                                -> value (see `SlowRegistryScenario`)
 //
 //     serde       {"format": "avro", "model": "order", "schema": "…", "message": "…", "references": […],
 //                  "properties": {…}}
@@ -15,6 +16,7 @@
 import Bytes
 import ConnectAPI
 import ConnectFormats
+import MartletClient
 import MartletSchemas
 import Platform
 import SchemaFormats
@@ -103,6 +105,7 @@ final class Server {
         let serde =
             switch json.text("model") {
             case "shapes": try serde(json, of: Shapes.self)
+            case "payment": try serde(json, of: Payment.self)
             case "summary": try serde(json, of: Summary.self)
             default: try serde(json, of: Order.self)
             }
@@ -141,11 +144,22 @@ final class Server {
     }
 }
 
+func runSlowRegistryScenario(_ request: JSONValue) async throws -> JSONValue {
+    let configuration = KafkaConfiguration(properties: request.properties)
+    let scenario = SlowRegistryScenario(
+        kafka: try KafkaClient(configuration), registryURL: request.text("url"))
+    return .array(try await scenario.run().map { $0.map { .number(JSONNumber($0)) } ?? .null })
+}
+
 let server = Server()
 while let line = readLine() {
     var members: [JSONValue.Member]
     do {
-        let (name, value) = try server.respond(to: try JSONValue(parsing: line))
+        let request = try JSONValue(parsing: line)
+        let (name, value) =
+            request.text("operation") == "slowRegistry"
+            ? ("value", try await runSlowRegistryScenario(request))
+            : try server.respond(to: request)
         members = [.init(name: name, value: value)]
     } catch {
         let kind =

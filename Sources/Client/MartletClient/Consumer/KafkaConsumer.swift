@@ -150,6 +150,22 @@ extension KafkaConsumer {
     /// After ``KafkaError/Code/serialization``, a new iteration skips the record that could not be deserialized.
     public var records: Records { Records(consumer: self) }
 
+    /// A record that a worker thread has deserialized, and that the consumer has not yielded yet.
+    fileprivate struct PreparedRecord: Sendable {
+        let source: ClientModel.ConsumerRecord
+        let result: Result<ConsumerRecord<Key, Value>, any Error>
+    }
+
+    /// Deserializes the record that was just taken from the buffer on a worker thread.
+    ///
+    /// The record returns to the buffer first. Therefore neither a commit nor a cancellation during the wait counts
+    /// the record as processed, and a seek or a rebalance can still discard the record.
+    fileprivate func prepare(_ record: ClientModel.ConsumerRecord) async throws -> PreparedRecord {
+        base.finishLastRecord(isProcessed: false)
+        return PreparedRecord(
+            source: record, result: try await deserializer.deserializeOnWorker(record))
+    }
+
     /// The sequence of a consumer's records.
     public struct Records: AsyncSequence, Sendable {
         fileprivate let consumer: KafkaConsumer
@@ -166,9 +182,21 @@ extension KafkaConsumer {
             public mutating func next(
                 isolation: isolated (any Actor)?
             ) async throws -> ConsumerRecord<Key, Value>? {
+                var prepared: [Model.TopicPartition: PreparedRecord] = [:]
                 while !consumer.isStopped.load(ordering: .relaxed), !Task.isCancelled {
                     if let record = consumer.base.nextBufferedRecord() {
-                        return try consumer.deserializer.deserialize(record)
+                        if !prepared.isEmpty, let known = prepared[record.partition],
+                            known.source == record
+                        {
+                            return try known.result.get()
+                        }
+                        if let result = try consumer.deserializer.deserialize(
+                            record, mayBlock: false)
+                        {
+                            return result
+                        }
+                        prepared[record.partition] = try await consumer.prepare(record)
+                        continue
                     }
                     do {
                         try await consumer.base.pollIntoBuffer()

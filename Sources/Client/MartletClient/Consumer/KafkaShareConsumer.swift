@@ -107,10 +107,9 @@ public final class KafkaShareConsumer<Key: Sendable, Value: Sendable>: Sendable 
             let (shared, isStopped) = state.withLock { state -> (ShareRecord?, Bool) in
                 state.finishCurrent(default: .accept)
                 guard !state.isStopped, !isCancelled else { return (nil, true) }
-                state.current = state.unread.popFirst().map { ($0, nil) }
-                return (state.current?.record, false)
+                return (state.unread.first, false)
             }
-            if let shared { return try deserialize(shared) }
+            if let shared { return try await take(shared) }
             try Task.checkCancellation()
             if isStopped { return nil }
             do {
@@ -123,15 +122,21 @@ public final class KafkaShareConsumer<Key: Sendable, Value: Sendable>: Sendable 
         }
     }
 
-    private func deserialize(_ shared: ShareRecord) throws -> ConsumerRecord<Key, Value> {
-        do {
-            var record = try deserializer.deserialize(shared.record)
-            record.deliveryCount = Int(shared.deliveryCount)
-            return record
-        } catch {
-            state.withLock { $0.current?.type = .release }
-            throw error
-        }
+    /// Deserializes the first unread record and makes it the current record. The record remains unread while a serde
+    /// blocks, so that neither a commit nor a cancellation during the wait accepts the record.
+    private func take(_ shared: ShareRecord) async throws -> ConsumerRecord<Key, Value> {
+        let result: Result<ConsumerRecord<Key, Value>, any Error> =
+            switch Result(catching: { try deserializer.deserialize(shared.record, mayBlock: false) }
+            ) {
+            case .success(let record?): .success(record)
+            case .success(nil): try await deserializer.deserializeOnWorker(shared.record)
+            case .failure(let error): .failure(error)
+            }
+        let type: AcknowledgeType? = if case .failure = result { .release } else { nil }
+        state.withLock { $0.current = $0.unread.popFirst().map { ($0, type) } }
+        var record = try result.get()
+        record.deliveryCount = Int(shared.deliveryCount)
+        return record
     }
 
     /// Ends the consumer's scope. The records that it has not yielded are released.

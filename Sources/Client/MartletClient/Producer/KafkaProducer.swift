@@ -16,6 +16,7 @@ public final class KafkaProducer: Sendable {
     let isInTransaction = Atomic(false)
     private let thread: ClientThread
     private let reader: LoopBound<InboxReader>
+    private let serdeWorkers = SerdeWorkers()
     private let blockMax: Duration
     private let shutdownTimeout: Duration
 
@@ -57,7 +58,12 @@ public final class KafkaProducer: Sendable {
         let record = try Self.record(topic.name, partition, timestamp, headers) {
             result.resolve($0)
         }
-        let (key, value) = try topic.serialize(key, value, headers: headers)
+        let (key, value) =
+            if let bytes = try topic.serialize(key, value, headers: headers, mayBlock: false) {
+                bytes
+            } else {
+                try await topic.serialize(key, value, headers: headers, on: serdeWorkers)
+            }
         try await add(record, key: key, value: value, isUrgent: true)
         let outcome = await result.value { result.resolve(.failure(.cancelled)) }
         return try outcome.map(RecordMetadata.init).mapError(\.publicError).get()
@@ -80,7 +86,12 @@ public final class KafkaProducer: Sendable {
             handler = { onDelivery($0.map(RecordMetadata.init).mapError { KafkaError($0) }) }
         }
         let record = try Self.record(topic.name, partition, timestamp, headers, onDelivery: handler)
-        let (key, value) = try topic.serialize(key, value, headers: headers)
+        let (key, value) =
+            if let bytes = try topic.serialize(key, value, headers: headers, mayBlock: false) {
+                bytes
+            } else {
+                try await topic.serialize(key, value, headers: headers, on: serdeWorkers)
+            }
         // The first attempt is synchronous, because an async call costs more than the rest of this method.
         guard try tryAdd(record, key: key, value: value, isUrgent: false) != nil else { return }
         try await add(record, key: key, value: value, isUrgent: false)
@@ -209,14 +220,38 @@ public struct RecordMetadata: Hashable, Sendable {
 }
 
 extension KafkaTopic {
+    fileprivate typealias RecordBytes = (key: [UInt8]?, value: [UInt8]?)
+
+    /// Serializes a record on a worker thread, where the serdes may block.
     fileprivate func serialize(
-        _ key: Key?, _ value: Value?, headers: [Serialization.RecordHeader]
-    ) throws -> (key: [UInt8]?, value: [UInt8]?) {
+        _ key: Key?, _ value: Value?, headers: [Serialization.RecordHeader],
+        on workers: SerdeWorkers
+    ) async throws -> RecordBytes {
+        try await workers.run {
+            guard let bytes = try serialize(key, value, headers: headers, mayBlock: true) else {
+                preconditionFailure("A serde that is allowed to block always returns a result.")
+            }
+            return bytes
+        }.get()
+    }
+
+    /// Serializes a record. Returns nil if a serde would have to block and `mayBlock` is false.
+    fileprivate func serialize(
+        _ key: Key?, _ value: Value?, headers: [Serialization.RecordHeader], mayBlock: Bool
+    ) throws -> RecordBytes? {
         var context = SerializationContext(topic: name, isKey: true, headers: headers)
         do {
-            let keyBytes = try key.map { try keySerde.serialize($0, context: context) }
+            var bytes: RecordBytes = (nil, nil)
+            if let key {
+                bytes.key = try keySerde.serialize(key, context: context, mayBlock: mayBlock)
+                if bytes.key == nil { return nil }
+            }
             context.isKey = false
-            return (keyBytes, try value.map { try valueSerde.serialize($0, context: context) })
+            if let value {
+                bytes.value = try valueSerde.serialize(value, context: context, mayBlock: mayBlock)
+                if bytes.value == nil { return nil }
+            }
+            return bytes
         } catch {
             var failure = KafkaError(
                 .serialization,

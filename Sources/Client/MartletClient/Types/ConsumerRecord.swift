@@ -44,8 +44,26 @@ public struct ConsumerRecord<Key: Sendable, Value: Sendable>: Sendable {
 struct RecordDeserializer<Key: Sendable, Value: Sendable>: Sendable {
     let key: Serde<Key>
     let value: Serde<Value>
+    private let workers = SerdeWorkers()
 
-    func deserialize(_ record: ClientModel.ConsumerRecord) throws -> ConsumerRecord<Key, Value> {
+    init(key: Serde<Key>, value: Serde<Value>) { (self.key, self.value) = (key, value) }
+
+    /// Deserializes a record on a worker thread, where the serdes may block.
+    func deserializeOnWorker(_ record: ClientModel.ConsumerRecord) async throws(CancellationError)
+        -> Result<ConsumerRecord<Key, Value>, any Error>
+    {
+        try await workers.run {
+            guard let result = try deserialize(record, mayBlock: true) else {
+                preconditionFailure("A serde that is allowed to block always returns a result.")
+            }
+            return result
+        }
+    }
+
+    /// Deserializes a record. Returns nil if a serde would have to block and `mayBlock` is false.
+    func deserialize(_ record: ClientModel.ConsumerRecord, mayBlock: Bool) throws
+        -> ConsumerRecord<Key, Value>?
+    {
         var context = SerializationContext(topic: record.partition.topic.text, isKey: true)
         for header in record.headers {
             let key = String(decoding: header.key.array, as: UTF8.self)
@@ -57,11 +75,14 @@ struct RecordDeserializer<Key: Sendable, Value: Sendable>: Sendable {
             value: nil, headers: context.headers)
         do {
             if let bytes = record.key {
-                result.key = try key.deserialize(bytes.array, context: context)
+                result.key = try key.deserialize(bytes.array, context: context, mayBlock: mayBlock)
+                if result.key == nil { return nil }
             }
             context.isKey = false
             if let bytes = record.value {
-                result.value = try value.deserialize(bytes.array, context: context)
+                result.value = try value.deserialize(
+                    bytes.array, context: context, mayBlock: mayBlock)
+                if result.value == nil { return nil }
             }
             return result
         } catch {

@@ -50,7 +50,7 @@ extension Serde {
                 return Windowed(key, window: read(bytes, end))
             })
         serde.unpartitionedSuffix = suffix
-        return serde
+        return serde.blocking(if: inner.mayBlock)
     }
 
     /// Returns the partitioner that a sink uses by default for keys of this serde, or nil for the producer's default.
