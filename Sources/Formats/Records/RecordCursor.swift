@@ -7,7 +7,7 @@ internal import Model
 /// Offsets must ascend within the batch's range, but may have gaps from compaction. After an error, `next` returns nil.
 public struct RecordCursor {
     private let header: RecordBatchHeader
-    private let decompressed: SharedBytes
+    let decompressed: SharedBytes
     private var reader: ByteReader
     private var index: Int32 = 0
     private var lastDelta: Int32 = -1
@@ -16,25 +16,26 @@ public struct RecordCursor {
     /// - Parameter limit: the maximum decompressed size in bytes.
     init(_ batch: RecordBatchView, limit: Int) throws(RecordBatchError) {
         header = batch.header
-        decompressed = try batch.decompressed(limit: limit)
+        // `RecordLocation` stores positions as 32-bit integers.
+        decompressed = try batch.decompressed(limit: min(limit, Int(Int32.max)))
         reader = ByteReader(decompressed)
     }
 
     /// Returns the next record, or nil at the end of the batch.
     public mutating func next() throws(RecordBatchError) -> Record? {
+        guard let location = try nextLocation() else { return nil }
+        return Record(location, in: decompressed)
+    }
+
+    /// Validates the next record and returns its location in `decompressed`, or nil at the end of the batch.
+    @inline(__always)
+    mutating func nextLocation() throws(RecordBatchError) -> RecordLocation? {
         guard !hasEnded else { return nil }
         hasEnded = true
         guard index < header.recordCount else {
             guard reader.remaining == 0 else { throw .trailingBytes(reader.remaining) }
             return nil
         }
-        let record = try decode()
-        index += 1
-        hasEnded = false
-        return record
-    }
-
-    private mutating func decode() throws(RecordBatchError) -> Record {
         let fields: RecordFields
         do { fields = try RecordFields(&reader) } catch {
             throw malformed(RecordFormatError(error))
@@ -43,18 +44,11 @@ public struct RecordCursor {
             throw malformed(.offsetOutOfOrder)
         }
         lastDelta = fields.offsetDelta
-        return Record(
-            offset: header.baseOffset + Int64(fields.offsetDelta),
-            timestamp: timestamp(fields.timestampDelta),
-            key: slice(fields.keyStart, fields.keyLength),
-            value: slice(fields.valueStart, fields.valueLength), headerCount: fields.headerCount,
-            headerBytes: fields.headerCount == 0
-                ? .empty : decompressed[fields.headersStart..<reader.position],
-            sizeInBytes: fields.sizeInBytes)
-    }
-
-    private func slice(_ start: Int, _ count: Int) -> SharedBytes? {
-        count < 0 ? nil : decompressed[start..<start + count]
+        index += 1
+        hasEnded = false
+        return RecordLocation(
+            fields, offset: header.baseOffset + Int64(fields.offsetDelta),
+            timestamp: timestamp(fields.timestampDelta), end: reader.position)
     }
 
     /// Computes a record's timestamp. The addition wraps like the builder's subtraction, because compaction can set a
