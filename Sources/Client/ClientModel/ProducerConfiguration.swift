@@ -35,6 +35,14 @@ public struct ProducerConfiguration: Hashable, Sendable {
     public var inFlightMax: Int = 5
     /// The codec with which the producer compresses batches [`compression.type`].
     public var compression: CompressionCodec = .none
+    /// Whether records without a key prefer the partitions with the shortest queues (KIP-794)
+    /// [`partitioner.adaptive.partitioning.enable`].
+    public var partitionsAdaptively = true
+    /// How long batches may wait for a broker before adaptive partitioning avoids that broker's partitions. Zero
+    /// disables the limit [`partitioner.availability.timeout.ms`].
+    public var partitionAvailabilityTimeout = Duration.zero
+    /// Whether records with a key are partitioned like records without a key [`partitioner.ignore.keys`].
+    public var partitionerIgnoresKeys = false
 
     /// The ID that identifies a transactional producer across restarts [`transactional.id`]. If it is set, records can
     /// be sent only inside a transaction, and `usesSequenceNumbers` must be true.

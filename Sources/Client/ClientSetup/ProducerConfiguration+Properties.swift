@@ -17,6 +17,9 @@ extension ProducerConfiguration {
         .init(\.requestBytesMax, .int("max.request.size", minimum: 1)),
         .init(\.inFlightMax, .long(inFlightName, in: 1...1 << 31)),
         .init(\.compression, compressionSetting),
+        .init(\.partitionsAdaptively, .boolean("partitioner.adaptive.partitioning.enable")),
+        .init(\.partitionAvailabilityTimeout, .timeout("partitioner.availability.timeout.ms")),
+        .init(\.partitionerIgnoresKeys, .boolean("partitioner.ignore.keys")),
         .init(\.transactionalID, .identifier("transactional.id", mayBeEmpty: false)),
         .init(\.transactionTimeout, .protocolTimeout("transaction.timeout.ms", minimum: 1)),
     ]

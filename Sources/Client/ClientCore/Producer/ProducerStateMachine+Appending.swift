@@ -70,7 +70,7 @@ extension ProducerStateMachine {
         _ record: ProducerRecord, topic: Int, token: UInt64, number: UInt64, size: Int,
         timestamp: Timestamp, now: Instant
     ) {
-        let partition = partition(for: record, topic: topic, size: size)
+        let partition = partition(for: record, topic: topic, size: size, now: now)
         let queue = topics[topic].queues[Int(partition)]
         if !queue.isActive {
             queue.isActive = true
@@ -82,13 +82,35 @@ extension ProducerStateMachine {
     }
 
     private mutating func partition(
-        for record: ProducerRecord, topic: Int, size: Int
+        for record: ProducerRecord, topic: Int, size: Int, now: Instant
     ) -> Int32 {
         if let partition = record.partition { return partition }
         let count = topics[topic].count
-        if let key = record.key { return Murmur2.partition(of: key, among: count) }
+        if let key = record.key, !configuration.partitionerIgnoresKeys {
+            return Murmur2.partition(of: key, among: count)
+        }
+        var available = topics[topic].available
+        var queueSizes: [Int] = []
+        if topics[topic].sticky.isSwitchDue, configuration.partitionsAdaptively {
+            available = responsivePartitions(of: topics[topic], now: now)
+            queueSizes = available.map { topics[topic].queues[Int($0)].closed.count }
+        }
         return topics[topic].sticky.partition(
-            forRecordOf: size, available: topics[topic].available, count: count, using: &random)
+            forRecordOf: size, available: available, queueSizes: queueSizes, count: count,
+            using: &random)
+    }
+
+    /// Returns the partitions whose leader has not been stalled for longer than the availability timeout. If all
+    /// leaders are stalled, returns all partitions that have a leader.
+    private func responsivePartitions(of topic: Topic, now: Instant) -> [Int32] {
+        let available = topic.available.filter { topic.queues.indices.contains(Int($0)) }
+        let responsive = available.filter { partition in
+            guard let since = topic.leaders[partition].flatMap({ stalledSince[$0] }) else {
+                return true
+            }
+            return now - since <= configuration.partitionAvailabilityTimeout
+        }
+        return responsive.isEmpty ? available : responsive
     }
 
     // MARK: Metadata
@@ -135,6 +157,7 @@ extension ProducerStateMachine {
             topics[index].queues.append(
                 PartitionBatchQueue(TopicPartition(view.name, number), configuration))
         }
+        topics[index].leaders = Dictionary(view.partitions.map { ($0.partition, $0.leader) }) { $1 }
         let available = view.available
         if available != topics[index].available {
             topics[index].available = available

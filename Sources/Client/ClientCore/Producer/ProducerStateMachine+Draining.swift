@@ -33,6 +33,17 @@ extension ProducerStateMachine {
         refreshMetadataIfOverdue(metadata: &metadata, now: now)
         guard ensureProducerID(network: &network, metadata: metadata, now: now) else { return }
         sendDue(network: &network, metadata: &metadata, now: now)
+        updateStalledBrokers(metadata, now: now)
+    }
+
+    /// Records the brokers for which batches are still waiting after all possible requests have been sent.
+    private mutating func updateStalledBrokers(_ metadata: MetadataCache, now: Instant) {
+        guard configuration.partitionAvailabilityTimeout > .zero else { return }
+        let earlier = exchange(&stalledSince, with: [:])
+        for queue in active where !queue.closed.isEmpty {
+            guard let leader = metadata.partition(queue.partition)?.leader else { continue }
+            stalledSince[leader] = earlier[leader] ?? now
+        }
     }
 
     /// Refreshes the metadata while a response is overdue. The broker may be hung even though its kernel keeps the
@@ -199,6 +210,7 @@ extension ProducerStateMachine {
         requests[id] = Request(
             node: draft.node, batches: draft.batches, overdueAt: now + slowResponseThreshold)
         requestsByNode[draft.node, default: 0] += 1
+        stalledSince[draft.node] = nil
         // zstd requires version 7. Version 12 adds the partition to the transaction implicitly. Version 13 replaces
         // topic names with topic IDs.
         var lowest: Int16 = configuration.compression == .zstd ? 7 : 3

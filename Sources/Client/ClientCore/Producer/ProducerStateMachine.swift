@@ -34,6 +34,8 @@ struct ProducerStateMachine {
         /// The current partition count, or 0 while it is unknown.
         var count = 0
         var available: [Int32] = []
+        /// The leader of each partition, by partition number.
+        var leaders: [Int32: BrokerID] = [:]
         var sticky: StickyPartitioner
         var waiting: [WaitingRecord] = []
     }
@@ -67,6 +69,9 @@ struct ProducerStateMachine {
     var active: [PartitionBatchQueue] = []
     var requests: [UInt64: Request] = [:]
     var requestsByNode: [BrokerID: Int] = [:]
+    /// The time since which each broker has accepted no request although batches wait for it. The producer tracks the
+    /// times only if `partitioner.availability.timeout.ms` is set.
+    var stalledSince: [BrokerID: Instant] = [:]
     var nextRequest: UInt64 = 0
     var identity: ProducerIDState
     /// The open or most recent transaction, or nil if the producer has not begun one.
