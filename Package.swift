@@ -102,9 +102,10 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("Broker", uses: "HTTP", "KafkaAPIs"),
     ],
     "Sources/Client": [
+        module("Observability"),
         module("ClientModel", uses: "Records", "SASL"),
         module("ClientCore", uses: "ClientModel", "InternalRecords"),
-        module("ClientRuntime", uses: "ClientCore", "Ports", "Telemetry"),
+        module("ClientRuntime", uses: "ClientCore", "Observability", "Ports", "Telemetry"),
         module(
             "ClientSetup", uses: "ClientRuntime", "IdentityProviders", "Patterns", "Settings",
             for: .size),

@@ -210,6 +210,21 @@ class Scenarios(ApplicationCase):
         instance.stop()
         self.assertNotIn("warning", instance.output)
 
+    def test_a_metrics_recorder_receives_the_counters_of_the_application_and_of_each_client(self):
+        self.create("in", "out")
+        self.send("a b", "c")
+        instance = self.start("count", test_metrics="true", main_consumer_client_id="in", producer_client_id="out")
+        self.assert_exact_counts({"a": 1, "b": 1, "c": 1})
+        instance.stop()
+        totals = collections.Counter()
+        for line in instance.lines:
+            if line.startswith("counter "):
+                _, name, client_id, amount = line.split()
+                totals[name, client_id] += float(amount)
+        self.assertGreaterEqual(totals["martlet_streams_processed_records_total", "-"], 2, totals)
+        self.assertGreaterEqual(totals["martlet_client_fetched_records_total", "in-1-consumer"], 2, totals)
+        self.assertGreaterEqual(totals["martlet_client_produced_records_total", "out-1-producer"], 3, totals)
+
     def test_a_killed_exactly_once_instance_regains_its_tasks_at_once(self):
         self.create("in", "out")
         instance = self.start("count", processing_guarantee="exactly_once_v2")

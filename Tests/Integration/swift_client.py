@@ -71,6 +71,12 @@ class Scenarios:
         for protocol in "classic", "consumer":
             run_scenario("pollIntervalExceeded", self.cluster, group_protocol=protocol)
 
+    def test_the_swift_client_reports_log_events_and_metrics(self):
+        run_scenario("monitoring", self.cluster)
+
+    def test_interceptors_change_and_reject_records_and_observe_their_outcomes(self):
+        run_scenario("interceptors", self.cluster)
+
     def test_a_rebalance_listener_receives_the_assignment(self):
         run_scenario("rebalances", self.cluster)
 

@@ -27,6 +27,17 @@ class PublicAPI(Scenarios, unittest.TestCase):
     def test_the_swift_client_leaves_no_signal_handler_thread_or_socket_in_its_host_process(self):
         run_scenario("hostProcess", self.cluster)
 
+    def test_the_swift_client_resolves_the_variables_of_config_providers(self):
+        with tempfile.NamedTemporaryFile("w") as file:
+            print(f"servers={self.cluster.bootstrap}", file=file, flush=True)
+            run_scenario(
+                "roundTrip",
+                self.cluster,
+                bootstrap_servers=f"${{file:{file.name}:servers}}",
+                config_providers="file",
+                config_providers_file_class="org.apache.kafka.common.config.provider.FileConfigProvider",
+            )
+
 
 class Security(unittest.TestCase):
     def test_the_swift_client_logs_in_with_sasl_over_tls_with_either_form_of_configuration(self):

@@ -95,9 +95,28 @@ extension ClientStateMachine {
     package func endOffset(of partition: TopicPartition) -> Offset? {
         guard let index = consumer?.index(of: partition), let cursor = consumer?.cursors[index]
         else { return nil }
+        return endOffset(of: cursor)
+    }
+
+    private func endOffset(of cursor: PartitionPosition) -> Offset? {
         let isCommitted = consumer?.configuration.isolationLevel == .readCommitted
         let end = isCommitted ? cursor.lastStableOffset : cursor.highWatermark
         return end == .none ? nil : end
+    }
+
+    /// The current counters and gauges.
+    public var statistics: ClientStatistics {
+        var statistics = ClientStatistics()
+        statistics.connections = network.connections.count(where: \.isReady)
+        statistics.responses = network.responses.count
+        statistics.responseTime = network.responses.time
+        statistics.producerBufferBytes = producer?.bufferUsed
+        for cursor in consumer?.cursors ?? [] where cursor.position >= .zero {
+            guard let end = endOffset(of: cursor) else { continue }
+            statistics.lags[cursor.partition] =
+                max(end, cursor.position).rawValue - cursor.position.rawValue
+        }
+        return statistics
     }
 
     /// Removes and returns about `limit` bytes of fetched data. Throws a partition's error once the records that

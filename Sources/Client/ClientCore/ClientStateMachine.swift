@@ -134,6 +134,10 @@ extension ClientStateMachine {
             effects += network.effects
             network.effects.removeAll(keepingCapacity: true)
         }
+        if consumer?.events.isEmpty == false {
+            effects += consumer?.events.map(ClientEffect.report) ?? []
+            consumer?.events = []
+        }
         notifyIfRecordsReady()
     }
 

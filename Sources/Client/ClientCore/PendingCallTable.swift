@@ -184,6 +184,11 @@ struct PendingCallTable: Sendable {
         if wasSent { calls[index].hasUnknownOutcome = true }
         calls[index].failures += 1
         calls[index].lastFailure = error.description
+        effects.append(
+            .report(
+                .retrying(
+                    operation: "\(calls[index].request.apiKey)", nil,
+                    attempts: calls[index].failures, cause: error.description)))
         calls[index].notBefore =
             now + backoff.delay(after: calls[index].failures, using: &random)
     }

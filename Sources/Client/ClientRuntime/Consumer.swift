@@ -37,6 +37,13 @@ public final class Consumer: Sendable {
         pollReminderDelay = consumer.group.map { min($0.maxPollInterval / 10, .seconds(3)) }
     }
 
+    /// Sets the function that the event loop calls with the offsets of each successful commit.
+    package func observeCommits(
+        _ onCommit: @escaping @Sendable ([TopicPartition: CommittedOffset]) -> Void
+    ) {
+        base.post { $0.onCommit = onCommit }
+    }
+
     /// Replaces the consumer's assignment with these partitions.
     public func assign(_ assignment: [(partition: TopicPartition, start: StartPosition)]) async {
         let unread = unread.takeFirstOffsets()
@@ -84,33 +91,24 @@ public final class Consumer: Sendable {
 
     /// Returns the next records from any assigned partitions, in offset order within each partition. Returns an empty
     /// array if no records arrive within `timeout`.
+    ///
+    /// Decoding stops at a corrupt batch. If records precede that batch, they are returned and the next poll throws.
     public func poll(timeout: Duration) async throws(ClientError) -> [ConsumerRecord] {
-        try await pollRecordsByChunk(timeout: timeout).flatMap { $0 }
-    }
-
-    /// Like `poll`, but returns one non-empty array per fetched chunk. Decoding stops at a corrupt batch; if records
-    /// precede that batch, they are returned and the next poll throws.
-    private func pollRecordsByChunk(timeout: Duration) async throws(ClientError)
-        -> [[ConsumerRecord]]
-    {
         let chunks = try await pollChunks(timeout: timeout)
-        var runs: [[ConsumerRecord]] = []
+        var records: [ConsumerRecord] = []
         for (index, chunk) in chunks.enumerated() {
-            var run: [ConsumerRecord] = []
-            var corruption: ClientError?
+            let earlierCount = records.count
             do throws(ClientError) {
-                try chunk.forEachRecord { run.append($0) }
+                try chunk.forEachRecord { records.append($0) }
             } catch {
-                corruption = error
+                let last = records.dropFirst(earlierCount).last
+                await rewind(
+                    chunks[index...], from: last.map { $0.offset + 1 } ?? chunk.firstOffset)
+                guard !records.isEmpty else { throw error }
+                break
             }
-            if !run.isEmpty { runs.append(run) }
-            guard let corruption else { continue }
-            let next = run.last.map { $0.offset + 1 } ?? chunk.firstOffset
-            await rewind(chunks[index...], from: next)
-            guard !runs.isEmpty else { throw corruption }
-            break
         }
-        return runs
+        return records
     }
 
     /// Rewinds the consumer over chunks that the application did not process, starting at offset `next` in the first
@@ -133,15 +131,18 @@ public final class Consumer: Sendable {
         ).get()
     }
 
-    /// Removes and returns the next record of the last `pollIntoBuffer`. Returns nil if there is none or a poll is due.
-    package func nextBufferedRecord() -> ConsumerRecord? { unread.next() }
+    /// Returns the batch that has the next record of the last `pollIntoBuffer`. Returns nil if there is no such record
+    /// or a poll is due.
+    ///
+    /// - Throws: `corruptBatch` once the records before the corruption have been taken.
+    package func nextBufferedBatch() throws(ClientError) -> OpenBatch? { try unread.nextBatch() }
 
-    /// Waits for records that `nextBufferedRecord` then returns. The buffer may still be empty afterwards.
+    /// Waits for records that `nextBufferedBatch` then returns. The buffer may still be empty afterwards.
     ///
     /// The buffer expires after `pollReminderDelay`. A slow application then polls before it has processed all buffered
     /// records, so that commits and rebalances proceed and `max.poll.interval.ms` applies to a single record.
     package func pollIntoBuffer() async throws(ClientError) {
-        let generation = unread.fill(with: try await pollRecordsByChunk(timeout: .seconds(60)))
+        let generation = unread.fill(with: try await pollChunks(timeout: .seconds(60)))
         guard let pollReminderDelay else { return }
         base.post { [self] consumer in
             let loop = consumer.loop
@@ -194,8 +195,8 @@ extension Consumer {
         get async { await base.value { $0.groupMetadata } }
     }
 
-    /// Commits `offsets`. If `offsets` is nil, commits the position after the records that `poll` or
-    /// `nextBufferedRecord` has returned.
+    /// Commits `offsets`. If `offsets` is nil, commits the position after the records that `poll` has returned or
+    /// that the application has taken from the buffer.
     ///
     /// - Throws: `rejected` if the group has rebalanced without this member, `timedOut`.
     public func commit(

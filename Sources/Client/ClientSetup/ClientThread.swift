@@ -2,6 +2,7 @@ public import ClientRuntime
 internal import HTTPClient
 internal import IdentityProviders
 internal import Networking
+package import Observability
 internal import Platform
 public import Ports
 
@@ -16,10 +17,29 @@ public final class ClientThread: Sendable {
     /// Starts the thread. Linux shows the first 15 bytes of `name`.
     ///
     /// - Parameter warn: Called on any thread when a Kerberos ticket or an OAuth token cannot be renewed.
-    public init(name: String, warn: @escaping @Sendable (String) -> Void) throws(ClientSetupError) {
+    public convenience init(name: String, warn: @escaping @Sendable (String) -> Void)
+        throws(ClientSetupError)
+    {
+        try self.init(name: name, instrumentation: Instrumentation(), warn: warn)
+    }
+
+    /// Starts a thread whose clients report log events and metrics.
+    package convenience init(name: String, instrumentation: Instrumentation)
+        throws(ClientSetupError)
+    {
+        try self.init(name: name, instrumentation: instrumentation) {
+            instrumentation.logger?.log(KafkaLogEvent(.warning, "loginRenewalFailed", $0))
+        }
+    }
+
+    private init(
+        name: String, instrumentation: Instrumentation, warn: @escaping @Sendable (String) -> Void
+    ) throws(ClientSetupError) {
         // An application's settings all come from its operator, so they may name any OAuth endpoint.
         let identityProvider = LinuxIdentityProvider(allowedURLs: .all, warn: warn)
-        (loop, runtime) = try Self.start(name: name, identityProvider: identityProvider)
+        var started = try Self.start(name: name, identityProvider: identityProvider)
+        started.runtime.instrumentation = instrumentation
+        (loop, runtime) = started
     }
 
     deinit {

@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import ClientSetup
+internal import Observability
 public import Serialization
 
 /// The entry point of the library: a validated configuration from which you obtain producers, consumers and admin
@@ -18,17 +19,32 @@ public import Serialization
 /// client.
 public struct KafkaClient: Sendable {
     private let configuration: ResolvedConfiguration
+    private let producerInterceptors: [any ProducerInterceptor]
+    private let consumerInterceptors: [any ConsumerInterceptor]
 
-    /// Validates the configuration and reads the files that it names.
+    /// A message for each setting that the client ignores, such as a misspelled property. The initializer has logged
+    /// these messages. An application can use them to treat such a setting as an error.
+    public let configurationWarnings: [String]
+
+    /// Validates the configuration, resolves its variables and reads the files that it names.
     ///
+    /// - Parameters:
+    ///   - configuration: The settings of all clients.
+    ///   - producerInterceptors: The interceptors that every producer calls, in this order.
+    ///   - consumerInterceptors: The interceptors that every consumer and share consumer calls, in this order.
     /// - Throws: ``KafkaError`` with the code ``KafkaError/Code/invalidConfiguration``.
-    public init(_ configuration: KafkaConfiguration) throws {
+    public init(
+        _ configuration: KafkaConfiguration, producerInterceptors: [any ProducerInterceptor] = [],
+        consumerInterceptors: [any ConsumerInterceptor] = []
+    ) throws {
         self.configuration = try ResolvedConfiguration(configuration)
+        self.producerInterceptors = producerInterceptors
+        self.consumerInterceptors = consumerInterceptors
+        configurationWarnings = self.configuration.warnings
+        for warning in configurationWarnings {
+            configuration.logger?.log(KafkaLogEvent(.warning, "configurationWarning", warning))
+        }
     }
-
-    /// A message for each setting that the client ignores, such as a misspelled property. The library does not print
-    /// these messages, so log them at startup.
-    public var configurationWarnings: [String] { configuration.warnings }
 
     /// Runs `body` with a producer, and then waits until all its records are delivered.
     ///
@@ -46,7 +62,8 @@ public struct KafkaClient: Sendable {
     ) async throws -> Output {
         let settings = try configuration.producer(transactionalID: transactionalID)
         let producer = KafkaProducer(
-            configuration, settings, thread: try startThread("kafka-producer"))
+            configuration, settings, interceptors: producerInterceptors,
+            thread: try startThread("kafka-producer"))
         return try await withScope(
             {
                 if settings.transactionalID != nil { try await producer.initializeTransactions() }
@@ -56,6 +73,9 @@ public struct KafkaClient: Sendable {
 
     /// Runs `body` with a consumer that has joined `group` with a subscription to `topic`. The consumer then commits
     /// its processed records, unless automatic commits are off, and leaves the group.
+    ///
+    /// - Throws: The error of `body`, `CancellationError`, or ``KafkaError`` if the group ID or the topic name is
+    ///   invalid or no thread can be started.
     @discardableResult
     nonisolated(nonsending) public func withConsumer<Key, Value, Output>(
         of topic: KafkaTopic<Key, Value>, group: String,
@@ -72,6 +92,9 @@ public struct KafkaClient: Sendable {
     ///
     /// If `group` is nil, the `group.id` property applies. A consumer without a group reads only the partitions of
     /// ``KafkaConsumer/assign(_:)`` and cannot commit offsets.
+    ///
+    /// - Throws: The error of `body`, `CancellationError`, or ``KafkaError`` if the group ID is invalid or no thread
+    ///   can be started.
     @discardableResult
     nonisolated(nonsending) public func withConsumer<Key, Value, Output>(
         key: Serde<Key>, value: Serde<Value>, group: String? = nil,
@@ -79,8 +102,9 @@ public struct KafkaClient: Sendable {
     ) async throws -> Output {
         let consumer = KafkaConsumer(
             configuration.client, try configuration.consumer(group: group),
-            deserializer: RecordDeserializer(key: key, value: value),
-            thread: try startThread("kafka-consumer"), onWarning: configuration.onWarning)
+            deserializer: RecordDeserializer(
+                key: key, value: value, interceptors: consumerInterceptors),
+            thread: try startThread("kafka-consumer"))
         return try await withScope(
             { try await body(consumer) },
             close: { didSucceed in
@@ -91,6 +115,9 @@ public struct KafkaClient: Sendable {
 
     /// Runs `body` with a member of the share group `group` that is subscribed to `topic`. The consumer then sends its
     /// acknowledgements, releases its other records and leaves the group.
+    ///
+    /// - Throws: The error of `body`, `CancellationError`, or ``KafkaError`` if the group ID or the topic name is
+    ///   invalid, no thread can be started or the last record cannot be acknowledged.
     @discardableResult
     nonisolated(nonsending) public func withShareConsumer<Key, Value, Output>(
         of topic: KafkaTopic<Key, Value>, group: String,
@@ -98,7 +125,8 @@ public struct KafkaClient: Sendable {
     ) async throws -> Output {
         let consumer = KafkaShareConsumer(
             configuration.client, try configuration.shareConsumer(group: group),
-            deserializer: RecordDeserializer(key: topic.keySerde, value: topic.valueSerde),
+            deserializer: RecordDeserializer(
+                key: topic.keySerde, value: topic.valueSerde, interceptors: consumerInterceptors),
             thread: try startThread("kafka-share"))
         return try await withScope(
             {
@@ -108,6 +136,8 @@ public struct KafkaClient: Sendable {
     }
 
     /// Runs `body` with an admin client.
+    ///
+    /// - Throws: The error of `body`, `CancellationError`, or ``KafkaError`` if no thread can be started.
     @discardableResult
     nonisolated(nonsending) public func withAdmin<Output>(
         _ body: nonisolated(nonsending) (KafkaAdmin) async throws -> Output
@@ -123,7 +153,9 @@ public struct KafkaClient: Sendable {
 
     private func startThread(_ name: String) throws -> ClientThread {
         try Task.checkCancellation()
-        do { return try ClientThread(name: name, warn: configuration.onWarning) } catch {
+        do {
+            return try ClientThread(name: name, instrumentation: configuration.instrumentation)
+        } catch {
             throw KafkaError(.limitExceeded, error.description)
         }
     }

@@ -1,5 +1,8 @@
 internal import ClientRuntime
 internal import ClientSetup
+internal import MartletClient
+internal import Model
+internal import Observability
 internal import Platform
 internal import Ports
 public import StreamsCore
@@ -23,6 +26,8 @@ public final class StreamsApplication: Sendable {
         var isPaused = false
         /// The options of a shutdown that was requested before `run` was called, or nil if there was no such request.
         var earlyClose: CloseOptions?
+        /// The adapter to the application's metrics recorder. It exists only while the application runs.
+        var metricsPublisher: MetricsPublisher?
     }
 
     let plan: TopologyPlan
@@ -30,6 +35,7 @@ public final class StreamsApplication: Sendable {
     let control: LoopBound<Control>
     private let settings: InstanceSettings
     private let environment: InstanceEnvironment
+    private let shutdownTimeout: Duration
     /// The thread that runs the control event loop. The thread stops when this object is released.
     private let controlThread: ClientThread
 
@@ -38,21 +44,22 @@ public final class StreamsApplication: Sendable {
     /// - Throws: `TopologyError`, or `ApplicationError` of the kind `invalidConfiguration`.
     public init(_ topology: Topology, configuration: StreamsConfiguration) throws {
         let backends: RocksDBBackendFactory
+        let instrumentation: Instrumentation
         do {
-            settings = try configuration.resolve()
+            (settings, instrumentation) = try configuration.resolve()
             backends = try RocksDBBackendFactory(memoryBytes: settings.runtime.storeMemoryBytes)
         } catch {
             throw ApplicationError(.invalidConfiguration, "\(error)")
         }
         plan = try TopologyPlan(topology, applicationID: settings.processing.applicationID)
         status = InstanceStatus(applicationID: settings.processing.applicationID)
-        let warn: @Sendable (String) -> Void = { configuration.log(.warning, $0) }
-        controlThread = try ClientThread(name: "streams-control", warn: warn)
+        shutdownTimeout = max(configuration.kafka.shutdownTimeout, .zero)
+        controlThread = try ClientThread(name: "streams-control", instrumentation: instrumentation)
         control = LoopBound(Control(), on: controlThread.runtime.loop)
         let threads = ProcessingThreads()
         environment = InstanceEnvironment(
             control: controlThread.runtime,
-            processingLoop: { try threads.clientRuntime(at: $0, warn: warn) },
+            processingLoop: { try threads.clientRuntime(at: $0, instrumentation: instrumentation) },
             fileSystem: LinuxFileSystem(), backends: backends, hostName: HostProcess.hostName)
     }
 
@@ -73,10 +80,15 @@ public final class StreamsApplication: Sendable {
                 }
                 let instance = StreamsInstance(
                     plan: plan, settings: settings, environment: environment, status: status
-                ) {
+                ) { [weak self, unowned control] in
+                    if let self { control.metricsPublisher?.finish(metrics.samples) }
+                    control.metricsPublisher = nil
                     done($0.map(Result.failure) ?? .success(()))
                 }
                 control.instance = instance
+                control.metricsPublisher = environment.control.instrumentation.metrics.map(
+                    MetricsPublisher.init)
+                publishMetricsPeriodically(control)
                 instance.setPaused(control.isPaused)
                 if let options = control.earlyClose {
                     instance.close(options)
@@ -89,8 +101,22 @@ public final class StreamsApplication: Sendable {
         }
     }
 
-    /// Starts a graceful shutdown, after which ``run()`` returns.
-    public func shutDown(_ options: CloseOptions = CloseOptions()) {
+    private func publishMetricsPeriodically(_ control: Control) {
+        guard control.metricsPublisher != nil else { return }
+        control.metricsPublisher?.publish(metrics.samples)
+        let runtime = environment.control
+        runtime.loop.scheduleTimer(at: runtime.loop.now + runtime.instrumentation.metricsInterval) {
+            [weak self] in self?.publishMetricsPeriodically(control)
+        }
+    }
+
+    /// Starts a graceful shutdown, after which ``run()`` returns. This method does not wait, so a shutdown handler of a
+    /// service framework can call it.
+    ///
+    /// - Parameter options: The options, or nil to leave the group and to stop within the configuration's
+    ///   `kafka.shutdownTimeout`.
+    public func shutDown(_ options: CloseOptions? = nil) {
+        let options = options ?? CloseOptions(timeout: shutdownTimeout)
         control.post { control in
             if let instance = control.instance {
                 instance.close(options)
@@ -103,7 +129,7 @@ public final class StreamsApplication: Sendable {
     /// Calls ``shutDown(_:)`` when the process receives SIGTERM or SIGINT. This method replaces the process's handlers
     /// of these signals, so call it at most once, and only if no service framework handles these signals.
     /// - Throws: A system error if the signal handlers cannot be installed.
-    public func shutDownOnSignals(_ options: CloseOptions = CloseOptions()) throws {
+    public func shutDownOnSignals(_ options: CloseOptions? = nil) throws {
         try Signals.watch([.terminate, .interrupt]) { [weak self] _ in self?.shutDown(options) }
     }
 
@@ -195,11 +221,13 @@ public final class StreamsApplication: Sendable {
 private final class ProcessingThreads: Sendable {
     private let threads = Mutex<[Int: ClientThread]>([:])
 
-    func clientRuntime(at index: Int, warn: @escaping @Sendable (String) -> Void) throws
+    func clientRuntime(at index: Int, instrumentation: Instrumentation) throws
         -> ClientRuntime
     {
         try threads.withLock { threads in
-            let thread = try threads[index] ?? ClientThread(name: "streams-\(index)", warn: warn)
+            let thread =
+                try threads[index]
+                ?? ClientThread(name: "streams-\(index)", instrumentation: instrumentation)
             threads[index] = thread
             return thread.runtime
         }

@@ -1,4 +1,5 @@
 internal import ClientRuntime
+internal import ClientSetup
 internal import MartletClient
 internal import Settings
 internal import StreamsCore
@@ -9,47 +10,37 @@ extension StreamsConfiguration {
     /// Creates a configuration from Kafka's property names, which must include `application.id` and
     /// `bootstrap.servers`. The comment of each option names its property.
     ///
-    /// Other properties go to ``kafka``, without the prefixes `producer.`, `consumer.`, `main.consumer.` and `admin.`.
-    /// The application logs a warning for each property that it ignores.
+    /// The other properties go to ``kafka``. They may have the prefixes that ``kafka`` describes.
     ///
     /// - Throws: ``ApplicationError`` of the kind `invalidConfiguration`.
     public init(properties: [String: String]) throws(ApplicationError) {
         self.init(applicationID: "", bootstrapServers: [])
-        var merged: [String: String] = [:]
-        let prefixes = ["producer.", "consumer.", "main.consumer.", "admin."]
-        func clientPrefixLength(_ key: String) -> Int {
-            prefixes.first(where: key.hasPrefix)?.count ?? 0
-        }
-        // A property with a prefix overrides the property without it.
-        for key in properties.keys.sorted(by: {
-            (min(clientPrefixLength($0), 1), $0) < (min(clientPrefixLength($1), 1), $1)
-        }) {
-            merged[String(key.dropFirst(clientPrefixLength(key)))] = properties[key]
-        }
-        let reader = SettingsReader(Properties(merged))
+        let resolved: Properties
         var unread: Set<String>
         do {
+            resolved = try ConfigVariableResolver.resolve(Properties(properties))
+            let reader = SettingsReader(resolved)
             unread = Set(try reader.update(&processing, by: Self.processingSettings))
             unread.formIntersection(try reader.update(&runtime, by: Self.runtimeSettings))
         } catch {
             throw ApplicationError(.invalidConfiguration, error.description)
         }
-        for (name, value) in merged.sorted(by: <) where unread.contains(name) {
-            switch name {
-            case _ where name.hasPrefix("client.tag."):
-                runtime.clientTags[String(name.dropFirst("client.tag.".count))] = value
-            case "num.standby.replicas", "session.timeout.ms", "heartbeat.interval.ms":
-                warnings.append(
-                    "\(name) is ignored. Set the group's streams.\(name) on the brokers.")
-            case "group.protocol", "group.instance.id":
-                guard value.lowercased() != "streams" else { break }
-                warnings.append(
-                    "\(name) is ignored. Threads are dynamic members of a streams group (KIP-1071)."
-                )
-            default: kafka.properties[name] = value
+        for name in unread {
+            if name.hasPrefix("client.tag.") {
+                runtime.clientTags[String(name.dropFirst("client.tag.".count))] = resolved[name]
+            } else {
+                // The value keeps its variables, because the clients resolve them.
+                kafka.properties[name] = properties[name]
             }
         }
     }
+
+    /// The names of the properties that only ``init(properties:)`` reads.
+    static let ownPropertyNames = (processingSettings.map(\.entry) + runtimeSettings.map(\.entry))
+        .map(\.name)
+
+    /// The only Streams setting that Kafka defines as a consumer property, so that it may have a consumer's prefix.
+    static let maxPollInterval = ConfigKey.timeout("max.poll.interval.ms")
 
     private static let processingSettings: [FieldSetting<ProcessingOptions>] =
         [
@@ -122,7 +113,7 @@ extension StreamsConfiguration {
         .init(\.storeMemoryBytes, byteCountKey("statestore.memory.max.bytes")),
         .init(\.applicationServer, applicationServer),
         .init(\.taskTimeout, .timeout("task.timeout.ms")),
-        .init(\.maxPollInterval, .timeout("max.poll.interval.ms")),
+        .init(\.maxPollInterval, maxPollInterval),
         .init(\.missingTopicTimeout, .timeout("missing.topic.timeout.ms")),
     ]
 

@@ -106,7 +106,7 @@ final class ApplicationRun: @unchecked Sendable {
             var settings = InstanceSettings(
                 processing: simulation.processing, runtime: simulation.runtime, client: client
             ) {
-                [unowned self] level, message in appendToTrace("\(name): \(level): \(message)")
+                [unowned self] event in appendToTrace("\(name): \(event.level): \(event.message)")
             }
             settings.runtime.stateDirectory = "/state"
             settings.producer.transactionTimeout =

@@ -122,7 +122,10 @@ final class SimulatedInstance: @unchecked Sendable {
                     try instance?.removeThread { _ in }
                 }
             } catch {
-                settings.log(.info, "The instance could not add or remove a thread. \(error)")
+                settings.log(
+                    KafkaLogEvent(
+                        .info, "threadChangeFailed",
+                        "The instance could not add or remove a thread. \(error)"))
             }
         }
     }

@@ -74,10 +74,9 @@ package final class StreamsInstance {
         self.environment = environment
         self.status = status
         self.onStopped = onStopped
-        log = ThrottledLog(
-            prefix: settings.applicationID, output: settings.log, loop: environment.control.loop)
+        log = ThrottledLog(settings, loop: environment.control.loop)
         cluster = .forStreams(
-            settings.client("member"), runtime: environment.control
+            settings.client(.mainConsumer, suffix: "member"), runtime: environment.control
         )
     }
 

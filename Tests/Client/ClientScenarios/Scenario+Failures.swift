@@ -151,6 +151,8 @@ extension Scenario {
         typed.tls = .init(
             trustedCertificatesFile: configuration.properties["ssl.truststore.location"])
         typed.consumer.offsetReset = .earliest
+        let log = Recording()
+        typed.logger = log
         typed.sasl = .scramSHA512(username: "ann", password: password)
         try expect("\(typed) \(typed.sasl as Any)".contains(password), false)
         try await Scenario(typed).roundTrip()
@@ -160,6 +162,9 @@ extension Scenario {
                 try await $0.send(1, to: NumberTopic("t"))
             }
         }
+        try expect(
+            log.events("authenticationFailed").first?.fields["address"],
+            typed.bootstrapServers.first)
     }
 
     /// The clients change no signal handler, and leave no thread or file descriptor behind.

@@ -1,25 +1,13 @@
 import MartletClient
-import Synchronization
-
-/// The warnings that a client has reported.
-private final class Warnings: Sendable {
-    private let messages = Mutex<[String]>([])
-
-    func add(_ message: String) { messages.withLock { $0.append(message) } }
-
-    func contains(_ text: String) -> Bool {
-        messages.withLock { $0.contains { $0.contains(text) } }
-    }
-}
 
 extension Scenario {
     /// A topic is recreated while its partition is paused, and grows past the consumer's position.
     func recreatedTopic() async throws {
-        let (topic, warnings) = (try await topic(count: 50), Warnings())
+        let (topic, log) = (try await topic(count: 50), Recording())
         let watched = try client {
             // Otherwise the consumer's metadata request creates the deleted topic before the scenario does.
             $0.properties["allow.auto.create.topics"] = "false"
-            $0.onWarning = warnings.add
+            $0.logger = log
         }
         try await watched.withConsumer(of: topic, group: id) { consumer in
             for try await record in consumer.records where record.value == 49 { break }
@@ -35,21 +23,68 @@ extension Scenario {
             }
             try expect(values, Array(0..<80))
         }
-        try expect(warnings.contains("was deleted and created again"), true)
+        try expect(log.events("topicRecreated").first?.fields["topic"], topic.name)
     }
 
-    /// A consumer that exceeds `max.poll.interval.ms` receives its record again, and a warning that names the setting.
+    /// A consumer that exceeds `max.poll.interval.ms` logs a warning while it is still processing the record, and again
+    /// before each further delivery of that record.
     func pollIntervalExceeded() async throws {
-        let (topic, warnings) = (try await topic(count: 1), Warnings())
+        let (topic, log) = (try await topic(count: 1), Recording())
         let slow = try client {
             $0.properties["max.poll.interval.ms"] = "1000"
-            $0.onWarning = warnings.add
+            $0.logger = log
         }
         try await slow.withConsumer(of: topic, group: id) { consumer in
-            for try await _ in consumer.records { break }
-            await waitUntil { await consumer.assignment().isEmpty }
-            for try await record in consumer.records { return try expect(record.value, 0) }
+            var deliveries = 0
+            for try await record in consumer.records {
+                try expect(record.value, 0)
+                deliveries += 1
+                if deliveries == 3 { break }
+                let earlierCount = log.events("membershipLost").count
+                await waitUntil { log.events("membershipLost").count > earlierCount }
+            }
         }
-        try expect(warnings.contains("max.poll.interval.ms"), true)
+        let warning = log.events("membershipLost").last
+        try expect(warning?.level, .warning)
+        try expect(warning?.fields["group"], id)
+        try expect(warning?.message.contains("max.poll.interval.ms (1000 ms)"), true)
+        try expect(log.events("partitionsLost").first?.fields["partitions"], "\(topic.first)")
+    }
+
+    /// Clients log their rebalances and connection failures, and their counters are exact when they have closed.
+    func monitoring() async throws {
+        let (topic, recording) = (try await topic(), Recording())
+        let watched = try client {
+            $0.logger = recording
+            $0.metrics = recording
+            $0.metricsInterval = .milliseconds(10)
+        }
+        try await watched.withProducer {
+            for number in 0..<100 { try await $0.enqueue(number, to: topic) }
+        }
+        try expect(recording.values("produced_records_total"), [100])
+        try await watched.withConsumer(of: topic, group: id) { consumer in
+            for try await record in consumer.records where record.value == 99 { break }
+            try await kafka.withProducer { try await $0.send(100, to: topic) }
+            await waitUntil { recording.values("consumer_lag") == [1] }
+        }
+        try expect(recording.values("fetched_records_total"), [100])
+        try expect(recording.values("consumer_lag") + recording.values("connections"), [])
+        try expect(recording.events("positionReset").first?.fields["offset"], "0")
+        for name in ["partitionsAssigned", "partitionsRevoked"] {
+            try expect(recording.events(name).first?.fields["partitions"], "\(topic.first)")
+        }
+        let unreachable = try client {
+            $0.bootstrapServers = ["127.0.0.1:1"]
+            $0.shutdownTimeout = .zero
+            $0.logger = recording
+        }
+        try await unreachable.withConsumer(of: topic, group: id) { _ in
+            await waitUntil {
+                recording.events("connectionFailed").contains {
+                    $0.fields["address"] == "127.0.0.1:1"
+                }
+            }
+        }
     }
 }

@@ -10,6 +10,8 @@ let scenarios: [String: @Sendable (Scenario) async throws -> Void] = [
     "slowConsumer": { try await $0.slowConsumer() },
     "recreatedTopic": { try await $0.recreatedTopic() },
     "pollIntervalExceeded": { try await $0.pollIntervalExceeded() },
+    "monitoring": { try await $0.monitoring() },
+    "interceptors": { try await $0.interceptors() },
     "rebalances": { try await $0.rebalances() },
     "transactions": { try await $0.transactions() },
     "shareGroup": { try await $0.shareGroup() },
@@ -32,5 +34,8 @@ for argument in CommandLine.arguments.dropFirst(2) {
 guard let scenario = scenarios[name] else {
     throw ExpectationFailure(description: "no scenario \(name)")
 }
-try await scenario(Scenario(KafkaConfiguration(properties: properties)))
+var configuration = KafkaConfiguration(properties: properties)
+// Many scenarios cause warnings on purpose, and the tests treat any output on standard error as a failure.
+configuration.logger = nil
+try await scenario(Scenario(configuration))
 print("\(name) passed")

@@ -68,6 +68,7 @@ struct ClientTestHarness {
     var callResults: [CallID: ClientError?] = [:]
     var callResponses: [CallID: CallResponse] = [:]
     var notifications: [String] = []
+    var events: [ClientEvent] = []
     var rebalances: [RebalanceEvent] = []
     var commits: [UInt64: ClientError?] = [:]
     var transactionResults: [UInt64: ClientError?] = [:]
@@ -161,6 +162,7 @@ struct ClientTestHarness {
         case .shareCommitted(let operationID, let outcomes): shareCommits[operationID] = outcomes
         case .requestSASLToken(_, _, let host): notifications.append("SASL token for \(host)")
         case .left: notifications.append("left")
+        case .report(let event): events.append(event)
         }
     }
 

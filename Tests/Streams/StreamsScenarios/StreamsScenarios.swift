@@ -37,7 +37,11 @@ enum StreamsScenarios {
         }
         var configuration = try StreamsConfiguration(
             properties: properties.filter { !$0.key.hasPrefix("test.") })
-        configuration.log = { emit("\($0) \($1)") }
+        configuration.kafka.logger = OutputLogger()
+        if properties["test.metrics"] == "true" {
+            configuration.kafka.metrics = OutputRecorder()
+            configuration.kafka.metricsInterval = .milliseconds(200)
+        }
         configuration.runtime.onEvent = { [isVerbose = properties["test.events"] == "true"] event in
             report(event)
             if isVerbose { reportProgress(event) }
@@ -96,6 +100,26 @@ enum StreamsScenarios {
             break
         }
     }
+}
+
+/// A logger that prints the level and the message of each event, except debug events.
+private struct OutputLogger: KafkaLogger {
+    func log(_ event: KafkaLogEvent) {
+        if event.level > .debug { emit("\(event.level) \(event.message)") }
+    }
+}
+
+/// A metrics recorder that prints the increments of counters, with the client ID if the metric has one.
+private struct OutputRecorder: KafkaMetricsRecorder {
+    func incrementCounter(_ metric: KafkaMetric, by amount: Double) {
+        if amount > 0 {
+            emit("counter \(metric.name) \(metric.labels["client_id"] ?? "-") \(amount)")
+        }
+    }
+
+    func setGauge(_ metric: KafkaMetric, to value: Double) {}
+
+    func removeGauge(_ metric: KafkaMetric) {}
 }
 
 struct ScenarioError: Error, CustomStringConvertible {

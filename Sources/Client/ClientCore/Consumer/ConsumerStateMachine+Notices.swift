@@ -40,7 +40,13 @@ extension ConsumerStateMachine {
     }
 
     mutating func report(_ notice: ConsumerNotice) {
-        if notices.count < Self.noticesMax { notices.append(notice) }
+        events.append(.notice(notice))
+        if case .topicRecreated = notice {
+            // This notice is never dropped. The partition gets no further notice until the application has received it.
+            notices.append(notice)
+        } else if notices.count < Self.noticesMax {
+            notices.append(notice)
+        }
     }
 
     /// Removes and returns the notices, and starts to read the recreated topics that they announce.
@@ -99,8 +105,6 @@ extension ConsumerStateMachine {
             return
         }
         cursors[index].state = .topicRecreated
-        // This notice is never dropped. The partition gets no further notice until the application has received it.
-        notices.append(
-            .topicRecreated(partition, formerID: formerID, newID: cursors[index].topicID))
+        report(.topicRecreated(partition, formerID: formerID, newID: cursors[index].topicID))
     }
 }

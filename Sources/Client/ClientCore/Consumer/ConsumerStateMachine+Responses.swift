@@ -27,7 +27,14 @@ extension ConsumerStateMachine {
     private mutating func handleListOffsetsError(_ index: Int, _ error: ClientError, now: Instant) {
         guard case .awaitingOffset(let reset, _) = cursors[index].state else { return }
         cursors[index].state = .awaitingOffset(reset, isInFlight: false)
-        if error.isRetriable { backOff(index, now: now) } else { fail(index, error, now: now) }
+        handleError(error, of: "ListOffsets", index, now: now)
+    }
+
+    private mutating func handleError(
+        _ error: ClientError, of operation: String, _ index: Int, now: Instant
+    ) {
+        guard error.isRetriable else { return fail(index, error, now: now) }
+        backOff(index, after: error.description, of: operation, now: now)
     }
 
     mutating func handleListOffsetsResponse(
@@ -67,6 +74,7 @@ extension ConsumerStateMachine {
             if let lost = cursors[index].lostOffset, lost != start {
                 report(.recordsLost(partition, expected: lost, actual: start))
             }
+            events.append(.positionReset(partition, to: start, reset))
             cursors[index].seek(to: start)
             cursors[index].failures = 0
         }
@@ -82,7 +90,7 @@ extension ConsumerStateMachine {
         if error.isRetriable { metadata.requestUpdate() }
         for index in currentCursorIndices(sent) {
             cursors[index].preferredReplica = nil
-            if error.isRetriable { backOff(index, now: now) } else { fail(index, error, now: now) }
+            handleError(error, of: "Fetch", index, now: now)
         }
     }
 
@@ -236,7 +244,7 @@ extension ConsumerStateMachine {
             return fail(index, .rejected(code, message: message), now: now)
         }
         metadata.requestUpdate()
-        backOff(index, now: now)
+        backOff(index, after: code.name, of: "Fetch", now: now)
         _ = metadata.leaderChanged(
             of: partition, to: BrokerID(result.currentLeader.leaderID),
             epoch: LeaderEpoch(result.currentLeader.leaderEpoch))

@@ -38,6 +38,8 @@ struct ConsumerStateMachine {
     var failures: [(partition: TopicPartition?, error: ClientError)] = []
     /// The notices that the application has not received.
     var notices: [ConsumerNotice] = []
+    /// The events for the log, which the owner drains.
+    var events: [ClientEvent] = []
     /// The ID that each topic had when the group last revoked one of its partitions from this consumer.
     var revokedTopicIDs: [Identifier: TopicID] = [:]
     var random: PRNG
@@ -228,6 +230,15 @@ struct ConsumerStateMachine {
         cursors[index].failures += 1
         let delay = retry.delay(after: cursors[index].failures, using: &random)
         cursors[index].notBefore = now + delay
+    }
+
+    /// Backs off after a retriable error, and reports the retry.
+    mutating func backOff(_ index: Int, after cause: String, of operation: String, now: Instant) {
+        backOff(index, now: now)
+        events.append(
+            .retrying(
+                operation: operation, cursors[index].partition, attempts: cursors[index].failures,
+                cause: cause))
     }
 
     /// Reports an error to the next poll and retries the partition after a backoff, because corruption or an

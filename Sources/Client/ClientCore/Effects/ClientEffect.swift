@@ -34,6 +34,8 @@ public enum ClientEffect: Sendable {
     case shareCommitted(UInt64, [AcknowledgementOutcome])
     /// The consumer has left its group.
     case left
+    /// An event for the log and the metrics, which needs no action.
+    case report(ClientEvent)
 }
 
 /// The response to a one-off request, such as an admin request.

@@ -202,6 +202,7 @@ extension MembershipStateMachine {
         let response = try OffsetCommitResponse(from: &reader, version: version)
         guard let index = commits.firstIndex(where: { $0.id == id }) else { return }
         var worst: ErrorCode = .none
+        var stored: [TopicPartition: CommittedOffset] = [:]
         let names = Dictionary(
             commits[index].topicIDs.map { ($0.value, $0.key) },
             uniquingKeysWith: { first, _ in first })
@@ -214,10 +215,12 @@ extension MembershipStateMachine {
                     continue
                 }
                 if let offset = commits[index].offsets.removeValue(forKey: partition) {
+                    stored[partition] = offset
                     if owned.contains(partition) { committed[partition] = offset.offset }
                 }
             }
         }
+        if !stored.isEmpty { events.append(.report(.offsetsCommitted(stored))) }
         guard worst != .none else { return finish(commit: id, nil) }
         handleOffsetCommitError(id, worst, &network, &consumer, &metadata, now: now)
     }
@@ -264,6 +267,11 @@ extension MembershipStateMachine {
         guard let index = commits.firstIndex(where: { $0.id == id }) else { return }
         commits[index].failures += 1
         commits[index].lastFailure = cause
+        events.append(
+            .report(
+                .retrying(
+                    operation: "OffsetCommit", nil, attempts: commits[index].failures,
+                    cause: cause ?? "the coordinator did not respond")))
         commits[index].notBefore =
             now + retry.delay(after: commits[index].failures, using: &random)
     }

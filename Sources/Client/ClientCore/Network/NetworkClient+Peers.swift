@@ -17,7 +17,7 @@ extension NetworkClient {
             if let index = indexByPeer[.node(node.id)] {
                 connections[index].isRemovedFromMetadata = false
                 guard connections[index].address != node.address else { continue }
-                disconnect(index, because: "the node moved to \(node.address)", now: now)
+                discardConnection(index, because: "the node moved to \(node.address)", now: now)
                 connections[index].address = node.address
                 connections[index].state = .idle(notBefore: now)
             } else if let index = reusableBootstrapConnection(node.address, as: node.id) {
@@ -47,7 +47,7 @@ extension NetworkClient {
             return add(NodeConnection(peer: .coordinator, address: address))
         }
         if isSame, connections[index].address == address { return }
-        disconnect(index, because: "the coordinator is now at \(address)", now: now)
+        discardConnection(index, because: "the coordinator is now at \(address)", now: now)
         connections[index].address = address
         connections[index].state = .idle(notBefore: now)
         connections[index].failures = 0

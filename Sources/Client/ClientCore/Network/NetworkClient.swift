@@ -26,6 +26,9 @@ struct NetworkClient: Sendable {
     var clusterID: String?
     var coordinatorID: BrokerID?
 
+    /// The number of received responses, and the sum of their round-trip times.
+    private(set) var responses = (count: 0, time: Duration.zero)
+
     var effects: [ClientEffect] = []
     var events: [NetworkEvent] = []
 
@@ -187,6 +190,7 @@ extension NetworkClient {
             return
         }
         connections[index].inFlight.removeFirst()
+        responses = (responses.count + 1, responses.time + (now - request.sentAt))
         guard let purpose = request.purpose else {
             guard request.apiKey == .apiVersions else {
                 return handleAuthenticationResponse(index, frame, on: id, now: now)
@@ -230,6 +234,12 @@ extension NetworkClient {
 
     /// Marks the connection as ready and sends its queued requests.
     mutating func markReady(_ index: Int, on id: ConnectionID, now: Instant) {
+        // A re-authentication continues a connection that has already been reported.
+        if connections[index].lastReadyConnection != id {
+            let (address, failures) = (connections[index].address, connections[index].failures)
+            effects.append(.report(.connected(address, failures: failures)))
+        }
+        connections[index].lastReadyConnection = id
         connections[index].state = .ready(id)
         connections[index].failures = 0
         connections[index].lastFailure = nil
@@ -248,15 +258,34 @@ extension NetworkClient {
                 " before the first response. The broker may be starting or waiting for its controllers: see its log. "
                 + "If the listener uses TLS, set security.protocol to SSL or SASL_SSL"
         }
+        reportFailure(index, because: reason)
         fail(index, because: reason, now: now)
     }
 
-    /// Closes a connection and fails its requests. A later `closed` event from the transport for it is ignored.
+    /// Closes a connection that has failed, and fails its requests.
     mutating func disconnect(_ index: Int, because reason: String, now: Instant) {
+        guard connections[index].connection != nil else { return }
+        reportFailure(index, because: reason)
+        discardConnection(index, because: reason, now: now)
+    }
+
+    /// Closes a connection that the client no longer needs, and fails its requests. A later `closed` event from the
+    /// transport for that connection is ignored.
+    mutating func discardConnection(_ index: Int, because reason: String, now: Instant) {
         guard let id = connections[index].connection else { return }
         indexByConnection[id] = nil
         effects.append(.close(id))
         fail(index, because: reason, now: now)
+    }
+
+    private mutating func reportFailure(_ index: Int, because cause: String) {
+        let address = connections[index].address
+        let isIdle = connections[index].isReady && connections[index].load == 0
+        effects.append(
+            .report(
+                isIdle
+                    ? .idleConnectionClosed(address, cause: cause)
+                    : .connectionFailed(address, cause: cause)))
     }
 
     private mutating func fail(_ index: Int, because reason: String, now: Instant) {
@@ -270,6 +299,12 @@ extension NetworkClient {
         guard let id = connections[index].connection else { return }
         indexByConnection[id] = nil
         effects.append(.close(id))
+        if case .authenticationFailed(_, let reason) = error {
+            effects.append(
+                .report(.authenticationFailed(connections[index].address, reason: reason)))
+        } else {
+            reportFailure(index, because: error.description)
+        }
         fail(index, error, because: error.description, now: now)
     }
 
@@ -335,7 +370,7 @@ extension NetworkClient {
     /// Closes all connections and fails their requests.
     mutating func close(now: Instant) {
         for index in connections.indices {
-            disconnect(index, because: "the client is closed", now: now)
+            discardConnection(index, because: "the client is closed", now: now)
         }
     }
 }

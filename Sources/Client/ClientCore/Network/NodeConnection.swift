@@ -44,6 +44,8 @@ struct NodeConnection: Sendable {
     var peer: Peer
     var address: ServerAddress
     var state: State = .idle(notBefore: .zero)
+    /// The latest connection that became ready.
+    var lastReadyConnection: ConnectionID?
     /// The SASL exchange in progress.
     var authenticator: SASLClientAuthenticator?
     /// The time at which the connection must re-authenticate.

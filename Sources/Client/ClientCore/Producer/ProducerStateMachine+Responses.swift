@@ -34,7 +34,7 @@ extension ProducerStateMachine {
         for (queue, batch) in batches {
             if error.isRetriable {
                 batch.mayBeWritten = true
-                retry(batch, of: queue, because: error.description, now: now)
+                retry(batch, of: queue, because: error.description, now: now, effects: &effects)
             } else {
                 complete(batch, of: queue, .failed(error), effects: &effects)
             }
@@ -66,7 +66,9 @@ extension ProducerStateMachine {
                     for: queue.partition, in: response, version: version, metadata: metadata)
             else {
                 batch.mayBeWritten = true
-                retry(batch, of: queue, because: "the response omits the partition", now: now)
+                retry(
+                    batch, of: queue, because: "the response omits the partition", now: now,
+                    effects: &effects)
                 continue
             }
             handlePartitionResponse(
@@ -129,7 +131,7 @@ extension ProducerStateMachine {
             // Only NOT_ENOUGH_REPLICAS is always returned before the append.
             if code != .notEnoughReplicas { batch.mayBeWritten = true }
             if code.retryPolicy == .refreshAndRetry { metadata.requestUpdate() }
-            retry(batch, of: queue, because: code.name, now: now)
+            retry(batch, of: queue, because: code.name, now: now, effects: &effects)
             // If the response names the new leader, the retry skips the backoff (KIP-951).
             _ = metadata.leaderChanged(
                 of: queue.partition, to: BrokerID(result.currentLeader.leaderID),
@@ -151,7 +153,7 @@ extension ProducerStateMachine {
         effects: inout [ClientEffect]
     ) {
         guard queue.isFirst(batch) else {
-            retry(batch, of: queue, because: code.name, now: now)
+            retry(batch, of: queue, because: code.name, now: now, effects: &effects)
             return
         }
         // Only the transaction coordinator may bump the epoch of a transactional producer.
@@ -163,7 +165,7 @@ extension ProducerStateMachine {
             return
         }
         queue.requestEpochBump()
-        retry(batch, of: queue, because: code.name, now: now)
+        retry(batch, of: queue, because: code.name, now: now, effects: &effects)
         queue.bumpEpochIfNeeded()
         if queue.identity == nil, case .known = identity {
             identity = .unknown(notBefore: now, failures: 0)
@@ -171,8 +173,14 @@ extension ProducerStateMachine {
     }
 
     private mutating func retry(
-        _ batch: ProducerBatch, of queue: PartitionBatchQueue, because reason: String, now: Instant
+        _ batch: ProducerBatch, of queue: PartitionBatchQueue, because reason: String, now: Instant,
+        effects: inout [ClientEffect]
     ) {
+        effects.append(
+            .report(
+                .retrying(
+                    operation: "Produce", queue.partition, attempts: batch.attempts, cause: reason))
+        )
         batch.lastFailure = reason
         queue.reenqueue(batch)
         let delay = retry.delay(after: max(batch.attempts, 1), using: &random)

@@ -52,9 +52,14 @@ extension ShareConsumerStateMachine {
 
     /// Leaves the group because the application exceeded `max.poll.interval.ms`, so that other members get the records.
     mutating func handlePollTimeout(_ network: inout NetworkClient, now: Instant) {
+        reportDeparture(.pollIntervalExceeded(configuration.maxPollInterval))
         sendLeaveRequest(&network, now: now)
         restart(at: now)
         phase = .pollTimedOut
+    }
+
+    private mutating func reportDeparture(_ departure: ConsumerNotice.Departure) {
+        events.append(.report(.notice(.leftGroup(configuration.groupID, departure))))
     }
 
     /// Resets the membership state and rejoins at `instant`.
@@ -119,7 +124,9 @@ extension ShareConsumerStateMachine {
     private mutating func handleHeartbeatError(_ code: ErrorCode, _ message: String?, now: Instant)
     {
         switch code {
-        case .unknownMemberId, .fencedMemberEpoch: restart(at: now)
+        case .unknownMemberId, .fencedMemberEpoch:
+            if epoch > 0 { reportDeparture(code == .unknownMemberId ? .sessionExpired : .fenced) }
+            restart(at: now)
         case .notCoordinator, .coordinatorNotAvailable:
             discovery.markUnknown(now: now, random: &random)
             heartbeatLost(now: now)

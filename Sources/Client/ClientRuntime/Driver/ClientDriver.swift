@@ -1,6 +1,7 @@
 internal import Bytes
 internal import ClientCore
 internal import Model
+internal import Observability
 internal import Ports
 
 /// The I/O driver of a `ClientStateMachine`. The driver runs on one event loop, performs the I/O that the state machine
@@ -23,6 +24,10 @@ final class ClientDriver {
     private var callCompletions: [CallID: (Result<CallResponse, ClientError>) -> Void] = [:]
     private var timer: (id: TimerID, deadline: Instant)?
     private var isAdvanceDue = false
+    /// The source of log events and metrics, or nil if the runtime has no instrumentation or the driver is closed.
+    var monitor: ClientMonitor?
+    /// The timer of the next metrics report. The first event loop iteration starts it.
+    private var metricsTimer: TimerID?
 
     /// The receiver of the effects that concern the producer, the consumer or the share consumer.
     var onEffect: (ClientEffect) -> Void = { _ in }
@@ -59,6 +64,12 @@ final class ClientDriver {
         socketOptions = options
         responseBytesMax = configuration.responseBytesMax
         tlsError = fault
+        let role =
+            producer != nil
+            ? "producer" : consumer != nil ? "consumer" : share != nil ? "share-consumer" : "admin"
+        monitor = ClientMonitor(
+            runtime.instrumentation, clientID: configuration.clientID, role: role,
+            group: consumer?.group?.id ?? share?.groupID)
     }
 
     var now: Instant { runtime.loop.now }
@@ -91,7 +102,13 @@ extension ClientDriver {
     func close() {
         core.close(now: now)
         performEffects()
-        for id in [timer.take()?.id, closeTimer.take()] { id.map(runtime.loop.cancelTimer) }
+        if runtime.instrumentation.metrics != nil {
+            monitor?.publish(core.statistics, isFinal: true)
+        }
+        monitor = nil
+        for id in [timer.take()?.id, closeTimer.take(), metricsTimer.take()] {
+            id.map(runtime.loop.cancelTimer)
+        }
         for completion in exchange(&closeCompletions, with: []) { completion() }
     }
 }
@@ -108,11 +125,26 @@ extension ClientDriver {
             core.advance(to: now)
             performEffects()
             rearm()
+            scheduleMetricsReport()
+        }
+    }
+
+    private func scheduleMetricsReport() {
+        guard metricsTimer == nil, monitor != nil, runtime.instrumentation.metrics != nil else {
+            return
+        }
+        let deadline = now + runtime.instrumentation.metricsInterval
+        metricsTimer = runtime.loop.scheduleTimer(at: deadline) { [weak self] in
+            guard let self else { return }
+            metricsTimer = nil
+            monitor?.publish(core.statistics, isFinal: false)
+            scheduleMetricsReport()
         }
     }
 
     func performEffects() {
         for effect in core.takeEffects() {
+            monitor?.observe(effect, now: now)
             switch effect {
             case .connect(let id, let address): connect(id, address)
             case .send(let id, let frame):
@@ -128,7 +160,7 @@ extension ClientDriver {
                 callCompletions.removeValue(forKey: id)?(.failure(error))
             case .left: if isClosing { close() }
             case .delivered, .bufferAvailable, .flushed, .transactionCompleted, .recordsReady,
-                .rebalanced, .committed, .committedOffsets, .acknowledged, .shareCommitted:
+                .rebalanced, .committed, .committedOffsets, .acknowledged, .shareCommitted, .report:
                 onEffect(effect)
             }
         }
@@ -202,6 +234,7 @@ extension ClientDriver {
     }
 
     fileprivate func received(_ frames: [SharedBytes], on id: ConnectionID) {
+        monitor?.count(.receivedBytes, frames.reduce(0) { $0 + $1.count })
         core.received(frames, on: id, now: now)
         scheduleAdvance()
     }

@@ -1,3 +1,4 @@
+package import Observability
 public import Ports
 
 /// The event loop, transport and source of randomness that a client runs on. On Linux these are an epoll loop and real
@@ -9,6 +10,8 @@ public struct ClientRuntime: Sendable {
     public let entropy: any RandomSource
     /// The source of Kerberos tickets and OAuth tokens. Only `ClientCredentials.external` needs it.
     public let identityProvider: (any IdentityProvider)?
+    /// The logger and the metrics recorder of all clients on this runtime.
+    package var instrumentation = Instrumentation()
 
     public init(
         loop: any EventLoop, transport: any Transport, entropy: any RandomSource,

@@ -1,6 +1,7 @@
 public import ClientCore
 public import Model
 public import Ports
+internal import Records
 
 /// The consumer that all other consumers wrap. It is confined to the event loop of its `ClientRuntime`.
 ///
@@ -18,6 +19,8 @@ public final class LoopConsumer {
     public var onRecords: () -> Void = {}
     /// Called for each rebalance event of the consumer's group.
     public var onRebalance: (RebalanceEvent) -> Void = { _ in }
+    /// Called with the offsets of each successful commit, including automatic commits.
+    public var onCommit: ([TopicPartition: CommittedOffset]) -> Void = { _ in }
 
     private let driver: ClientDriver
     private let onNotice: (ConsumerNotice) -> Void
@@ -27,7 +30,7 @@ public final class LoopConsumer {
 
     /// - Parameter onNotice: Called when the consumer skips or repeats records, or loses its group membership. It is
     ///   called from `take` or `poll`, before they return the records that follow the event. The owner must report
-    ///   each notice to its user.
+    ///   each notice to its user, unless the runtime has a logger, which receives every notice too.
     public init(
         _ client: ClientConfiguration, consumer: ConsumerConfiguration, runtime: ClientRuntime,
         onNotice: @escaping (ConsumerNotice) -> Void
@@ -48,6 +51,7 @@ public final class LoopConsumer {
         case .rebalanced(let event): onRebalance(event)
         case .committed(let id, let error): commits.remove(id)?(error)
         case .committedOffsets(let id, let result): offsetFetches.remove(id)?(result)
+        case .report(.offsetsCommitted(let offsets)): onCommit(offsets)
         default: break
         }
     }
@@ -117,7 +121,12 @@ public final class LoopConsumer {
     public func take(atMost limit: Int = .max) throws(ClientError) -> [FetchedChunk] {
         driver.scheduleAdvance()
         for notice in driver.core.takeNotices() { onNotice(notice) }
-        return limit > 0 ? try driver.core.take(atMost: limit) : []
+        let chunks = limit > 0 ? try driver.core.take(atMost: limit) : []
+        for chunk in chunks {
+            driver.monitor?.count(
+                .fetchedRecords, chunk.batches.reduce(0) { $0 + Int($1.recordCount) })
+        }
+        return chunks
     }
 
     /// Passes the result of `take` to `then` as soon as there are records or an error, or an empty array after

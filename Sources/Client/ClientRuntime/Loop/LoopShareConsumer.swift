@@ -48,7 +48,9 @@ public final class LoopShareConsumer {
             timeout: timeout,
             take: { [driver] () throws(ClientError) in
                 driver.scheduleAdvance()
-                return try driver.core.takeShareRecords()
+                let records = try driver.core.takeShareRecords()
+                driver.monitor?.count(.fetchedRecords, records.count)
+                return records
             },
             then: { [driver] result in
                 driver.core.sharePollEnded(now: driver.now)

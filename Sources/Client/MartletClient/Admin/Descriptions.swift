@@ -5,13 +5,19 @@ internal import Model
 public struct ClusterDescription: Hashable, Sendable {
     /// A broker and its advertised address.
     public struct Broker: Hashable, Sendable {
+        /// The broker's node ID.
         public let id: Int32
+        /// The advertised host name or IP address.
         public let host: String
+        /// The advertised port.
         public let port: UInt16
+        /// The broker's `broker.rack`, or nil if it has none.
         public let rack: String?
     }
 
+    /// The cluster ID.
     public let id: String
+    /// The brokers that are currently available.
     public let brokers: [Broker]
 
     init(_ cluster: ClientRuntime::ClusterDescription) {
@@ -28,16 +34,21 @@ public struct ClusterDescription: Hashable, Sendable {
 public struct TopicDescription: Hashable, Sendable {
     /// A partition with the broker IDs of its replicas.
     public struct Partition: Hashable, Sendable {
+        /// The partition's number, starting at 0.
         public let partition: Int32
         /// The leader, or nil if the partition is offline.
         public let leader: Int32?
+        /// The brokers that have a replica. The first broker is the preferred leader.
         public let replicas: [Int32]
+        /// The brokers whose replicas are in sync with the leader.
         public let inSyncReplicas: [Int32]
     }
 
+    /// The name of the topic.
     public let name: String
     /// True for the cluster's own topics, such as `__consumer_offsets`.
     public let isInternal: Bool
+    /// The partitions of the topic.
     public let partitions: [Partition]
 
     init(_ topic: ClientRuntime::TopicDescription) {
@@ -54,6 +65,7 @@ public struct TopicDescription: Hashable, Sendable {
 
 /// A summary of a group.
 public struct GroupListing: Hashable, Sendable {
+    /// The group ID.
     public let id: String
     /// The group's type as the broker names it: `classic`, `consumer`, `share` or `streams`.
     public let type: String
@@ -71,15 +83,21 @@ public struct GroupListing: Hashable, Sendable {
 public struct ConsumerGroupDescription: Hashable, Sendable {
     /// A member and its partitions.
     public struct Member: Hashable, Sendable {
+        /// The member ID.
         public let id: String
+        /// The member's `client.id`.
         public let clientID: String
+        /// The address from which the member has connected.
         public let host: String
+        /// The partitions that are assigned to the member.
         public let assignment: [TopicPartition]
     }
 
+    /// The group ID.
     public let id: String
     /// The group's state as the broker names it, such as `Stable` or `Empty`.
     public let state: String
+    /// The current members of the group.
     public let members: [Member]
 
     init(_ group: GroupDescription) {

@@ -12,6 +12,9 @@ extension KafkaAdmin {
     }
 
     /// Returns the ACLs of one principal, such as `User:ann`, or all ACLs if `principal` is nil.
+    ///
+    /// - Throws: ``KafkaError``, with the protocol error `SECURITY_DISABLED` if the cluster has no authorizer, or
+    ///   `CancellationError`.
     public func listACLs(principal: String? = nil) async throws -> [ACL] {
         let filter = AclBindingFilter(principal: principal.map { Identifier($0) })
         return try await translatingErrors { try await base.describeAcls(filter) }.map {
@@ -20,6 +23,9 @@ extension KafkaAdmin {
     }
 
     /// Deletes exactly these ACLs, and returns the ACLs that existed.
+    ///
+    /// - Throws: ``KafkaError``, with the protocol error `SECURITY_DISABLED` if the cluster has no authorizer, or
+    ///   `CancellationError`.
     @discardableResult
     public func deleteACLs(_ acls: [ACL]) async throws -> [ACL] {
         let filters = acls.map(\.binding).map {
@@ -38,6 +44,8 @@ extension KafkaAdmin {
 
 extension KafkaAdmin {
     /// Returns all client quotas by entity and by name, such as `producer_byte_rate` (KIP-546).
+    ///
+    /// - Throws: ``KafkaError`` if the broker rejects the request or the operation times out, or `CancellationError`.
     public func listQuotas() async throws -> [QuotaEntity: [String: Double]] {
         let entries = try await translatingErrors {
             try await base.describeQuotas([], isStrict: false)
@@ -50,6 +58,8 @@ extension KafkaAdmin {
     }
 
     /// Changes some quotas of an entity atomically. A nil value removes the quota.
+    ///
+    /// - Throws: ``KafkaError`` if the broker rejects the request or the operation times out, or `CancellationError`.
     public func alterQuotas(of entity: QuotaEntity, _ changes: [String: Double?]) async throws {
         let limits = changes.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
         try await translatingErrors { try await base.alterQuotas(of: entity.components, limits) }
@@ -60,6 +70,9 @@ extension KafkaAdmin {
 
 extension KafkaAdmin {
     /// Starts moving a partition to the brokers `replicas`, of which the first is the preferred leader (KIP-455).
+    ///
+    /// - Throws: ``KafkaError``, with the protocol error `INVALID_REPLICA_ASSIGNMENT` if a broker is unknown or
+    ///   repeated, or `CancellationError`.
     public func reassign(_ partition: TopicPartition, to replicas: [Int32]) async throws {
         try await alterReassignment(of: partition, replicas: replicas.map { BrokerID($0) })
     }
@@ -73,6 +86,8 @@ extension KafkaAdmin {
     }
 
     /// Returns the target replicas of each partition whose reassignment is in progress.
+    ///
+    /// - Throws: ``KafkaError`` if the broker rejects the request or the operation times out, or `CancellationError`.
     public func listReassignments() async throws -> [TopicPartition: [Int32]] {
         try await translatingErrors { try await base.listReassignments() }.reduce(into: [:]) {
             $0[TopicPartition($1.partition)] = $1.target.map(\.rawValue)

@@ -20,6 +20,8 @@ public final class KafkaAdmin: Sendable {
     func close() async { await base.close() }
 
     /// Returns the cluster's ID and its brokers.
+    ///
+    /// - Throws: ``KafkaError`` if the broker rejects the request or the operation times out, or `CancellationError`.
     public func describeCluster() async throws -> ClusterDescription {
         ClusterDescription(try await translatingErrors { try await base.describeCluster() })
     }
@@ -41,16 +43,24 @@ public final class KafkaAdmin: Sendable {
     }
 
     /// Deletes a topic and all its records.
+    ///
+    /// - Throws: ``KafkaError``, with the protocol error `UNKNOWN_TOPIC_OR_PARTITION` if the topic does not exist, or
+    ///   `CancellationError`.
     public func deleteTopic(_ name: String) async throws {
         try await translatingErrors { try await base.deleteTopics([Identifier(topic: name)]) }
     }
 
     /// Returns all topics that the principal may describe, sorted by name.
+    ///
+    /// - Throws: ``KafkaError`` if the broker rejects the request or the operation times out, or `CancellationError`.
     public func listTopics() async throws -> [TopicDescription] {
         try await translatingErrors { try await base.listTopics() }.map { TopicDescription($0) }
     }
 
     /// Returns a topic's partitions with their leaders and replicas.
+    ///
+    /// - Throws: ``KafkaError``, with the protocol error `UNKNOWN_TOPIC_OR_PARTITION` if the topic does not exist, or
+    ///   `CancellationError`.
     public func describeTopic(_ name: String) async throws -> TopicDescription {
         try await translatingErrors {
             let results = try await base.describeTopics([Identifier(topic: name)])
@@ -59,6 +69,9 @@ public final class KafkaAdmin: Sendable {
     }
 
     /// Increases a topic's partition count to `count`. Keys then map to different partitions.
+    ///
+    /// - Throws: ``KafkaError``, with the protocol error `INVALID_PARTITIONS` if `count` is not an increase, or
+    ///   `CancellationError`.
     public func createPartitions(of topic: String, count: Int32) async throws {
         try await translatingErrors {
             try await base.createPartitions(of: Identifier(topic: topic), count: count)
@@ -66,6 +79,9 @@ public final class KafkaAdmin: Sendable {
     }
 
     /// Returns a topic's effective configuration, including defaults. Settings without a visible value are omitted.
+    ///
+    /// - Throws: ``KafkaError``, with the protocol error `UNKNOWN_TOPIC_OR_PARTITION` if the topic does not exist, or
+    ///   `CancellationError`.
     public func describeConfigs(ofTopic topic: String) async throws -> [String: String] {
         let resource = ConfigResource(.topic, try Identifier(topic: topic))
         let results = try await translatingErrors { try await base.describeConfigs([resource]) }
@@ -73,6 +89,9 @@ public final class KafkaAdmin: Sendable {
     }
 
     /// Changes some of a topic's settings. A nil value restores the default.
+    ///
+    /// - Throws: ``KafkaError``, with the protocol error `INVALID_CONFIG` if a name or a value is invalid, or
+    ///   `CancellationError`.
     public func alterConfigs(ofTopic topic: String, _ changes: [String: String?]) async throws {
         let resource = ConfigResource(.topic, try Identifier(topic: topic))
         let changes = changes.sorted { $0.key < $1.key }.map { key, value in
@@ -85,6 +104,8 @@ public final class KafkaAdmin: Sendable {
 
     /// Returns the offset at `position` in each partition. A partition that has no record at or after a timestamp is
     /// omitted.
+    ///
+    /// - Throws: ``KafkaError`` if the broker rejects the request or the operation times out, or `CancellationError`.
     public func listOffsets(
         of partitions: [TopicPartition], at position: OffsetQuery
     ) async throws -> [TopicPartition: Int64] {
@@ -99,6 +120,9 @@ public final class KafkaAdmin: Sendable {
     }
 
     /// Deletes a partition's records below `offset`.
+    ///
+    /// - Throws: ``KafkaError``, with the protocol error `OFFSET_OUT_OF_RANGE` if `offset` is beyond the high
+    ///   watermark, or `CancellationError`.
     public func deleteRecords(of partition: TopicPartition, before offset: Int64) async throws {
         // The protocol would interpret -1 as the end of the partition.
         _ = try SeekPosition.offset(offset).validated()
@@ -111,17 +135,24 @@ public final class KafkaAdmin: Sendable {
     // MARK: Groups
 
     /// Returns the groups of all types that the principal may describe.
+    ///
+    /// - Throws: ``KafkaError`` if the broker rejects the request or the operation times out, or `CancellationError`.
     public func listGroups() async throws -> [GroupListing] {
         try await translatingErrors { try await base.listGroups() }.map { GroupListing($0) }
     }
 
     /// Returns a consumer group's state and members.
+    ///
+    /// - Throws: ``KafkaError`` if the broker rejects the request or the operation times out, or `CancellationError`.
     public func describeConsumerGroup(_ id: String) async throws -> ConsumerGroupDescription {
         ConsumerGroupDescription(
             try await translatingErrors { try await base.describeGroup(Identifier(id)) })
     }
 
     /// Deletes a group that has no members, together with its committed offsets.
+    ///
+    /// - Throws: ``KafkaError``, with the protocol error `NON_EMPTY_GROUP` if the group has members, or
+    ///   `CancellationError`.
     public func deleteGroup(_ id: String) async throws {
         if let failure = try Self.only(await base.deleteGroups([Identifier(id)])).failure {
             throw failure.publicError
@@ -129,6 +160,8 @@ public final class KafkaAdmin: Sendable {
     }
 
     /// Returns all committed offsets of a consumer group.
+    ///
+    /// - Throws: ``KafkaError`` if the broker rejects the request or the operation times out, or `CancellationError`.
     public func committedOffsets(ofGroup id: String) async throws -> [TopicPartition: Int64] {
         try await translatingErrors {
             [TopicPartition: Int64](try await base.listGroupOffsets(Identifier(id)))
@@ -136,6 +169,8 @@ public final class KafkaAdmin: Sendable {
     }
 
     /// Sets committed offsets of a consumer group that has no members.
+    ///
+    /// - Throws: ``KafkaError`` if the broker rejects the request or the operation times out, or `CancellationError`.
     public func alterCommittedOffsets(ofGroup id: String, _ offsets: [TopicPartition: Int64])
         async throws
     {

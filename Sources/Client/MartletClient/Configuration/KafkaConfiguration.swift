@@ -1,4 +1,4 @@
-internal import Platform
+public import Observability
 
 /// The settings of all clients of one cluster.
 ///
@@ -21,23 +21,28 @@ public struct KafkaConfiguration: Sendable {
     public var tls: TLS?
     /// The SASL credentials. If this field and `security.protocol` are unset, the client does not authenticate.
     public var sasl: SASL?
+    /// The settings of producers.
     public var producer = ProducerOptions()
+    /// The settings of consumers.
     public var consumer = ConsumerOptions()
     /// The timeout of an admin operation or an offset commit, including retries (`default.api.timeout.ms`, 60 seconds).
     public var operationTimeout: Duration?
     /// How long a consumer may take to commit and leave its group at the end of its scope, and how long a cancelled
     /// producer may take to deliver its buffered records.
     public var shutdownTimeout = Duration.seconds(30)
-    /// The handler for warnings, which the client may call on any thread. By default, warnings go to standard error.
+    /// The destination of log events, or nil to discard them. By default, warnings and errors go to standard error.
     ///
-    /// A warning reports that a consumer has skipped records, has found its topic deleted or recreated, or has lost its
-    /// group membership, or that a Kerberos ticket or an OAuth token that is still valid cannot be renewed.
-    public var onWarning: @Sendable (String) -> Void = {
-        HostProcess.writeError("warning: \($0)\n")
-    }
-    /// Additional settings, keyed by Kafka's property names.
+    /// The events include failed connections, retries, rebalances, a lost group membership and skipped records.
+    public var logger: (any KafkaLogger)? = StandardErrorLogger()
+    /// The destination of metrics, or nil to report no metrics.
+    public var metrics: (any KafkaMetricsRecorder)?
+    /// The time between two reports to ``metrics``, from 10 milliseconds to 1 day. A closing client also reports.
+    public var metricsInterval = Duration.seconds(5)
+    /// Additional settings, keyed by Kafka's property names. A value may contain the variables of the providers in
+    /// `config.providers`, such as `${env:PASSWORD}` (KIP-297, KIP-421).
     public var properties: [String: String] = [:]
 
+    /// Creates a configuration with default settings. Each bootstrap server has the form `host:port`.
     public init(bootstrapServers: [String]) { self.bootstrapServers = bootstrapServers }
 
     /// Creates a configuration from Kafka's property names, which must include `bootstrap.servers`.
@@ -89,20 +94,33 @@ extension KafkaConfiguration {
 
     /// A compression codec for record batches.
     public enum Compression: String, Hashable, Sendable {
+        /// Batches are not compressed.
         case uncompressed = "none"
-        case gzip, snappy, lz4, zstd
+        /// The gzip format, which compresses well and is the slowest codec.
+        case gzip
+        /// The Snappy format, which is fast.
+        case snappy
+        /// The LZ4 format, which is fast.
+        case lz4
+        /// The Zstandard format, which compresses well (KIP-110).
+        case zstd
     }
 
     /// The position of a consumer in a partition that has no valid committed offset.
     public enum OffsetReset: String, Hashable, Sendable {
-        case earliest, latest
+        /// The oldest record that the partition retains.
+        case earliest
+        /// The next record to be written.
+        case latest
         /// The consumer throws an error.
         case fail = "none"
     }
 
     /// The visibility of transactional records.
     public enum IsolationLevel: String, Hashable, Sendable {
+        /// The consumer reads all records, including those of open and aborted transactions.
         case readUncommitted = "read_uncommitted"
+        /// The consumer skips aborted transactions, and waits at the first record of an open transaction.
         case readCommitted = "read_committed"
     }
 
@@ -121,6 +139,7 @@ extension KafkaConfiguration {
         /// A file with the client's private key and certificate chain for mutual TLS, or nil.
         public var identityFile: String?
 
+        /// Creates TLS settings. With the defaults, the client trusts the system's authorities and has no certificate.
         public init(trustedCertificatesFile: String? = nil, identityFile: String? = nil) {
             self.trustedCertificatesFile = trustedCertificatesFile
             self.identityFile = identityFile
@@ -138,10 +157,12 @@ extension KafkaConfiguration {
             SASL(mechanism: "PLAIN", username: username, password: password)
         }
 
+        /// SCRAM-SHA-256 proves that the client knows the password without sending the password (RFC 7677).
         public static func scramSHA256(username: String, password: String) -> SASL {
             SASL(mechanism: "SCRAM-SHA-256", username: username, password: password)
         }
 
+        /// SCRAM-SHA-512 proves that the client knows the password without sending the password (KIP-84).
         public static func scramSHA512(username: String, password: String) -> SASL {
             SASL(mechanism: "SCRAM-SHA-512", username: username, password: password)
         }

@@ -12,14 +12,15 @@ package struct ResolvedConfiguration: Sendable {
     // `@usableFromInline` permits this file's public imports, which generic specialization needs (decision 0112).
     @usableFromInline package let properties: Properties
     let shutdownTimeout: Duration
-    let onWarning: @Sendable (String) -> Void
+    package let instrumentation: Instrumentation
     @usableFromInline package private(set) var client: ClientConfiguration
-    package private(set) var warnings: [String] = []
+    /// The warnings about `ssl.*` and `sasl.*` properties that are unsafe or have no effect.
+    package private(set) var securityWarnings: [String] = []
 
     package init(_ configuration: KafkaConfiguration) throws(KafkaError) {
-        properties = configuration.mergedProperties
+        do { properties = try configuration.mergedProperties() } catch { throw KafkaError(error) }
         shutdownTimeout = max(configuration.shutdownTimeout, .zero)
-        onWarning = configuration.onWarning
+        instrumentation = try configuration.instrumentation()
         guard let servers = properties["bootstrap.servers"] else {
             throw KafkaError(
                 .invalidConfiguration,
@@ -32,8 +33,24 @@ package struct ResolvedConfiguration: Sendable {
         do { try readProperties(sasl: configuration.sasl) } catch { throw KafkaError(error) }
     }
 
-    /// The names of all properties except those that start with `ssl.` or `sasl.`.
-    private static let knownNames: [String] = [
+    /// A message for each property that is unsafe or has no effect on any kind of client.
+    var warnings: [String] {
+        let unknown = properties.keys.sorted().filter {
+            !Self.knownNames.contains($0) && !Self.isConnectionProperty($0)
+        }
+        return unknown.map { Setting.unknownNameWarning($0, among: Self.knownNames) }
+            + securityWarnings
+    }
+
+    /// Returns true if every kind of client reads the property.
+    package static func isConnectionProperty(_ name: String) -> Bool {
+        ["ssl.", "sasl.", "config.providers"].contains(where: name.hasPrefix)
+            || ["bootstrap.servers", "security.protocol"].contains(name)
+            || ClientConfiguration.settings.contains { $0.entry.name == name }
+    }
+
+    /// The names of all properties except those of TLS, SASL and config providers.
+    package static let knownNames: [String] = [
         ["bootstrap.servers", "group.id", "security.protocol"],
         ClientConfiguration.settings.map(\.entry.name),
         ProducerConfiguration.settings.map(\.entry.name),
@@ -53,13 +70,19 @@ package struct ResolvedConfiguration: Sendable {
         try consumer.update(from: properties)
         try group.update(from: properties)
         try share.update(from: properties)
-        let known = Self.knownNames
-        var warnings = Set(properties.keys).subtracting(known).sorted().filter {
-            !$0.hasPrefix("ssl.") && !$0.hasPrefix("sasl.")
-        }
-        .map { Setting.unknownNameWarning($0, among: known) }
+        var warnings: [String] = []
         try client.updateSecurity(from: properties, warn: { warnings.append($0) })
-        self.warnings = warnings
+        for name in properties.keys.sorted() {
+            if name.hasPrefix("ssl."), client.tls == nil {
+                warnings.append(
+                    "\(name) has no effect, because security.protocol does not use TLS.")
+            } else if name.hasPrefix("sasl."), client.credentials == nil {
+                let reason =
+                    sasl == nil ? "security.protocol does not use SASL" : "the field sasl is set"
+                warnings.append("\(name) has no effect, because \(reason).")
+            }
+        }
+        securityWarnings = warnings
         guard let sasl, let mechanism = SASLMechanism(name: sasl.mechanism) else { return }
         do {
             client.credentials = try ClientCredentials(
@@ -109,10 +132,33 @@ extension KafkaError {
 }
 
 extension KafkaConfiguration {
-    /// The properties, overridden by all typed fields except the SASL credentials.
-    fileprivate var mergedProperties: Properties {
+    fileprivate func instrumentation() throws(KafkaError) -> Instrumentation {
+        guard (.milliseconds(10) ... .seconds(86_400)).contains(metricsInterval) else {
+            throw KafkaError(
+                .invalidConfiguration, "metricsInterval must be from 10 milliseconds to 1 day.")
+        }
+        var instrumentation = Instrumentation()
+        instrumentation.logger = logger
+        instrumentation.metrics = metrics
+        instrumentation.metricsInterval = metricsInterval
+        return instrumentation
+    }
+
+    /// Returns the properties with their variables resolved, overridden by all typed fields except the SASL
+    /// credentials.
+    fileprivate func mergedProperties() throws(ConfigError) -> Properties {
+        var merged = try ConfigVariableResolver.resolve(Properties(properties))
+        if let name = securityProtocol(given: merged["security.protocol"]) {
+            merged["security.protocol"] = name
+        }
+        for (key, value) in fieldsAsProperties { merged[key] = value }
+        return merged
+    }
+
+    /// The typed fields that are set, as properties. The security protocol and the SASL credentials are omitted.
+    package var fieldsAsProperties: [String: String] {
         func text(_ duration: Duration?) -> String? { duration.map { "\($0.inMilliseconds)" } }
-        let overrides: KeyValuePairs<String, String?> = [
+        let fields: [String: String?] = [
             "bootstrap.servers": bootstrapServers.isEmpty
                 ? nil : bootstrapServers.joined(separator: ","),
             "client.id": clientID,
@@ -127,22 +173,19 @@ extension KafkaConfiguration {
             "isolation.level": consumer.isolationLevel?.rawValue,
             "enable.auto.commit": consumer.commitsAutomatically?.description,
             "group.protocol": consumer.groupProtocol?.rawValue,
-            "security.protocol": securityProtocol,
             "ssl.truststore.location": tls?.trustedCertificatesFile,
             "ssl.truststore.type": tls?.trustedCertificatesFile == nil ? nil : "PEM",
             "ssl.keystore.location": tls?.identityFile,
             "ssl.keystore.type": tls?.identityFile == nil ? nil : "PEM",
         ]
-        var merged = Properties(properties)
-        for (key, value) in overrides where value != nil { merged[key] = value }
-        return merged
+        return fields.compactMapValues { $0 }
     }
 
     /// The value of `security.protocol` for the property parser. Setting `tls` adds encryption to the protocol. Setting
     /// `sasl` removes SASL from the protocol, because the typed credentials are applied after parsing. The value is nil
     /// if the property is invalid, so that the parser receives the property and rejects it.
-    private var securityProtocol: String? {
-        let name = properties["security.protocol"]?.uppercased() ?? "PLAINTEXT"
+    private func securityProtocol(given property: String?) -> String? {
+        let name = property?.uppercased() ?? "PLAINTEXT"
         guard let given = SecurityProtocol.allCases.first(where: { $0.name == name }) else {
             return nil
         }

@@ -10,7 +10,7 @@ internal import Synchronization
 /// when the consumer's scope returns normally. Automatic commits cover only processed records, so delivery is at least
 /// once.
 ///
-/// ``KafkaConfiguration/onWarning`` receives a message when the consumer skips records that retention has deleted, when
+/// ``KafkaConfiguration/logger`` receives a warning when the consumer skips records that retention has deleted, when
 /// it starts to read a topic that was deleted and created again, and when it loses its group membership.
 public final class KafkaConsumer<Key: Sendable, Value: Sendable>: Sendable {
     private let base: Consumer
@@ -23,11 +23,15 @@ public final class KafkaConsumer<Key: Sendable, Value: Sendable>: Sendable {
 
     init(
         _ client: ClientConfiguration, _ consumer: ConsumerConfiguration,
-        deserializer: RecordDeserializer<Key, Value>, thread: ClientThread,
-        onWarning: @escaping @Sendable (String) -> Void
+        deserializer: RecordDeserializer<Key, Value>, thread: ClientThread
     ) {
-        base = Consumer(client, consumer: consumer, runtime: thread.runtime) {
-            onWarning($0.description)
+        // The runtime passes each notice to the application's logger.
+        base = Consumer(client, consumer: consumer, runtime: thread.runtime, onNotice: { _ in })
+        if !deserializer.interceptors.isEmpty {
+            base.observeCommits { committed in
+                let offsets = [TopicPartition: Int64](committed)
+                for interceptor in deserializer.interceptors { interceptor.didCommit(offsets) }
+            }
         }
         self.thread = thread
         self.deserializer = deserializer
@@ -45,11 +49,17 @@ public final class KafkaConsumer<Key: Sendable, Value: Sendable>: Sendable {
     }
 
     /// Joins the group with a subscription to all current and future topics whose whole name matches `pattern`.
+    ///
+    /// - Throws: ``KafkaError/Code/invalidArgument`` for an invalid pattern, or
+    ///   ``KafkaError/Code/invalidConfiguration`` if the consumer has no group.
     public func subscribe(matching pattern: String) async throws {
         try await translatingErrors { try await base.subscribe(.pattern(Identifier(pattern))) }
     }
 
     /// Reads exactly these partitions from the given positions, instead of a subscription.
+    ///
+    /// - Throws: ``KafkaError/Code/invalidArgument`` for an invalid topic name, or a negative partition, offset or
+    ///   timestamp.
     public func assign(_ positions: [TopicPartition: SeekPosition]) async throws {
         let assignment = try positions.sorted { $0.key < $1.key }.map {
             (partition: try $0.key.validated(), start: try $0.value.validated())
@@ -63,6 +73,9 @@ public final class KafkaConsumer<Key: Sendable, Value: Sendable>: Sendable {
     }
 
     /// Moves the consumer's position in an assigned partition.
+    ///
+    /// - Throws: ``KafkaError/Code/invalidState`` if the partition is not assigned, or
+    ///   ``KafkaError/Code/invalidArgument`` for a negative offset or timestamp.
     public func seek(_ partition: TopicPartition, to position: SeekPosition) async throws {
         let isAssigned = await base.seek(try partition.validated(), to: try position.validated())
         guard isAssigned else { throw Self.notAssigned(partition) }
@@ -70,6 +83,9 @@ public final class KafkaConsumer<Key: Sendable, Value: Sendable>: Sendable {
 
     /// Moves each assigned partition back to its committed offset, or to its beginning if it has none. Call this method
     /// after an aborted transaction to process its input again.
+    ///
+    /// - Throws: ``KafkaError/Code/invalidConfiguration`` if the consumer has no group, ``KafkaError/Code/timedOut``,
+    ///   ``KafkaError/Code/rejected``, or `CancellationError`.
     public func seekToCommitted() async throws {
         let partitions = await base.assignment
         guard !partitions.isEmpty else { return }
@@ -83,11 +99,15 @@ public final class KafkaConsumer<Key: Sendable, Value: Sendable>: Sendable {
     }
 
     /// Stops fetching from an assigned partition. ``records`` still yields the records that were already fetched.
+    ///
+    /// - Throws: ``KafkaError/Code/invalidState`` if the partition is not assigned.
     public func pause(_ partition: TopicPartition) async throws {
         guard await base.pause(try partition.validated()) else { throw Self.notAssigned(partition) }
     }
 
     /// Resumes fetching from a paused partition.
+    ///
+    /// - Throws: ``KafkaError/Code/invalidState`` if the partition is not assigned.
     public func resume(_ partition: TopicPartition) async throws {
         guard await base.resume(try partition.validated()) else {
             throw Self.notAssigned(partition)
@@ -110,6 +130,9 @@ public final class KafkaConsumer<Key: Sendable, Value: Sendable>: Sendable {
     }
 
     /// Returns the group's committed offsets. Partitions without a committed offset are omitted.
+    ///
+    /// - Throws: ``KafkaError/Code/invalidConfiguration`` if the consumer has no group, ``KafkaError/Code/timedOut``,
+    ///   ``KafkaError/Code/rejected``, or `CancellationError`.
     public func committedOffsets(of partitions: [TopicPartition]) async throws -> [TopicPartition:
         Int64]
     {
@@ -120,6 +143,8 @@ public final class KafkaConsumer<Key: Sendable, Value: Sendable>: Sendable {
     }
 
     /// Returns the consumer's current identity, for ``KafkaProducer/sendOffsetsToTransaction(_:groupMetadata:)``.
+    ///
+    /// - Throws: ``KafkaError/Code/invalidConfiguration`` if the consumer has no group.
     public func groupMetadata() async throws -> ConsumerGroupMetadata {
         guard let metadata = await base.groupMetadata else {
             throw KafkaError(ClientError.missingGroupID)
@@ -152,7 +177,8 @@ extension KafkaConsumer {
 
     /// A record that a worker thread has deserialized, and that the consumer has not yielded yet.
     fileprivate struct PreparedRecord: Sendable {
-        let source: ClientModel.ConsumerRecord
+        /// The record as it was fetched, before any interceptor changed it.
+        let source: RawRecord
         let result: Result<ConsumerRecord<Key, Value>, any Error>
     }
 
@@ -160,46 +186,74 @@ extension KafkaConsumer {
     ///
     /// The record returns to the buffer first. Therefore neither a commit nor a cancellation during the wait counts
     /// the record as processed, and a seek or a rebalance can still discard the record.
-    fileprivate func prepare(_ record: ClientModel.ConsumerRecord) async throws -> PreparedRecord {
+    fileprivate func prepare(_ record: RawRecord, from source: RawRecord) async throws
+        -> PreparedRecord
+    {
         base.finishLastRecord(isProcessed: false)
         return PreparedRecord(
-            source: record, result: try await deserializer.deserializeOnWorker(record))
+            source: source, result: try await deserializer.deserializeOnWorker(record))
     }
 
     /// The sequence of a consumer's records.
     public struct Records: AsyncSequence, Sendable {
         fileprivate let consumer: KafkaConsumer
 
-        public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(consumer: consumer) }
+        /// Creates an iterator, which continues after the last record that any iterator has yielded.
+        public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(consumer) }
 
+        /// An iterator over a consumer's records.
         public struct AsyncIterator: AsyncIteratorProtocol {
-            fileprivate let consumer: KafkaConsumer
+            private let consumer: KafkaConsumer
+            /// The batch of the previous record. The consumer closes the batch if its records are no longer valid.
+            private var batch: OpenBatch?
 
+            fileprivate init(_ consumer: KafkaConsumer) { self.consumer = consumer }
+
+            /// Marks the previous record as processed, and waits for the next record. Returns nil after `stop()`.
+            ///
+            /// - Throws: ``KafkaError``, or `CancellationError`.
             public mutating func next() async throws -> ConsumerRecord<Key, Value>? {
                 try await next(isolation: nil)
             }
 
+            /// Like ``next()``, but stays on the caller's actor while buffered records are available.
+            ///
+            /// - Throws: ``KafkaError``, or `CancellationError`.
             public mutating func next(
                 isolation: isolated (any Actor)?
             ) async throws -> ConsumerRecord<Key, Value>? {
-                var prepared: [Model.TopicPartition: PreparedRecord] = [:]
+                // Almost every record takes this path, which never suspends.
+                if consumer.deserializer.isDirect, !consumer.isStopped.load(ordering: .relaxed),
+                    !Task.isCancelled, let record = batch?.takeRecord()
+                {
+                    return try consumer.deserializer.deserialize(record, mayBlock: true)
+                }
+                return try await waitForNext(isolation: isolation)
+            }
+
+            private mutating func waitForNext(
+                isolation: isolated (any Actor)?
+            ) async throws -> ConsumerRecord<Key, Value>? {
+                var prepared: [TopicPartition: PreparedRecord] = [:]
                 while !consumer.isStopped.load(ordering: .relaxed), !Task.isCancelled {
-                    if let record = consumer.base.nextBufferedRecord() {
-                        if !prepared.isEmpty, let known = prepared[record.partition],
-                            known.source == record
-                        {
+                    if let source = batch?.takeRecord() {
+                        if let known = prepared[source.topicPartition], known.source == source {
                             return try known.result.get()
                         }
+                        var record = source
+                        try consumer.deserializer.intercept(&record)
                         if let result = try consumer.deserializer.deserialize(
                             record, mayBlock: false)
                         {
                             return result
                         }
-                        prepared[record.partition] = try await consumer.prepare(record)
+                        prepared[source.topicPartition] = try await consumer.prepare(
+                            record, from: source)
                         continue
                     }
                     do {
-                        try await consumer.base.pollIntoBuffer()
+                        batch = try consumer.base.nextBufferedBatch()
+                        if batch == nil { try await consumer.base.pollIntoBuffer() }
                     } catch {
                         guard consumer.isStopped.load(ordering: .relaxed) else {
                             throw error.publicError
@@ -225,16 +279,20 @@ extension KafkaConsumer {
     public struct Rebalances: AsyncSequence, Sendable {
         fileprivate let consumer: KafkaConsumer
 
+        /// Creates the listener's iterator. Rebalances no longer wait once the iterator is released.
         public func makeAsyncIterator() -> AsyncIterator {
             AsyncIterator(
                 base: consumer.base.rebalances.makeAsyncIterator(), thread: consumer.thread)
         }
 
+        /// An iterator over a consumer's rebalance events.
         public struct AsyncIterator: AsyncIteratorProtocol {
             fileprivate let base: Consumer.Rebalances.Iterator
             /// The reference keeps the event loop running.
             fileprivate let thread: ClientThread
 
+            /// Marks the previous event as handled, and waits for the next event. Returns nil once the consumer has
+            /// closed or the task is cancelled.
             public mutating func next() async -> RebalanceEvent? {
                 await base.next().map { RebalanceEvent($0) }
             }

@@ -52,6 +52,8 @@ public final class KafkaShareConsumer<Key: Sendable, Value: Sendable>: Sendable 
     }
 
     /// Replaces the subscription with these topics.
+    ///
+    /// - Throws: ``KafkaError/Code/invalidArgument`` for an invalid topic name, or ``KafkaError/Code/closed``.
     public func subscribe(to topics: [String]) async throws {
         let names = try topics.map { try Identifier(topic: $0) }
         try await translatingErrors { try await base.subscribe(names) }
@@ -125,18 +127,21 @@ public final class KafkaShareConsumer<Key: Sendable, Value: Sendable>: Sendable 
     /// Deserializes the first unread record and makes it the current record. The record remains unread while a serde
     /// blocks, so that neither a commit nor a cancellation during the wait accepts the record.
     private func take(_ shared: ShareRecord) async throws -> ConsumerRecord<Key, Value> {
+        var record = RawRecord(shared.record)
+        record.deliveryCount = Int(shared.deliveryCount)
+        let attempt = Result {
+            try deserializer.intercept(&record)
+            return try deserializer.deserialize(record, mayBlock: false)
+        }
         let result: Result<ConsumerRecord<Key, Value>, any Error> =
-            switch Result(catching: { try deserializer.deserialize(shared.record, mayBlock: false) }
-            ) {
-            case .success(let record?): .success(record)
-            case .success(nil): try await deserializer.deserializeOnWorker(shared.record)
+            switch attempt {
+            case .success(let deserialized?): .success(deserialized)
+            case .success(nil): try await deserializer.deserializeOnWorker(record)
             case .failure(let error): .failure(error)
             }
         let type: AcknowledgeType? = if case .failure = result { .release } else { nil }
         state.withLock { $0.current = $0.unread.popFirst().map { ($0, type) } }
-        var record = try result.get()
-        record.deliveryCount = Int(shared.deliveryCount)
-        return record
+        return try result.get()
     }
 
     /// Ends the consumer's scope. The records that it has not yielded are released.
@@ -164,11 +169,16 @@ extension KafkaShareConsumer {
     public struct Records: AsyncSequence, Sendable {
         fileprivate let consumer: KafkaShareConsumer
 
+        /// Creates an iterator, which continues after the last record that any iterator has yielded.
         public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(consumer: consumer) }
 
+        /// An iterator over a share consumer's records.
         public struct AsyncIterator: AsyncIteratorProtocol {
             fileprivate let consumer: KafkaShareConsumer
 
+            /// Acknowledges the previous record, and waits for the next record. Returns nil after `stop()`.
+            ///
+            /// - Throws: ``KafkaError``, or `CancellationError`.
             public mutating func next() async throws -> ConsumerRecord<Key, Value>? {
                 try await consumer.next()
             }

@@ -62,9 +62,16 @@ extension KafkaProducer {
     /// Delivers the transaction's records and commits it.
     ///
     /// After a timeout or a cancellation the outcome is unknown. Call this method again, or end the producer's scope.
+    ///
+    /// - Throws: ``KafkaError/Code/transactionAbortable`` if the transaction must be aborted,
+    ///   ``KafkaError/Code/transactionFatal``, ``KafkaError/Code/invalidState`` if no transaction is open,
+    ///   ``KafkaError/Code/timedOut``, or `CancellationError`.
     public func commitTransaction() async throws { try await end(.commit, isGraceful: false) }
 
     /// Aborts the transaction. In a cancelled task, waits for at most ``KafkaConfiguration/shutdownTimeout``.
+    ///
+    /// - Throws: ``KafkaError/Code/transactionFatal``, ``KafkaError/Code/invalidState`` if no transaction is open,
+    ///   ``KafkaError/Code/timedOut``, or `CancellationError`.
     public func abortTransaction() async throws { try await end(.abort, isGraceful: true) }
 
     func initializeTransactions() async throws {

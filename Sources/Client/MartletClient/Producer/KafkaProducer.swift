@@ -19,11 +19,13 @@ public final class KafkaProducer: Sendable {
     private let serdeWorkers = SerdeWorkers()
     private let blockMax: Duration
     private let shutdownTimeout: Duration
+    private let interceptors: [any ProducerInterceptor]
 
     init(
         _ configuration: ResolvedConfiguration, _ producer: ProducerConfiguration,
-        thread: ClientThread
+        interceptors: [any ProducerInterceptor], thread: ClientThread
     ) {
+        self.interceptors = interceptors
         self.thread = thread
         blockMax = producer.blockMax
         shutdownTimeout = configuration.shutdownTimeout
@@ -55,16 +57,16 @@ public final class KafkaProducer: Sendable {
         timestamp: Int64? = nil, headers: [Serialization.RecordHeader] = []
     ) async throws -> RecordMetadata {
         let result = OperationResult<Result<ClientModel.RecordMetadata, ClientError>>()
-        let record = try Self.record(topic.name, partition, timestamp, headers) {
-            result.resolve($0)
-        }
         let (key, value) =
             if let bytes = try topic.serialize(key, value, headers: headers, mayBlock: false) {
                 bytes
             } else {
                 try await topic.serialize(key, value, headers: headers, on: serdeWorkers)
             }
-        try await add(record, key: key, value: value, isUrgent: true)
+        let record = OutgoingRecord(
+            topic: topic.name, partition: partition, timestamp: timestamp, key: key, value: value,
+            headers: headers)
+        try await interceptAndAdd(record, isUrgent: true) { result.resolve($0) }
         let outcome = await result.value { result.resolve(.failure(.cancelled)) }
         return try outcome.map(RecordMetadata.init).mapError(\.publicError).get()
     }
@@ -85,13 +87,19 @@ public final class KafkaProducer: Sendable {
         if let onDelivery {
             handler = { onDelivery($0.map(RecordMetadata.init).mapError { KafkaError($0) }) }
         }
-        let record = try Self.record(topic.name, partition, timestamp, headers, onDelivery: handler)
         let (key, value) =
             if let bytes = try topic.serialize(key, value, headers: headers, mayBlock: false) {
                 bytes
             } else {
                 try await topic.serialize(key, value, headers: headers, on: serdeWorkers)
             }
+        guard interceptors.isEmpty else {
+            let record = OutgoingRecord(
+                topic: topic.name, partition: partition, timestamp: timestamp, key: key,
+                value: value, headers: headers)
+            return try await interceptAndAdd(record, isUrgent: false, onDelivery: handler)
+        }
+        let record = try Self.record(topic.name, partition, timestamp, headers, onDelivery: handler)
         // The first attempt is synchronous, because an async call costs more than the rest of this method.
         guard try tryAdd(record, key: key, value: value, isUrgent: false) != nil else { return }
         try await add(record, key: key, value: value, isUrgent: false)
@@ -110,6 +118,47 @@ public final class KafkaProducer: Sendable {
     }
 
     // MARK: Passing work to the event loop
+
+    /// Passes a record through the interceptors, adds it to the inbox, and reports its outcome to the interceptors.
+    private func interceptAndAdd(
+        _ original: OutgoingRecord, isUrgent: Bool, onDelivery: RecordInbox.DeliveryHandler?
+    ) async throws {
+        var record = original
+        do {
+            do { for interceptor in interceptors { try interceptor.willSend(&record) } } catch {
+                var failure = KafkaError(
+                    .interceptor,
+                    "An interceptor rejected a record for topic \(record.topic): \(error)")
+                failure.underlyingError = error
+                throw failure
+            }
+            let staged = try Self.record(
+                record.topic, record.partition, record.timestamp, record.headers,
+                onDelivery: interceptors.isEmpty
+                    ? onDelivery : handler(of: record, then: onDelivery))
+            try await add(staged, key: record.key, value: record.value, isUrgent: isUrgent)
+        } catch {
+            for interceptor in interceptors {
+                interceptor.didComplete(record, result: .failure(error))
+            }
+            throw error
+        }
+    }
+
+    /// Returns a delivery handler that notifies the interceptors, and then the sender.
+    private func handler(of record: OutgoingRecord, then onDelivery: RecordInbox.DeliveryHandler?)
+        -> RecordInbox.DeliveryHandler
+    {
+        { [interceptors, inbox] outcome in
+            let result = outcome.map(RecordMetadata.init).mapError(\.publicError)
+            for interceptor in interceptors { interceptor.didComplete(record, result: result) }
+            if let onDelivery {
+                onDelivery(outcome)
+            } else if case .failure(let error) = outcome {
+                inbox.recordFailure(error)
+            }
+        }
+    }
 
     private static func record(
         _ topic: String, _ partition: Int32?, _ timestamp: Int64?,
@@ -199,23 +248,6 @@ public final class KafkaProducer: Sendable {
         }
         await reader.value { $0.close() }
         return failure ?? inbox.takeFailure()?.publicError
-    }
-}
-
-/// The position of a record that the broker has acknowledged.
-public struct RecordMetadata: Hashable, Sendable {
-    public let topic: String
-    public let partition: Int32
-    /// The record's offset, or nil if the broker did not return it, as with `acks=0`.
-    public let offset: Int64?
-    /// The broker's append time in milliseconds since the Unix epoch, if the topic uses `LogAppendTime`.
-    public let appendTime: Int64?
-
-    init(_ metadata: ClientModel.RecordMetadata) {
-        topic = metadata.partition.topic.text
-        partition = metadata.partition.partition
-        offset = metadata.offset == .none ? nil : metadata.offset.rawValue
-        appendTime = metadata.appendTime == .none ? nil : metadata.appendTime.rawValue
     }
 }
 

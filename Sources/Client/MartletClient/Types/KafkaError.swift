@@ -5,6 +5,7 @@ internal import Model
 public struct KafkaError: Error, Sendable, CustomStringConvertible {
     /// The category of an error. Later versions may add categories.
     public struct Code: Hashable, Sendable, CustomStringConvertible {
+        /// The name of the category, such as `timedOut`.
         public let description: String
 
         /// A configuration value is invalid, or a file that it names cannot be read.
@@ -15,6 +16,8 @@ public struct KafkaError: Error, Sendable, CustomStringConvertible {
         public static let invalidState = Code(description: "invalidState")
         /// A serde failed. ``KafkaError/underlyingError`` holds the error that the serde threw.
         public static let serialization = Code(description: "serialization")
+        /// An interceptor rejected a record. ``KafkaError/underlyingError`` holds the error that the interceptor threw.
+        public static let interceptor = Code(description: "interceptor")
         /// The operation did not complete in time, or the cluster was unreachable. It may still take effect.
         public static let timedOut = Code(description: "timedOut")
         /// The broker rejected the credentials.
@@ -38,6 +41,7 @@ public struct KafkaError: Error, Sendable, CustomStringConvertible {
         public static let closed = Code(description: "closed")
     }
 
+    /// The category of the error.
     public let code: Code
     /// A message for logs and users. Its wording may change between versions.
     public let description: String
@@ -47,7 +51,7 @@ public struct KafkaError: Error, Sendable, CustomStringConvertible {
     public internal(set) var partition: TopicPartition?
     /// The offset of the record that could not be read, if any.
     public internal(set) var offset: Int64?
-    /// The error that a serde threw, if any.
+    /// The error that a serde or an interceptor threw, if any.
     public internal(set) var underlyingError: (any Error)?
 
     init(_ code: Code, _ description: String) {

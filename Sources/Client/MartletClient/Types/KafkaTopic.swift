@@ -9,10 +9,14 @@ public import Serialization
 /// let greetings = KafkaTopic<String, String>("greetings")
 /// ```
 public struct KafkaTopic<Key: Sendable, Value: Sendable>: Sendable {
+    /// The name of the topic.
     public var name: String
+    /// The serde of the topic's keys.
     public var keySerde: Serde<Key>
+    /// The serde of the topic's values.
     public var valueSerde: Serde<Value>
 
+    /// Creates a topic with the given serdes.
     public init(_ name: String, key: Serde<Key>, value: Serde<Value>) {
         self.name = name
         keySerde = key
@@ -27,10 +31,12 @@ public struct KafkaTopic<Key: Sendable, Value: Sendable>: Sendable {
 
 /// One partition of a topic.
 public struct TopicPartition: Hashable, Comparable, Sendable, CustomStringConvertible {
+    /// The name of the topic.
     public var topic: String
     /// The partition's number, starting at 0.
     public var partition: Int32
 
+    /// Creates the identifier of a partition.
     public init(topic: String, partition: Int32) {
         self.topic = topic
         self.partition = partition
@@ -39,6 +45,7 @@ public struct TopicPartition: Hashable, Comparable, Sendable, CustomStringConver
     /// The topic and the number, as in `orders-0`.
     public var description: String { "\(topic)-\(partition)" }
 
+    /// Orders partitions by topic name and then by number.
     public static func < (a: Self, b: Self) -> Bool {
         (a.topic, a.partition) < (b.topic, b.partition)
     }

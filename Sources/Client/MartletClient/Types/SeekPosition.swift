@@ -7,6 +7,7 @@ public enum SeekPosition: Hashable, Sendable {
     case beginning
     /// The position of the next record to be written.
     case end
+    /// The record with this offset, or the next record if compaction has removed that record.
     case offset(Int64)
     /// The first record at or after this time in milliseconds since the Unix epoch, or the end if there is none.
     case timestamp(Int64)

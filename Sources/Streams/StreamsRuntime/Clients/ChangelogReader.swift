@@ -66,11 +66,13 @@ final class ChangelogReader {
     private var cursorsByPartition: [TopicPartition: ChangelogCursor] = [:]
 
     init(
-        thread: Int, settings: InstanceSettings, runtime: ClientRuntime, log: ThrottledLog,
+        thread: Int, role: ClientRole = .restoreConsumer, settings: InstanceSettings,
+        runtime: ClientRuntime, log: ThrottledLog,
         wake: @escaping () -> Void
     ) {
         consumer = LoopConsumer(
-            settings.client("\(thread)-restore-consumer"), consumer: settings.readerConfiguration,
+            settings.client(role, thread: thread),
+            consumer: settings.consumer(role),
             runtime: runtime
         ) { log.write(.warning, $0.description) }
         consumer.onRecords = wake

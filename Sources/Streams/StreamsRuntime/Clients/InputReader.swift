@@ -76,7 +76,8 @@ final class InputReader {
         wake: @escaping () -> Void
     ) {
         consumer = LoopConsumer(
-            settings.client("\(thread)-consumer"), consumer: settings.readerConfiguration,
+            settings.client(.mainConsumer, thread: thread),
+            consumer: settings.consumer(.mainConsumer),
             runtime: runtime
         ) { log.write(.warning, $0.description) }
         consumer.onRecords = wake

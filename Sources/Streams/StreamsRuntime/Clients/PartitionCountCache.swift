@@ -54,9 +54,9 @@ final class PartitionCountCache {
     ) {
         if let count = result.value?[topic]?.partitions.count {
             entries[topic]?.count = count
-            entries[topic]?.nextRefresh = loop.now + settings.client.metadataMaxAge
+            entries[topic]?.nextRefresh = loop.now + settings.client(.producer).metadataMaxAge
         } else {
-            entries[topic]?.nextRefresh = loop.now + settings.client.retryBackoff
+            entries[topic]?.nextRefresh = loop.now + settings.client(.producer).retryBackoff
             if let error = result.error, !error.isTransient { entries[topic]?.failure = error }
         }
         wake()

@@ -58,7 +58,7 @@ final class ThreadProducer {
         self.wake = wake
         isReady = !settings.isExactlyOnce
         client = LoopProducer(
-            settings.client("\(index)-producer"), producer: configuration, runtime: runtime)
+            settings.client(.producer, thread: index), producer: configuration, runtime: runtime)
         client.onDelivery = { [weak self] in self?.handleDeliveryReport($0) }
         client.onBufferAvailable = wake
         guard !isReady else { return }

@@ -70,7 +70,7 @@ extension StreamThread {
     }
 
     var groupID: Identifier { Identifier(context.settings.applicationID) }
-    private var retryBackoff: Duration { context.settings.client.retryBackoff }
+    private var retryBackoff: Duration { context.settings.client(.admin).retryBackoff }
 
     private func fetchMetadata() {
         let waiting = tasks.filter { $0.phase == .awaitingMetadata || !$0.hasCheckedTopicIDs }

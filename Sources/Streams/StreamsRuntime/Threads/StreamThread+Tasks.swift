@@ -105,12 +105,13 @@ extension StreamThread {
     // MARK: Restoring
 
     func assignChangelogs() {
-        changelogs.assign((global?.cursors ?? []) + tasks.flatMap(\.cursors))
+        globalChangelogs.assign(global?.cursors ?? [])
+        changelogs.assign(tasks.flatMap(\.cursors))
     }
 
     /// Applies a limited amount of changelog records to the global, restoring and standby tasks.
     func restoreChangelogs(isTick: Bool) throws {
-        let advanced = try changelogs.poll()
+        let advanced = try globalChangelogs.poll() + changelogs.poll()
         if !advanced.isEmpty { wake() }
         for task in tasks where task.phase != .running {
             if let cursor = task.cursors.first(where: \.isInvalid) {

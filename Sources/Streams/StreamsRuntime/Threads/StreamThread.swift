@@ -44,6 +44,10 @@ final class StreamThread {
         thread: index, settings: context.settings, runtime: runtime, log: log, wake: waker)
     private(set) lazy var changelogs = ChangelogReader(
         thread: index, settings: context.settings, runtime: runtime, log: log, wake: waker)
+    private(set) lazy var globalChangelogs = ChangelogReader(
+        thread: index, role: .globalConsumer, settings: context.settings, runtime: runtime,
+        log: log,
+        wake: waker)
     /// The thread's producer. The producer is nil after a failure, until the thread recovers.
     private(set) var producer: ThreadProducer?
 
@@ -83,11 +87,9 @@ final class StreamThread {
         self.context = context
         self.runtime = runtime
         self.report = report
-        log = ThrottledLog(
-            prefix: "\(settings.applicationID) thread \(index)", output: settings.log,
-            loop: runtime.loop)
+        log = ThrottledLog(settings, thread: index, loop: runtime.loop)
         cluster = .forStreams(
-            settings.client("\(index)-admin"), runtime: runtime)
+            settings.client(.admin, thread: index), runtime: runtime)
         states = TaskStateTable(thread: index, context: context, log: log)
         commit = CommitStateMachine(options: settings.runtime, now: runtime.loop.now)
         recovery = RecoveryPolicy(timeout: settings.runtime.taskTimeout)
@@ -274,6 +276,7 @@ final class StreamThread {
         phase = .stopped
         inputs.close()
         changelogs.close()
+        globalChangelogs.close()
         cluster.close()
         guard let producer = producer.take() else { return report(.stopped) }
         producer.close(within: Self.producerCloseTimeout) { [report] in report(.stopped) }

@@ -1,18 +1,36 @@
 package import ClientRuntime
 internal import Model
+package import Observability
 package import Ports
 package import StreamsCore
 private import Synchronization
 
+/// The kinds of client that an instance uses. Each kind has its own settings.
+package enum ClientRole: String, CaseIterable, Sendable {
+    /// The consumer of the input topics, and the client that sends the group's heartbeats.
+    case mainConsumer = "consumer"
+    /// The consumer of the changelogs of active and standby tasks.
+    case restoreConsumer = "restore-consumer"
+    /// The consumer of the topics of global stores.
+    case globalConsumer = "global-consumer"
+    case producer
+    /// The client that looks up topics and offsets, commits offsets without a transaction and deletes records.
+    case admin
+}
+
 /// The validated settings of an instance.
 package struct InstanceSettings: Sendable {
-    package typealias Logger = @Sendable (StreamsLogLevel, String) -> Void
+    package typealias Logger = @Sendable (KafkaLogEvent) -> Void
 
     package var processing: ProcessingOptions
     package var runtime: RuntimeOptions
+    /// The connection settings of the main consumer, and of the roles that `clients` omits.
     package var client: ClientConfiguration
+    package var clients: [ClientRole: ClientConfiguration] = [:]
     package var producer = ProducerConfiguration()
+    /// The settings of the main consumer, and of the roles that `consumers` omits.
     package var consumer = ConsumerConfiguration()
+    package var consumers: [ClientRole: ConsumerConfiguration] = [:]
     package var log: Logger
 
     /// Creates settings with the client defaults of a streams application.
@@ -68,9 +86,9 @@ package struct InstanceSettings: Sendable {
     var applicationID: String { processing.applicationID }
     var isExactlyOnce: Bool { runtime.guarantee == .exactlyOnce }
 
-    /// The settings of the input and changelog consumers, which report invalid offsets instead of resetting them.
-    var readerConfiguration: ConsumerConfiguration {
-        var reader = consumer
+    /// Returns the settings of a consumer, which reports invalid offsets instead of resetting them.
+    package func consumer(_ role: ClientRole) -> ConsumerConfiguration {
+        var reader = consumers[role] ?? consumer
         reader.group = nil
         reader.offsetReset = .none
         reader.allowsAutoTopicCreation = false
@@ -78,10 +96,18 @@ package struct InstanceSettings: Sendable {
         return reader
     }
 
-    /// Returns the client settings with a client ID that names the thread and the client's role.
-    func client(_ role: String) -> ClientConfiguration {
-        var named = client
-        named.clientID = Identifier("\(client.clientID)-\(role)")
+    /// Returns the connection settings of a role.
+    package func client(_ role: ClientRole) -> ClientConfiguration { clients[role] ?? client }
+
+    /// Returns the connection settings of a thread's client, with a client ID that names the thread and the role.
+    func client(_ role: ClientRole, thread: Int) -> ClientConfiguration {
+        client(role, suffix: "\(thread)-\(role.rawValue)")
+    }
+
+    /// Returns the connection settings of a role, with a client ID that ends in `suffix`.
+    func client(_ role: ClientRole, suffix: String) -> ClientConfiguration {
+        var named = client(role)
+        named.clientID = Identifier("\(named.clientID)-\(suffix)")
         return named
     }
 }
@@ -166,18 +192,24 @@ final class ThrottledLog {
     private static let interval = Duration.seconds(10)
 
     private let prefix: String
+    private let fields: [String: String]
     private let output: InstanceSettings.Logger
     private let loop: any EventLoop
     private var subjects: [String: (next: Instant, suppressed: Int)] = [:]
 
-    init(prefix: String, output: @escaping InstanceSettings.Logger, loop: any EventLoop) {
-        self.prefix = prefix
-        self.output = output
+    /// Creates the log of a processing thread, or of the instance if `thread` is nil.
+    init(_ settings: InstanceSettings, thread: Int? = nil, loop: any EventLoop) {
+        prefix = settings.applicationID + (thread.map { " thread \($0)" } ?? "")
+        var fields = ["application": settings.applicationID]
+        fields["thread"] = thread?.description
+        self.fields = fields
+        output = settings.log
         self.loop = loop
     }
 
-    func write(_ level: StreamsLogLevel, _ message: String) {
-        output(level, "\(prefix): \(message)")
+    /// Writes an event. `event` is its stable name.
+    func write(_ level: KafkaLogEvent.Level, event: String = "streams", _ message: String) {
+        output(KafkaLogEvent(level, event, "\(prefix): \(message)", fields: fields))
     }
 
     /// Writes a warning unless it is throttled. Use few distinct subjects, because the log keeps state for each.

@@ -59,12 +59,6 @@ public enum StreamsEvent: Hashable, Sendable {
     case standbySuspended(ChangelogProgress)
 }
 
-/// The severity of a log message.
-public enum StreamsLogLevel: String, Hashable, Sendable {
-    /// The log levels, from the least to the most severe.
-    case info, warning, error
-}
-
 /// An application failure that no single record caused, such as a missing topic or an invalid setting.
 public struct ApplicationError: Error, Hashable, Sendable, CustomStringConvertible {
     /// The category of an application failure.

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Model
+package import Observability
 internal import StreamsCore
 internal import TextFormats
 
@@ -7,7 +8,7 @@ extension StreamsMetrics {
     /// The metrics in Prometheus's text format. All names start with `martlet_streams_`, and a name that ends in
     /// `_total` is a counter.
     public var prometheusText: String {
-        var page = PrometheusWriter(prefix: "martlet_streams_")
+        var page = PrometheusWriter(prefix: Self.namePrefix)
         for family in instanceFamilies + threadFamilies + taskFamilies where !family.samples.isEmpty
         {
             page.begin(
@@ -18,6 +19,21 @@ extension StreamsMetrics {
         }
         return String(decoding: page.finish().array, as: UTF8.self)
     }
+
+    /// The samples of ``prometheusText``, for a metrics recorder.
+    package var samples: [MetricsPublisher.Sample] {
+        (instanceFamilies + threadFamilies + taskFamilies).flatMap { family in
+            family.samples.map { labels, value in
+                let all = Dictionary([("application", applicationID)] + labels) { $1 }
+                return (
+                    KafkaMetric(Self.namePrefix + family.name, labels: all),
+                    Double("\(value)") ?? .nan
+                )
+            }
+        }
+    }
+
+    private static let namePrefix = "martlet_streams_"
 
     private typealias MetricSample = (labels: PrometheusWriter.Labels, value: any Numeric)
     private typealias MetricFamily = (name: String, help: String, samples: [MetricSample])
