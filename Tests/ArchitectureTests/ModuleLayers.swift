@@ -84,7 +84,9 @@ enum ModuleLayers {
     private static let additionalImports: [String: ModuleSet] = [
         "ClientMetrics": ModuleSet(modules: ["Compression", "Patterns"]),
         "ProducerState": ModuleSet(modules: ["Records"]),
-        "LogStorage": ModuleSet(modules: ["Records", "Compression", "ProducerState"]),
+        "LogCompaction": ModuleSet(modules: ["Records", "Compression", "ProducerState"]),
+        "LogStorage": ModuleSet(
+            modules: ["Records", "Compression", "ProducerState", "LogCompaction"]),
         "HTTP": ModuleSet(modules: ["Telemetry"]),
         "ChildSupervision": ModuleSet(modules: ["Telemetry"]),
         "ObjectStore": ModuleSet(modules: ["Cryptography"]),

@@ -1,5 +1,6 @@
 import Bytes
 import Compression
+import LogCompaction
 import Model
 import ProducerState
 import Records

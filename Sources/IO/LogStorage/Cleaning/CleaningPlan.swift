@@ -1,3 +1,4 @@
+internal import LogCompaction
 public import Model
 internal import Ports
 internal import ProducerState

@@ -1,21 +1,26 @@
-internal import Bytes
+package import Bytes
 
 /// A 128-bit hash that represents a record key during compaction. It is SipHash-2-4 with 128-bit output (Aumasson and
 /// Bernstein, 2012), keyed with a secret that is specific to the compaction.
 ///
 /// A hash collision would make compaction drop a record of a different key. Kafka uses MD5 here. The secret prevents a
 /// client from constructing colliding keys.
-struct KeyFingerprint: Hashable {
-    let low: UInt64
-    let high: UInt64
+package struct KeyFingerprint: Hashable, Sendable {
+    package let low: UInt64
+    package let high: UInt64
 
     /// The SipHash key, which differs between compactions.
-    struct Secret: Sendable {
+    package struct Secret: Sendable {
         let first: UInt64
         let second: UInt64
+
+        package init(first: UInt64, second: UInt64) {
+            self.first = first
+            self.second = second
+        }
     }
 
-    init(of key: SharedBytes, _ secret: Secret) {
+    package init(of key: SharedBytes, _ secret: Secret) {
         var state = State(secret)
         let count = key.count
         var index = 0

@@ -1,12 +1,12 @@
 internal import Model
-internal import ProducerState
-internal import Records
+package import ProducerState
+package import Records
 
 /// The transaction state that the cleaner tracks while it scans a log (Kafka's `CleanedTransactionMetadata`). It
 /// identifies batches of aborted transactions and markers that are no longer needed.
 ///
 /// Batches must be passed in offset order. A marker is removed only after all records of its transaction.
-struct CleanedTransactionMetadata: Sendable {
+package struct CleanedTransactionMetadata: Sendable {
     private struct Aborted {
         let transaction: AbortedTransaction
         var hasBatches = false
@@ -19,20 +19,20 @@ struct CleanedTransactionMetadata: Sendable {
     /// Aborted transactions that still have batches in the log. They form the new transaction index.
     private(set) var retainedAborted: [AbortedTransaction] = []
 
-    init(aborted: [AbortedTransaction]) {
+    package init(aborted: [AbortedTransaction]) {
         upcomingAborted = aborted.sorted {
             ($0.firstOffset, $0.lastOffset) > ($1.firstOffset, $1.lastOffset)
         }
     }
 
     /// Returns and clears the transaction index entries for the segment that was just completed.
-    mutating func takeRetainedAborted() -> [AbortedTransaction] {
+    package mutating func takeRetainedAborted() -> [AbortedTransaction] {
         defer { retainedAborted = [] }
         return retainedAborted
     }
 
     /// Processes a data batch. Returns true if it belongs to an aborted transaction.
-    mutating func onBatchRead(_ batch: RecordBatchHeader) -> Bool {
+    package mutating func onBatchRead(_ batch: RecordBatchHeader) -> Bool {
         begin(upTo: batch.lastOffset)
         guard batch.isTransactional else { return false }
         guard aborted[batch.producerID] != nil else {
@@ -45,7 +45,7 @@ struct CleanedTransactionMetadata: Sendable {
 
     /// Processes a control batch. Returns true if no records of its transaction remain, so that the marker can be
     /// removed after its delete horizon.
-    mutating func onBatchRead(
+    package mutating func onBatchRead(
         control batch: RecordBatchHeader, marker: EndTransactionMarker?
     ) -> Bool {
         begin(upTo: batch.lastOffset)

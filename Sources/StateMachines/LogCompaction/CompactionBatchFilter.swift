@@ -1,8 +1,8 @@
-internal import Bytes
+package import Bytes
 internal import Compression
-internal import Model
+package import Model
 internal import ProducerState
-internal import Records
+package import Records
 
 /// The filter that decides which records of a batch survive compaction. It follows the rules of Kafka's `Cleaner` and
 /// `MemoryRecords.filterTo`.
@@ -16,9 +16,9 @@ internal import Records
 ///   So is the last batch of the compaction round, which marks the end of the cleaned range.
 /// - Unlike in Kafka, the first batch of each leader epoch is retained in the same way. A replica that copies the log
 ///   needs it to learn the epoch's start offset, and thus to find where older replicas' logs diverge (KIP-101).
-struct CompactionBatchFilter {
+package struct CompactionBatchFilter {
     /// The result of filtering one batch.
-    enum Decision {
+    package enum Decision {
         case unchanged
         case rewritten(SharedBytes)
         case discarded
@@ -36,13 +36,30 @@ struct CompactionBatchFilter {
     let end: Offset
 
     /// A producer's current epoch and the offset of its last data record.
-    struct LastProducerRecord: Sendable {
+    package struct LastProducerRecord: Sendable {
         let epoch: Int16
         /// The offset of the producer's last data record, or nil if only a transaction marker is known.
         let lastDataOffset: Offset?
+
+        package init(epoch: Int16, lastDataOffset: Offset?) {
+            self.epoch = epoch
+            self.lastDataOffset = lastDataOffset
+        }
     }
 
-    func decision(
+    package init(
+        map: OffsetMap, producers: [ProducerID: LastProducerRecord], epochStarts: Set<Offset>,
+        horizon: Timestamp, now: Timestamp, end: Offset
+    ) {
+        self.map = map
+        self.producers = producers
+        self.epochStarts = epochStarts
+        self.horizon = horizon
+        self.now = now
+        self.end = end
+    }
+
+    package func decision(
         on batch: RecordBatchView, _ transactions: inout CleanedTransactionMetadata
     ) throws(RecordBatchError) -> Decision {
         let header = batch.header

@@ -1,13 +1,13 @@
-internal import Bytes
-internal import Model
+package import Bytes
+package import Model
 
 /// A hash table from each key in the dirty section of a log to its latest offset (Kafka's `SkimpyOffsetMap`).
 ///
 /// Keys are stored as fingerprints, so a slot takes 24 bytes regardless of the key length. The table grows up to a
 /// limit. Once it is full, the remaining records are left for the next compaction.
-struct OffsetMap {
+package struct OffsetMap: Sendable {
     /// The size of a slot in bytes: a fingerprint and an offset.
-    static let slotSize = 24
+    package static let slotSize = 24
     private static let slotsMin = 1024
 
     private struct Slot {
@@ -17,8 +17,8 @@ struct OffsetMap {
     }
 
     /// The highest offset that the offset map covers, or -1 if it covers none.
-    private(set) var latestOffset = Offset.none
-    private(set) var count = 0
+    package private(set) var latestOffset = Offset.none
+    package private(set) var count = 0
 
     private let secret: KeyFingerprint.Secret
     private let countMax: Int
@@ -29,7 +29,7 @@ struct OffsetMap {
     /// - Parameters:
     ///   - bytesMax: the memory limit (`log.cleaner.dedupe.buffer.size`).
     ///   - loadFactor: the maximum fraction of occupied slots (`log.cleaner.io.buffer.load.factor`).
-    init(bytesMax: Int, loadFactor: Double, secret: KeyFingerprint.Secret) {
+    package init(bytesMax: Int, loadFactor: Double, secret: KeyFingerprint.Secret) {
         self.secret = secret
         self.loadFactor = min(max(loadFactor, 0.1), 0.95)
         let slotsMax = max(bytesMax / Self.slotSize, Self.slotsMin)
@@ -42,7 +42,7 @@ struct OffsetMap {
 
     /// Stores `offset` as the latest offset of `key`. Offsets must ascend. Returns false, and stores nothing, if the
     /// key is new and the map is full.
-    mutating func put(_ key: SharedBytes, at offset: Offset) -> Bool {
+    package mutating func put(_ key: SharedBytes, at offset: Offset) -> Bool {
         let fingerprint = KeyFingerprint(of: key, secret)
         var index = self.index(of: fingerprint)
         if slots[index].offset < 0 {
@@ -59,7 +59,9 @@ struct OffsetMap {
     }
 
     /// Advances `latestOffset` to `offset` without adding a key to the offset map.
-    mutating func advanceLatestOffset(_ offset: Offset) { latestOffset = max(latestOffset, offset) }
+    package mutating func advanceLatestOffset(_ offset: Offset) {
+        latestOffset = max(latestOffset, offset)
+    }
 
     /// Returns the latest offset of `key`, or nil if the key is not in the map.
     func offset(of key: SharedBytes) -> Offset? {
