@@ -27,6 +27,8 @@ public enum LogError: Error, Hashable, Sendable {
     case oldFormat(path: String)
     /// A log that has no other copy is corrupt in the middle. Its files were not modified.
     case midLogCorruption(MidLogCorruption)
+    /// The segment files that held these offsets were deleted, emptied or shortened.
+    case missingRecords(Range<Offset>)
     /// The directory belongs to a different topic with the same name (INCONSISTENT_TOPIC_ID).
     case topicIDMismatch(path: String, found: TopicID, expected: TopicID)
     /// An earlier write failed and its partial data could not be truncated, so appends are rejected.
@@ -34,11 +36,11 @@ public enum LogError: Error, Hashable, Sendable {
     /// The log was closed or deleted.
     case closed
 
-    /// True if the error indicates corrupt batch data.
+    /// True if the error indicates corrupt or missing batch data.
     public var isCorruption: Bool {
         switch self {
         case .corruptBatch, .unexpectedOffset, .staleLeaderEpoch, .unexpectedEpoch,
-            .midLogCorruption:
+            .midLogCorruption, .missingRecords:
             true
         case .offsetOutOfRange, .producer, .batchTooLarge, .file, .corruptFile, .oldFormat,
             .topicIDMismatch, .partialWrite, .closed:
@@ -80,6 +82,8 @@ extension LogError: CustomStringConvertible {
                 + "offline and its files are unchanged"
         case .midLogCorruption(let midLogCorruption):
             "\(midLogCorruption.path) is corrupt at byte \(midLogCorruption.position), and valid records follow"
+        case .missingRecords(let offsets):
+            "the segment files lack offsets \(offsets.lowerBound.rawValue) to \(offsets.upperBound.rawValue - 1)"
         case .topicIDMismatch(let path, let found, let expected):
             "\(path) holds topic id \(found), not \(expected). It belongs to a deleted topic of the same name"
         case .partialWrite(let path):

@@ -25,6 +25,11 @@ package final class LogCleaningManager: CorruptionListener {
     package func logReplaced(_ key: PartitionKey) {
         corruptionRepaired(in: key)
         scrubber?.clearCorruption(key)
+        watchMissingRecords(of: key)
+    }
+
+    package func watchMissingRecords(of key: PartitionKey) {
+        scrubber?.watchMissingRecords(of: key)
     }
 
     /// Schedules a log scrubber check of an offset range in which a read found corrupt data.

@@ -84,7 +84,7 @@ struct PartitionLogFilesTests {
         try test.stopAndStart()
         #expect(
             test.system.names(TestLog.directory) == [
-                "00000000000000000000.index", "00000000000000000000.log",
+                ".martlet_segments.0.3", "00000000000000000000.index", "00000000000000000000.log",
                 "00000000000000000000.timeindex", "00000000000000000003.index",
                 "00000000000000000003.log", "00000000000000000003.snapshot",
                 "00000000000000000003.timeindex", "00000000000000000004.snapshot",

@@ -33,8 +33,8 @@ extension ClusterChecks {
         setAsideFindings(snapshot.setAsideRecords)
     }
 
-    /// Reports the records that brokers have set aside. Lost records are an error, committed records are a
-    /// warning, and other records are a note.
+    /// Reports the records that brokers have set aside. Lost and missing records are an error, committed
+    /// records are a warning, and other records are a note.
     package static func setAsideFindings(_ responses: [BrokerSetAsideRecords]) -> [HealthFinding] {
         responses.flatMap { response -> [HealthFinding] in
             let id = response.broker.rawValue
@@ -67,6 +67,15 @@ extension ClusterChecks {
                 evidence: summary.examples,
                 remedy:
                     "restore the records from a backup; to acknowledge the loss, \(list) and discard the entries"
+            )
+        case "missing":
+            return HealthFinding(
+                .error, "missing-records",
+                "Broker \(id) lacks records, because segment files were deleted, emptied or shortened.",
+                evidence: summary.examples,
+                remedy:
+                    "start the other replicas, from which the broker copies the records; if no replica has them, "
+                    + "restore the files from a backup or accept the loss, as the log event recordsMissing describes"
             )
         case "no-loss":
             return HealthFinding(

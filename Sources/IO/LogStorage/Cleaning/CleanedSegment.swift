@@ -1,5 +1,6 @@
 internal import Model
 internal import Ports
+internal import ProducerState
 
 /// The output segment of compacting a group of segments. Its files are swapped into the log with Kafka's suffixes.
 ///
@@ -28,6 +29,8 @@ public struct CleanedSegment: Sendable {
     /// The base offsets of the segments that this compacted segment replaces, in ascending order.
     let replaced: [Offset]
     let segmentInfo: SealedSegmentInfo
+    /// The producer state after the segment's batches, if the segment replaces missing records.
+    var producers: ProducerStateTable?
 
     private static let indexes = SegmentRewriter.kinds.filter { $0 != .log }
 

@@ -253,6 +253,8 @@ struct CompactionTask: SegmentRewriteTask {
         guard let segmentInfo = rewriter?.segmentInfo else {
             preconditionFailure("the compacted segment has not been written")
         }
+        // The directory sync that prepares the swap also makes this marker durable.
+        try segmentInfo.offsetGap?.create(in: plan.directory, on: fileSystem)
         rewriter = nil
         phase = .filtering(group: group + 1, source: range.upperBound, position: 0)
         return .ready(

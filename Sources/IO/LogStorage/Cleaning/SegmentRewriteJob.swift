@@ -14,12 +14,16 @@ protocol SegmentRewriteTask: Sendable {
     var partialOutput: CleanedSegment? { get }
     /// Accepts the batches that a segment repair requested from another replica.
     mutating func supply(_ bytes: SharedBytes) throws(LogError)
+    /// Makes the next step complete the task with the batches supplied so far. Returns false if that is not possible.
+    mutating func endEarly() -> Bool
 }
 
 extension SegmentRewriteTask {
     mutating func supply(_ bytes: SharedBytes) throws(LogError) {
         preconditionFailure("a compaction never requests batches from other replicas")
     }
+
+    mutating func endEarly() -> Bool { false }
 }
 
 /// A compaction of one log, or a repair of one of its segments. A background thread runs it in steps that each read
@@ -133,6 +137,10 @@ public final class SegmentRewriteJob: Sendable {
         }
         if !isClosed { try outcome.get() }
     }
+
+    /// Makes the next step complete a repair of missing records with the batches supplied so far, because no replica has
+    /// the remaining batches. Returns false if the job has no partial result to keep.
+    public func endEarly() -> Bool { state.withLock { $0.work?.endEarly() ?? false } }
 
     /// The offset below which all batches were valid. It locates the corruption after a failed step.
     public var verifiedUpTo: Offset { state.withLock { $0.work?.verifiedUpTo ?? .zero } }

@@ -21,7 +21,6 @@ struct SegmentRewriter: Sendable {
     private var waiting: [SharedBytes] = []
     private var waitingBytes = 0
     private var written = 0
-    private var nextOffset: Offset
 
     init(
         at base: Offset, next: Offset, in directory: String, indexInterval: Int,
@@ -31,7 +30,6 @@ struct SegmentRewriter: Sendable {
             Self.path(base, kind, in: directory, Self.cleanedSuffix)
         }
         segmentInfo = SealedSegmentInfo(at: base, next: next)
-        nextOffset = base
         self.fileSystem = fileSystem
         self.directory = directory
         self.indexInterval = indexInterval
@@ -64,7 +62,7 @@ struct SegmentRewriter: Sendable {
     /// Appends a batch to the segment.
     mutating func append(_ batch: RecordBatchView) throws(LogError) {
         let header = batch.header
-        precondition(header.baseOffset >= nextOffset, "batch offsets must ascend")
+        precondition(header.baseOffset >= segmentInfo.recordsEnd, "batch offsets must ascend")
         precondition(
             header.nextOffset <= segmentInfo.nextOffset, "the batch must end within the segment")
         if header.maxTimestamp > segmentInfo.maxTimestamp {
@@ -79,7 +77,7 @@ struct SegmentRewriter: Sendable {
         }
         segmentInfo.size += header.sizeInBytes
         bytesSinceIndexEntry += header.sizeInBytes
-        nextOffset = header.nextOffset
+        segmentInfo.recordsEnd = header.nextOffset
         waiting.append(batch.bytes)
         waitingBytes += header.sizeInBytes
         if waitingBytes >= Self.writeSize { try write() }

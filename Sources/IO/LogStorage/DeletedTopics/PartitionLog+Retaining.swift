@@ -89,11 +89,13 @@ extension PartitionLog {
         let log = try open(
             name, topicID: topicID, in: path, history: history, salvage: salvage, on: fileSystem,
             now: now)
-        if let state, log.logStartOffset > state.logStartOffset {
+        let firstOffset = max(
+            log.logStartOffset, log.segments.first { !$0.isMissing }?.baseOffset ?? .zero)
+        if let state, firstOffset > state.logStartOffset {
             log.closeWithoutSync()
             throw .corruptFile(
                 path: path,
-                reason: "the records before offset \(log.logStartOffset.rawValue) are missing")
+                reason: "the records before offset \(firstOffset.rawValue) are missing")
         }
         do throws(LogError) {
             try log.flush()

@@ -16,6 +16,8 @@ public struct LogCheckpointState: Hashable, Sendable {
     /// - The log was moved manually, away from its checkpoint entries.
     /// - Kafka wrote the log. A Kafka follower starts a segment at the first batch that survived compaction.
     public var allowsOffsetGaps = false
+    /// True if Apache Kafka may have changed the log since Martlet last opened it.
+    public var wasUsedByKafka = false
 
     public init(
         wasCleanShutdown: Bool = false, recoveryPoint: Offset = .zero,

@@ -157,6 +157,7 @@ public final class LogDirectory: Sendable {
                 cleanedUpTo: cleanerOffsets[partition] ?? .zero)
             checkpointState.allowsOffsetGaps =
                 areRecoveryPointsLost || wasWrittenByKafka || movedHere.contains(partition)
+            checkpointState.wasUsedByKafka = wasWrittenByKafka || areHighWatermarksFromKafka
             return checkpointState
         }
     }

@@ -37,6 +37,8 @@ public struct SegmentIntegrityScan: Sendable {
 
     public let baseOffset: Offset
     public let nextOffset: Offset
+    /// True if the segment is a placeholder for missing records.
+    public let isMissing: Bool
     let size: Int
     let path: String
     let fileSystem: any FileSystem
@@ -63,6 +65,7 @@ public struct SegmentIntegrityScan: Sendable {
         self.isSealed = isSealed
         baseOffset = segment.baseOffset
         nextOffset = segment.nextOffset
+        isMissing = segment.isMissing
         size = segment.size
         path = segment.path(.log)
         fileSystem = segment.fileSystem
@@ -77,6 +80,9 @@ public struct SegmentIntegrityScan: Sendable {
 
     /// Verifies about one megabyte more of the segment. Blocks on disk I/O.
     public mutating func step() throws(LogError) -> Progress {
+        if isMissing {
+            return corrupt(LogError.missingRecords(baseOffset..<nextOffset).description)
+        }
         let file: any File
         do throws(LogError) {
             file = try openFiles()

@@ -243,7 +243,7 @@ struct SegmentRepairTask: SegmentRewriteTask {
     {
         let begin = corruptRange.next
         var batches = RecordBatchSequence(bytes)
-        while !isFilled(corruptRange), let batch = try Self.next(of: &batches) {
+        while !isFilled(corruptRange), let batch = try batches.nextVerified() {
             let header = batch.header
             guard header.baseOffset < corruptRange.end else {
                 corruptRange.next = corruptRange.end
@@ -287,18 +287,6 @@ struct SegmentRepairTask: SegmentRewriteTask {
         corruptRange.isExact ? corruptRange.batches?.isEmpty == true : expected >= corruptRange.end
     }
 
-    private static func next(
-        of batches: inout RecordBatchSequence
-    ) throws(LogError) -> RecordBatchView? {
-        do throws(RecordBatchError) {
-            guard let batch = try batches.next() else { return nil }
-            try batch.checkCRC()
-            return batch
-        } catch {
-            throw .corruptBatch(error)
-        }
-    }
-
     private mutating func finish() throws(LogError) -> SegmentRewriteJob.Progress {
         try rewriter?.finish(aborted: transactions.expectedEntries)
         guard let segmentInfo = rewriter?.segmentInfo else {
@@ -310,5 +298,18 @@ struct SegmentRepairTask: SegmentRewriteTask {
             CleanedSegment(
                 directory: directory, replaced: [source.baseOffset], segmentInfo: segmentInfo),
             bytes: 0)
+    }
+}
+
+extension RecordBatchSequence {
+    /// Returns the next batch after verifying its CRC, or nil if no complete batch remains.
+    mutating func nextVerified() throws(LogError) -> RecordBatchView? {
+        do throws(RecordBatchError) {
+            guard let batch = try next() else { return nil }
+            try batch.checkCRC()
+            return batch
+        } catch {
+            throw .corruptBatch(error)
+        }
     }
 }

@@ -18,6 +18,8 @@ extension PartitionLog {
         _ rules: CleanerConfig, lastStableOffset: Offset, now: Timestamp
     ) throws(LogError) -> LogToClean? {
         try checkOpen()
+        // Missing abort markers would make aborted records replace committed records.
+        guard !hasMissingRecords else { return nil }
         let first = cleanedUpTo > logEndOffset ? logStartOffset : max(cleanedUpTo, logStartOffset)
         var (clean, dirty) = (Int64(0), Int64(0))
         var end = segments[0].baseOffset
@@ -133,6 +135,14 @@ extension PartitionLog {
         let segment = Segment(group.segmentInfo, in: directory, on: fileSystem, now: now)
         segments.replaceSubrange(first..<first + group.replaced.count, with: [segment])
         flushState.directoryChanges += 1
+        if job.isCompaction, let gap = group.segmentInfo.offsetGap { markers.insert(gap) }
+        if group.producers != nil {
+            try removeMarkers([SegmentMarker(.acceptedLoss, segment.offsets)])
+        }
+        if group.producers != nil || lacksRecords(segment, below: segment.nextOffset) {
+            try insertPlaceholder(after: segment, producers: group.producers, now: now)
+        }
+        refreshMarkers()
         return removal
     }
 

@@ -6,12 +6,17 @@ internal import ProducerState
 extension PartitionLog {
     /// Returns an integrity scan for the first non-empty segment that starts at or above `offset`. The whole segment
     /// must be below `bound`, the checkpointed recovery point and the durable offset; otherwise the result is nil. The
-    /// active segment therefore qualifies only if it has had no recent appends.
+    /// active segment therefore qualifies only if it has had no recent appends. Missing records need only be below
+    /// `bound`.
     public func scan(from offset: Offset, below bound: Offset) -> SegmentIntegrityScan? {
         let limit = min(bound, minCheckpointedRecoveryPoint, durableOffset)
-        guard let segment = segments.first(where: { $0.baseOffset >= offset && $0.size > 0 }),
-            segment.nextOffset <= limit
-        else { return nil }
+        let segment = segments.first {
+            $0.baseOffset >= offset
+                && ($0.size > 0 || $0.isMissing && $0.nextOffset > logStartOffset)
+        }
+        guard let segment, segment.nextOffset <= (segment.isMissing ? bound : limit) else {
+            return nil
+        }
         return SegmentIntegrityScan(segment, isSealed: segment !== active, epochs: epochs)
     }
 
@@ -41,19 +46,30 @@ extension PartitionLog {
     /// Starts to repair a corrupt segment, rolling it first if it is the active segment. No segment is deleted or
     /// compacted during the repair. Returns nil if the segment is no longer part of the log or another job is running.
     ///
-    /// - Parameter isCompacted: true if any replica may have compacted the segment. See `SegmentRepairTask`.
+    /// - Parameters:
+    ///   - isCompacted: true if any replica may have compacted the segment. See `SegmentRepairTask`.
+    ///   - acceptsLoss: true to replace missing records with an empty batch, and to abort the transactions whose
+    ///     markers are missing.
     public func beginRepair(
-        _ scan: SegmentIntegrityScan, isCompacted: Bool = false, now: Timestamp
+        _ scan: SegmentIntegrityScan, isCompacted: Bool = false, acceptsLoss: Bool = false,
+        now: Timestamp
     ) throws(LogError) -> SegmentRewriteJob? {
         try checkOpen()
         guard cleaning == nil, let segment = segment(of: scan) else { return nil }
+        let isCompacted = isCompacted || cleanedUpTo > segment.baseOffset
+        if segment.isMissing {
+            let task = try repairTask(
+                for: segment, isCompacted: isCompacted, acceptsLoss: acceptsLoss, now: now)
+            cleaning = SegmentRewriteJob(task, on: fileSystem)
+            return cleaning
+        }
         if segment === active { try roll(now: now) }
         let source = CleaningPlan.SourceSegment(
             baseOffset: segment.baseOffset, nextOffset: segment.nextOffset, size: segment.size,
             path: segment.path(.log), indexEntries: segment.offsetIndex.count)
         let job = SegmentRewriteJob(
             SegmentRepairTask(
-                source, isCompacted: isCompacted || cleanedUpTo > segment.baseOffset,
+                source, isCompacted: isCompacted,
                 aborted: try segment.storedAbortedTransactions(), in: directory, epochs: epochs,
                 indexInterval: configuration.indexIntervalBytes, on: fileSystem),
             on: fileSystem)

@@ -76,6 +76,7 @@ extension PartitionLog {
     private func delete(first count: Int) throws(LogError) -> SegmentRemoval? {
         guard count > 0 else { return nil }
         precondition(count < segments.count, "the active segment cannot be deleted")
+        try limitSyncedSegments(from: segments[count].baseOffset)
         let filesToSync = try prepareRemoval(before: segments[count])
         var paths: [String] = []
         // Delete the oldest segment first, so that a crash midway leaves no offset gap.

@@ -104,5 +104,7 @@ extension PartitionLog {
     public func closeWithoutSync() {
         for segment in segments { segment.release() }
         state = .closed
+        // A flush that is still in flight must not create markers at the old path.
+        flushState.generation += 1
     }
 }

@@ -48,6 +48,7 @@ extension PartitionLog {
     @discardableResult
     public func flushCompleted(_ request: FlushRequest) -> Bool {
         guard request.generation == flushState.generation else { return false }
+        defer { updateMarkers(after: request) }
         flushState.directorySynced = max(
             flushState.directorySynced, request.directoryChanges)
         flushState.parentSynced = max(flushState.parentSynced, request.parentChanges)

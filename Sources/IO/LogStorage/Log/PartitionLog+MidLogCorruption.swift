@@ -35,7 +35,8 @@ extension PartitionLog {
         let isTorn = try rest.map { rest throws(LogError) in
             try Self.hasZeroedSector(file, segment.size..<rest.start)
         }
-        if isTorn ?? true, last - first < Self.unsyncedMax { return }
+        let isSynced = newer.first.map { isSegmentSynced(upTo: $0.baseOffset) } ?? false
+        if !isSynced, isTorn ?? true, last - first < Self.unsyncedMax { return }
         throw .midLogCorruption(
             MidLogCorruption(path: file.path, position: segment.size, newerSegments: newer.count))
     }

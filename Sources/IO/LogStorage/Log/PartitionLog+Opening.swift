@@ -94,10 +94,12 @@ extension PartitionLog {
         gapOffset = Self.gapOffset(in: names)
         // The previous process may have stopped before it reported the loss.
         recoveryReport.hasRemovedCorruptRecords = gapOffset != nil
+        try loadMarkers(names, wasUsedByKafka: history.wasUsedByKafka)
         let files = try removeLeftoverFiles(names)
         try loadEpochs()
         let bases = files.filter { $0.kind == .log }.map(\.offset).sorted()
         guard !bases.isEmpty else {
+            try limitSyncedSegments(below: .zero)
             try startEmpty(at: history.logStartOffset, now)
             return
         }
@@ -108,17 +110,38 @@ extension PartitionLog {
                 now: now)
         }
         snapshots = files.filter { $0.kind == .producerSnapshot }.map(\.offset).sorted()
-        let checkedFrom = try openSegments(history, now: now)
+        let checkedFrom = try openSegmentsAndFindLosses(history, now)
         try rebuildEpochs()
         try initializeOffsets(history, now)
         cleanedUpTo = min(cleanedUpTo, logEndOffset)
         try loadProducers(upTo: min(checkedFrom ?? logEndOffset, logEndOffset), now: now)
+        try refetchIfTransactionsAreUnknown(snapshotLimit: checkedFrom ?? logEndOffset)
         // Replaying the producer state may have added entries to the transaction indexes of sealed segments.
         for segment in segments.dropLast() {
             if let file = try segment.transactionIndex.write() {
                 flushState.addUnsyncedForCheckpoint(file)
             }
         }
+        refreshMarkers()
+    }
+
+    /// Opens the segments, inserts placeholders for missing records and rebuilds damaged transaction indexes. Returns
+    /// the offset from which the producer state must be replayed, or nil if any snapshot is valid.
+    private func openSegmentsAndFindLosses(
+        _ history: LogCheckpointState, _ now: Timestamp
+    ) throws(LogError) -> Offset? {
+        let incomplete = try incompleteTransactionIndexes()
+        let checkedFrom = try openSegments(history, now: now)
+        try insertPlaceholders(logStart: history.logStartOffset, now: now)
+        try limitSyncedSegments(from: segments[0].baseOffset)
+        try limitSyncedSegments(below: active.baseOffset)
+        // The replay must not cross missing records, so it cannot restore the earlier index entries that recovery removed.
+        let missingEnd = segments.last(where: \.isMissing)?.nextOffset ?? .zero
+        try rebuildTransactionIndexes(now: now) { segment in
+            incomplete.contains(segment.baseOffset)
+                || segment.baseOffset < missingEnd && segment.nextOffset > checkedFrom ?? missingEnd
+        }
+        return checkedFrom.map { max($0, missingEnd) }
     }
 
     /// Initializes a log whose directory exists but contains no segment.
@@ -156,7 +179,8 @@ extension PartitionLog {
             flushState.directoryChanges += 1
             flushState.parentChanges += 1
             // A killed process may have written these segments without syncing them.
-            for segment in segments.dropLast() where segment.nextOffset > durableOffset {
+            for segment in segments.dropLast()
+            where segment.nextOffset > durableOffset && segment.isOnDisk {
                 try addToNextFlush([try segment.file()], of: segment)
             }
             // If it was killed before the first sync, `partition.metadata` may be unsynced too.

@@ -39,12 +39,17 @@ extension PartitionLog {
     }
 
     /// Returns the aborted transactions that a `read_committed` fetch of `from..<end` must include.
+    ///
+    /// - Throws: `missingRecords` if the marker of a transaction in that range may be missing.
     public func abortedTransactions(
         from: Offset, to end: Offset
     ) throws(LogError) -> [AbortedTransaction] {
         try checkOpen()
         var found: [AbortedTransaction] = []
         for segment in segments[segmentIndex(for: from)...] {
+            if segment.isMissing, segment.firstUndecidedOffset < end {
+                throw .missingRecords(segment.offsets)
+            }
             if try segment.transactionIndex.collect(from: from, to: end, into: &found) { break }
         }
         return found
@@ -122,6 +127,13 @@ extension PartitionLog {
     /// the transaction indexes again.
     func loadProducers(upTo limit: Offset, now: Timestamp) throws(LogError) {
         guard configuration.tracksProducers else { return }
+        // The snapshots between synced segments stay valid. They are needed if one of these segments is lost later.
+        let kept = snapshots.filter {
+            $0 > limit && isSegmentSynced(upTo: $0)
+                && segments[segmentIndex(for: $0)].baseOffset == $0
+        }
+        snapshots.removeAll(where: kept.contains)
+        defer { snapshots += kept }
         while let newest = snapshots.last, newest > limit {
             try removeIfPresent(snapshotPath(newest))
             snapshots.removeLast()
@@ -145,7 +157,7 @@ extension PartitionLog {
     }
 
     /// Reads the producer table from a snapshot. Returns nil if the file is corrupt or missing.
-    private func readSnapshot(
+    func readSnapshot(
         _ offset: Offset, _ now: Timestamp
     ) throws(LogError) -> ProducerStateTable? {
         let file = AtomicFile(fileSystem: fileSystem, path: snapshotPath(offset))
@@ -193,15 +205,20 @@ extension PartitionLog {
         for index in segments[segmentIndex(for: start)...].indices where segments[index].size > 0 {
             let end = index + 1 < segments.count ? segments[index + 1].baseOffset : logEndOffset
             try segments[index].withTemporarilyOpenFiles { () throws(LogError) in
-                try replayProducers(of: segments[index], from: start, upTo: end)
+                try forEachBatch(of: segments[index], from: start, upTo: end) {
+                    header, marker throws(LogError) in
+                    flushState.bytesSinceSnapshot += header.sizeInBytes
+                    try updateProducerState(of: header, marker, in: segments[index])
+                }
             }
         }
     }
 
-    /// Replays one segment into the producer table. A batch whose offsets overlap the next batch is corrupt and
-    /// skipped.
-    private func replayProducers(
-        of segment: Segment, from start: Offset, upTo end: Offset
+    /// Passes the header and the transaction marker of each batch in a segment to `body`. A batch whose offsets overlap
+    /// the next batch is corrupt and skipped.
+    func forEachBatch(
+        of segment: Segment, from start: Offset, upTo end: Offset,
+        _ body: (RecordBatchHeader, EndTransactionMarker?) throws(LogError) -> Void
     ) throws(LogError) {
         var pending: (header: RecordBatchHeader, marker: EndTransactionMarker?)?
         var scanner = BatchScanner(
@@ -218,14 +235,13 @@ extension PartitionLog {
                 }
             }
             if let pending, pending.header.nextOffset <= header.baseOffset {
-                try updateProducerState(of: pending.header, pending.marker, in: segment)
+                try body(pending.header, pending.marker)
             }
             pending = (header, marker)
-            flushState.bytesSinceSnapshot += header.sizeInBytes
             scanner.skip(header)
         }
         if let pending, pending.header.nextOffset <= end {
-            try updateProducerState(of: pending.header, pending.marker, in: segment)
+            try body(pending.header, pending.marker)
         }
     }
 

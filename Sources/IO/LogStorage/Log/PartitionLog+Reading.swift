@@ -12,7 +12,7 @@ extension PartitionLog {
     ///   - maxBytes: a limit that only the first batch may exceed, and only with `minOneBatch`
     ///     (KIP-74).
     /// - Returns: batches from a single segment. The slice is empty if `offset >= bound` or no batch fits `maxBytes`.
-    /// - Throws: `offsetOutOfRange` outside `logStartOffset ... logEndOffset`.
+    /// - Throws: `offsetOutOfRange` outside `logStartOffset ... logEndOffset`, or `missingRecords`.
     ///
     /// A sequential read needs no index lookup. Other reads may block on disk I/O if the index is not cached.
     public func read(
@@ -26,6 +26,7 @@ extension PartitionLog {
         guard offset < bound else { return empty(at: offset, segments[index]) }
         while index < segments.count, segments[index].baseOffset < bound {
             let segment = segments[index]
+            guard !segment.isMissing else { throw .missingRecords(segment.offsets) }
             let start = try segment.position(of: offset)
             if start < segment.size {
                 return try slice(

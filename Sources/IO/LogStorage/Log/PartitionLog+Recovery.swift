@@ -23,7 +23,7 @@ extension PartitionLog {
             // after that checkpoint.
             let isTrusted =
                 history.wasCleanShutdown || next.map { $0 < history.recoveryPoint } ?? false
-            if isTrusted, try openTrusted(segment, next: next, history) {
+            if isTrusted, try openTrusted(segment, next: next, history, now) {
                 index += 1
                 continue
             }
@@ -57,10 +57,16 @@ extension PartitionLog {
         case fileChanged
     }
 
-    private func openTrusted(_ segment: Segment, next: Offset?, _ history: LogCheckpointState)
+    private func openTrusted(
+        _ segment: Segment, next: Offset?, _ history: LogCheckpointState, _ now: Timestamp
+    )
         throws(LogError) -> Bool
     {
-        if let next { return try segment.openSealed(nextOffset: next, configuration) }
+        if let next {
+            try segment.openSealed(nextOffset: next, configuration)
+            try locateRecordsEnd(of: segment, now: now)
+            return true
+        }
         guard try segment.openLast() else { return false }
         // A clean shutdown checkpoints the log end offset. A higher end may come from a corrupt base offset.
         return salvagePolicy?.repairsSegments != true || history.recoveryPoint == .zero
@@ -93,6 +99,13 @@ extension PartitionLog {
                 recoveryReport.firstRetainedCorruptOffset ?? kept.baseOffset
             (checked, repair) = try verify(segment, upTo: fileSize, next: next)
         }
+        if let next, lacksRecords(segment, below: next),
+            try repair.isAtEndOrCutOff(checked.batchError)
+        {
+            try removePartialBatch(segment.size..<fileSize, of: segment, now: now)
+            restoreEpochs(in: segment.nextOffset..<next, below: history.recoveryPoint)
+            return try seal(segment, next: next)
+        }
         if checked.bytesToTruncate > 0 || next.map({ segment.nextOffset < $0 }) ?? false {
             try rejectMidLogCorruption(behind: segment, upTo: fileSize)
         }
@@ -107,12 +120,18 @@ extension PartitionLog {
         }
         guard let next else { return .logContinues }
         let compactedEnd = max(history.cleanedUpTo, copiedUpTo ?? .zero)
-        let isGap = segment.nextOffset < next && next > compactedEnd && !history.allowsOffsetGaps
+        let isGap =
+            segment.nextOffset < next && next > compactedEnd && !history.allowsOffsetGaps
+            && !(isSegmentSynced(upTo: next) && explainedEnd(of: segment) >= next)
         guard segment.nextOffset <= next, !isGap else {
             try setAsideRemainder(failure)
             return .logEnds
         }
         if segment.nextOffset < next { recoveryReport.hasGaps = true }
+        return try seal(segment, next: next)
+    }
+
+    private func seal(_ segment: Segment, next: Offset) throws(LogError) -> SegmentOutcome {
         try addToNextFlush(try segment.seal(), of: segment)
         segment.nextOffset = next
         return .logContinues
@@ -176,6 +195,14 @@ extension PartitionLog {
             mustRebuildEpochs = true
         } catch {
             throw error
+        }
+    }
+
+    /// Restores the checkpointed leader epochs that start among missing records, which recovery cannot read.
+    private func restoreEpochs(in offsets: Range<Offset>, below recoveryPoint: Offset) {
+        for entry in checkpointedEpochs.entries
+        where offsets.contains(entry.startOffset) && entry.startOffset < recoveryPoint {
+            epochs.assign(entry.epoch, at: entry.startOffset)
         }
     }
 

@@ -92,16 +92,22 @@ extension PartitionLog {
     private func apply(
         _ patch: BatchHeaderRepair.Patch, at offset: Offset, _ failure: VerificationFailure
     ) throws(LogError) {
+        try keepForDiagnosis(patch.batch, of: failure.segment, at: offset, now: failure.now)
+        try patch.write(to: failure.search.file)
+        recoveryReport.repairedHeaders.append(offset)
+    }
+
+    /// Sets aside a copy of the damaged `bytes` of the batch at `offset`.
+    func keepForDiagnosis(
+        _ bytes: Range<Int>, of segment: Segment, at offset: Offset, now: Timestamp
+    ) throws(LogError) {
         do throws(LogError) {
             try setAside(
-                tail(offset..<offset, copying: patch.batch, of: failure.segment, moving: []),
-                .noLoss, failure)
+                tail(offset..<offset, copying: bytes, of: segment, moving: []), .noLoss, now)
         } catch {
             // The copy is only for diagnosis, so a full disk must not prevent the repair.
             guard error.isNoSpace else { throw error }
         }
-        try patch.write(to: failure.search.file)
-        recoveryReport.repairedHeaders.append(offset)
     }
 
     // MARK: Skipping corrupt batches
@@ -115,9 +121,11 @@ extension PartitionLog {
         guard isCorrupt || failure.offset < policy.highWatermark else { return false }
         try setAside(
             tail(gap.offsets, copying: gap.bytes, of: failure.segment, moving: []), .committed,
-            failure)
+            failure.now)
         try writeGapMarker(at: failure.offset)
-        try replace(gap.bytes, of: failure, with: Self.emptyBatch(gap.offsets, after: failure))
+        let epoch = failure.repair.preceding.last?.header.partitionLeaderEpoch ?? .none
+        let empty = RecordBatchBuilder.emptyBatch(gap.offsets, epoch: epoch)
+        try replace(gap.bytes, of: failure, with: empty)
         recoveryReport.skippedOffsets.append(gap.offsets)
         if isCorrupt { recoveryReport.hasRemovedCorruptRecords = true }
         return true
@@ -175,22 +183,6 @@ extension PartitionLog {
             position = sectorEnd
         }
         return false
-    }
-
-    /// Builds a batch without records that covers `offsets`. Compaction leaves such batches too, so Kafka and its
-    /// clients read past them.
-    private static func emptyBatch(
-        _ offsets: Range<Offset>, after failure: VerificationFailure
-    ) -> SharedBytes {
-        let previous = failure.repair.preceding.last?.header
-        var options = RecordBatchBuilder.Options()
-        options.baseOffset = offsets.lowerBound
-        options.partitionLeaderEpoch = previous?.partitionLeaderEpoch ?? .none
-        do {
-            return try RecordBatchBuilder(options).finish(lastOffset: offsets.upperBound - 1)
-        } catch {
-            preconditionFailure("an uncompressed batch could not be built: \(error)")
-        }
     }
 
     /// Atomically replaces the segment file with a copy in which `replacement` takes the place of `range`.
@@ -258,7 +250,7 @@ extension PartitionLog {
             first..<max(first, end ?? first), copying: start..<search.end, of: failure.segment,
             moving: later)
         let destination = try setAside(
-            remainder, isCorrupt || wasCommitted ? .committed : .possiblyCommitted, failure)
+            remainder, isCorrupt || wasCommitted ? .committed : .possiblyCommitted, failure.now)
         for segment in later.reversed() { try moveLogFile(of: segment, to: destination) }
         if !later.isEmpty { try syncDestination(destination) }
         if isCorrupt { recoveryReport.hasRemovedCorruptRecords = true }
@@ -267,13 +259,13 @@ extension PartitionLog {
     /// Creates a durable entry for `tail`, and returns the directory of its segment files.
     @discardableResult
     private func setAside(
-        _ tail: LogTail?, _ impact: SetAsideImpact, _ failure: VerificationFailure
+        _ tail: LogTail?, _ impact: SetAsideImpact, _ now: Timestamp
     ) throws(LogError) -> String? {
         guard let tail, let policy = salvagePolicy else { return nil }
         // Logs are recovered in parallel with the same time, so the id includes a hash of the partition's name.
         let name = SharedBytes(utf8: partition.description)
         var entry = SetAsideEntry(
-            .corruption, of: partition, topicID: topicID, offsets: tail.offsets, at: failure.now,
+            .corruption, of: partition, topicID: topicID, offsets: tail.offsets, at: now,
             uniqueID: UInt64(name.crc32c(0..<name.count)) << 32
                 | UInt64(recoveryReport.setAside.count))
         entry.impact = impact

@@ -89,7 +89,13 @@ extension PartitionLog {
     ) throws(LogError) -> TimestampSearch {
         try checkOpen()
         let start = max(start, logStartOffset)
-        for segment in segments where segment.maxTimestamp >= target {
+        for (index, segment) in segments.enumerated() where segment.maxTimestamp >= target {
+            // The first match may be among the missing records that directly precede a match.
+            if index > 0, segments[index - 1].isMissing, segment.baseOffset > start,
+                try segment.rollingTimestamp() ?? target >= target
+            {
+                throw .missingRecords(segments[index - 1].offsets)
+            }
             let result = try segment.search(target, from: start, decompressedMax: decompressedMax)
             if case .finished(nil) = result { continue }
             return result

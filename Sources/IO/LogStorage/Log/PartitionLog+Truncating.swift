@@ -14,7 +14,8 @@ internal import Records
 extension PartitionLog {
     static let truncationMarker = ".martlet_cut"
 
-    /// Removes all records at and above `offset`. If `offset` is inside a batch, the whole batch is removed.
+    /// Removes all records at and above `offset`. If `offset` is inside a batch, the whole batch is removed. If it
+    /// is among missing records, the log ends before them.
     ///
     /// Returns true if any records were removed. Blocks briefly on disk I/O if segments are deleted.
     ///
@@ -36,18 +37,24 @@ extension PartitionLog {
             return true
         }
         try endCleaning()
-        try writeTruncationMarker(from: offset)
-        // Delete the newest segment first, so that a crash midway leaves no offset gap.
         let last = segmentIndex(for: offset)
+        try writeTruncationMarker(
+            from: segments[last].isMissing ? segments[last].baseOffset : offset)
+        try limitSyncedSegments(below: segments[last].baseOffset)
+        // Delete the newest segment first, so that a crash midway leaves no offset gap.
         let removed = segments.count - 1 > last
         while segments.count - 1 > last {
             try moveLogFile(of: active, to: destination)
             try removeFiles(of: active)
             segments.removeLast()
         }
+        if active.isMissing {
+            (active.producersBeforeLoss, active.nextOffset) = (nil, active.baseOffset)
+            try createFiles()
+        }
         if removed { try syncDestination(destination) }
         if removed { try syncDirectory() }
-        try active.truncate(to: offset)
+        try active.truncate(to: min(offset, logEndOffset))
         try removeLogStartMarker(above: logEndOffset)
         updateStateAfterTruncation(to: logEndOffset)
         if let file = active.openLogFile { flushState.addUnsynced([file], upTo: logEndOffset) }
@@ -69,6 +76,7 @@ extension PartitionLog {
         try completePendingRenames()
         try writeTruncationMarker(from: min(offset, logStartOffset))
         try removeLogStartMarker(above: offset)
+        try limitSyncedSegments(below: .zero)
         let segment = Segment(
             at: offset, in: directory, on: fileSystem, isOnDisk: false, now: now)
         // The empty segment's file name preserves the start offset across a restart. It is therefore created before the

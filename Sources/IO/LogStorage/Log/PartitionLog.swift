@@ -80,6 +80,13 @@ public final class PartitionLog {
     /// The offset in the name of the log start marker, or nil if the log has no such file. See `persistLogStart`.
     var markedLogStart: Offset?
 
+    /// The offsets of the sealed segments that are known to have been synced, or nil if the log has no such marker.
+    var syncedSegments: Range<Offset>?
+    /// The log's other segment markers.
+    var markers: Set<SegmentMarker> = []
+    /// True if the last update of the segment markers failed.
+    var areMarkersStale = false
+
     /// The offset below which the log has been compacted. It is the value for the cleaner checkpoint.
     public internal(set) var cleanedUpTo = Offset.zero
     /// The running compaction or repair.

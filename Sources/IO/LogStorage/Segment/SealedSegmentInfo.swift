@@ -6,6 +6,8 @@ internal import Records
 struct SealedSegmentInfo: Sendable {
     let baseOffset: Offset
     let nextOffset: Offset
+    /// The offset after the last batch.
+    var recordsEnd: Offset
     var size = 0
     var maxTimestamp = Timestamp.none
     var offsetOfMaxTimestamp: Offset
@@ -16,9 +18,15 @@ struct SealedSegmentInfo: Sendable {
     var lastTimeEntry: TimeIndex.Entry?
     var aborted: [AbortedTransaction] = []
 
+    /// The marker for the offsets after the last batch, or nil if the batches reach the next segment.
+    var offsetGap: SegmentMarker? {
+        recordsEnd < nextOffset ? SegmentMarker(.offsetGap, recordsEnd..<nextOffset) : nil
+    }
+
     init(at base: Offset, next: Offset) {
         baseOffset = base
         nextOffset = next
+        recordsEnd = base
         offsetOfMaxTimestamp = base
     }
 }

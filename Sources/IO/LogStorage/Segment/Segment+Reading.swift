@@ -8,7 +8,7 @@ extension Segment {
     /// Returns the position of the first batch whose last offset is at or above `offset`, or `size` if there
     /// is none.
     func position(of offset: Offset) throws(LogError) -> Int {
-        if offset >= nextOffset { return size }
+        if offset >= nextOffset || size == 0 { return size }
         if offset <= baseOffset { return 0 }
         if let known = recents.position(of: offset) ?? hints.position(of: offset) { return known }
         let start = try offsetIndex.floor(offset: offset)?.position ?? 0

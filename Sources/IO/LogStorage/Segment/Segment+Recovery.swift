@@ -16,12 +16,9 @@ extension Segment {
 
     /// Opens a sealed, durable segment without verifying its batches. Missing or corrupt offset and time indexes are
     /// rebuilt.
-    ///
-    /// Returns false if the transaction index is corrupt, because rebuilding it requires a full recovery of the
-    /// segment.
     func openSealed(
         nextOffset: Offset, _ settings: LogConfiguration
-    ) throws(LogError) -> Bool {
+    ) throws(LogError) {
         let file = try file()
         size = try fileSize(file)
         self.nextOffset = nextOffset
@@ -41,6 +38,11 @@ extension Segment {
         defer { release() }
         try truncateStaleTail(at: nextOffset)
         self.nextOffset = nextOffset
+    }
+
+    /// Loads the transaction index. Returns false if it is corrupt or has an entry outside the segment.
+    func loadTransactionIndex() throws(LogError) -> Bool {
+        defer { transactionIndex.release() }
         do throws(LogError) {
             try transactionIndex.preload(for: baseOffset..<nextOffset)
             return true
@@ -63,6 +65,7 @@ extension Segment {
             reached = header.nextOffset
             scanner.skip(header)
         }
+        recordsEnd = min(reached, end)
         guard scanner.position < size, scanner.batchError == nil, reached == end else { return }
         try truncateFile(to: scanner.position)
         size = scanner.position
@@ -93,6 +96,7 @@ extension Segment {
     func recoverTailState() throws(LogError) -> Bool {
         try loadLargestTimestamp()
         nextOffset = baseOffset
+        defer { recordsEnd = nextOffset }
         var scanner = BatchScanner(
             try file(), from: offsetIndex.last?.position ?? 0, to: size,
             window: LogLimits.headerWindow)
@@ -172,7 +176,7 @@ extension Segment {
             return nil
         }
         size = scanner.position
-        nextOffset = end
+        (nextOffset, recordsEnd) = (end, end)
         return corruptHeader
     }
 
@@ -183,6 +187,7 @@ extension Segment {
     func resume(at offset: Offset) throws(LogError) -> Int {
         let fileSize = try fileSize(file())
         size = fileSize
+        defer { recordsEnd = nextOffset }
         maxTimestamp = .none
         offsetOfMaxTimestamp = baseOffset
         bytesSinceIndexEntry = 0
@@ -218,7 +223,7 @@ extension Segment {
     }
 
     /// Rebuilds the offset and time indexes from the batch headers, and writes them.
-    private func rebuildIndexes(below limit: Offset, _ interval: Int) throws(LogError) {
+    func rebuildIndexes(below limit: Offset, _ interval: Int) throws(LogError) {
         let end = size
         try offsetIndex.removeAll()
         try timeIndex.removeAll()

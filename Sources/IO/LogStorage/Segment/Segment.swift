@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Model
 internal import Ports
+internal import ProducerState
 internal import Records
 
 /// A log segment: a `.log` file of record batches with its indexes (Kafka's `LogSegment`).
@@ -23,6 +24,10 @@ final class Segment {
     var size = 0
     /// The offset after the last batch. For a sealed segment, the base offset of the next segment.
     var nextOffset: Offset
+    /// The offset after the last batch, also for a sealed segment.
+    var recordsEnd: Offset
+    /// The producer state at `baseOffset` if the segment is a placeholder for missing records, and nil otherwise.
+    var producersBeforeLoss: ProducerStateTable?
     /// The largest timestamp of any batch in the segment, or -1 if the segment is empty.
     var maxTimestamp = Timestamp.none
     var offsetOfMaxTimestamp: Offset
@@ -62,6 +67,7 @@ final class Segment {
         self.fileSystem = fileSystem
         self.isOnDisk = isOnDisk
         nextOffset = baseOffset
+        recordsEnd = baseOffset
         offsetOfMaxTimestamp = baseOffset
         createdAt = now
         offsetIndex = OffsetIndex(
@@ -110,6 +116,7 @@ final class Segment {
             at: segmentInfo.baseOffset, in: directory, on: fileSystem, isOnDisk: true, now: now)
         size = segmentInfo.size
         nextOffset = segmentInfo.nextOffset
+        recordsEnd = segmentInfo.recordsEnd
         maxTimestamp = segmentInfo.maxTimestamp
         offsetOfMaxTimestamp = segmentInfo.offsetOfMaxTimestamp
         firstTimestamp = segmentInfo.firstTimestamp
@@ -179,6 +186,7 @@ final class Segment {
         size += batch.sizeInBytes
         bytesSinceIndexEntry += batch.sizeInBytes
         nextOffset = batch.nextOffset
+        recordsEnd = nextOffset
         recents.record(nextOffset, at: size)
     }
 

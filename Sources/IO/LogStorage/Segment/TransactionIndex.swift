@@ -20,6 +20,9 @@ struct TransactionIndex {
         entries = isNew ? [] : nil
     }
 
+    /// The number of entries in the file, once the index is loaded.
+    var storedCount: Int { store.count }
+
     /// Loads the file, so that corruption is detected at startup and appends need no disk read. Throws `corruptFile` if
     /// a marker offset is outside `range`.
     mutating func preload(for range: Range<Offset>) throws(LogError) {
@@ -41,6 +44,22 @@ struct TransactionIndex {
         store.setEntryCount(transactions.count)
     }
 
+    /// Replaces the file atomically and durably.
+    mutating func replace(with transactions: [AbortedTransaction]) throws(LogError) {
+        store.release()
+        let file = AtomicFile(fileSystem: store.fileSystem, path: store.path)
+        try onDisk { () throws(FileError) in
+            try file.replace(with: Self.encode(transactions[...])).close()
+        }
+        adopt(transactions)
+    }
+
+    private static func encode(_ transactions: ArraySlice<AbortedTransaction>) -> SharedBytes {
+        var writer = ByteWriter(capacity: transactions.count * AbortedTransaction.size)
+        for entry in transactions { entry.encode(to: &writer) }
+        return writer.finish()
+    }
+
     /// Adds an aborted transaction. It is ignored as a duplicate if its marker offset is not above the last entry's.
     mutating func append(_ transaction: AbortedTransaction) throws(LogError) {
         if let last = try all().last, transaction.lastOffset <= last.lastOffset { return }
@@ -50,9 +69,7 @@ struct TransactionIndex {
     /// Writes the new entries. Returns the file for the caller to sync, or nil if there were none.
     mutating func write() throws(LogError) -> (any File)? {
         guard let entries, entries.count > store.count else { return nil }
-        var writer = ByteWriter(capacity: entries.count * AbortedTransaction.size)
-        for entry in entries[store.count...] { entry.encode(to: &writer) }
-        try store.append(writer.finish())
+        try store.append(Self.encode(entries[store.count...]))
         return try store.opened(.create)
     }
 

@@ -16,6 +16,8 @@ internal import Wire
 final class CoordinatorLog {
     /// The number of log bytes that a coordinator loads in one event loop iteration.
     static let stepBytes = 512 << 10
+    /// The interval at which a load retries reading records that are missing.
+    private static let repairCheckInterval = Duration.milliseconds(500)
 
     /// An error that prevents the log from being loaded.
     enum LoadError: Error {
@@ -102,8 +104,19 @@ final class CoordinatorLog {
                 log.step(from: next, to: end, bytes: bytes + count, each, done)
             }
         } catch {
-            done(.failure(error))
+            guard waitsForRepair(after: error) else { return done(.failure(error)) }
+            loop.scheduleTimer(at: loop.now + Self.repairCheckInterval) {
+                self.step(from: from, to: end, bytes: bytes, each, done)
+            }
         }
+    }
+
+    /// Returns true if the load has reached missing records. The coordinator must not serve a state without them, so
+    /// the load waits until they are repaired or an operator accepts their loss.
+    private func waitsForRepair(after error: LoadError) -> Bool {
+        guard case .log(let cause) = error else { return false }
+        if case .missingRecords = cause { return true }
+        return partition.handleDeletedSegments(after: cause)
     }
 
     /// Reads up to `stepBytes` of batches. Returns the next offset (nil if no batch was read) and the bytes read.

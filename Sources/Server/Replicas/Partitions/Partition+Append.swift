@@ -250,7 +250,7 @@ extension Partition {
         case .producer(let fault): return .failure(fault.errorCode, error.description)
         case .corruptBatch: return .failure(.corruptMessage, error.description)
         case .file, .partialWrite, .midLogCorruption, .corruptFile, .oldFormat, .topicIDMismatch,
-            .closed:
+            .missingRecords, .closed:
             storageFailed(error)
             return .failure(.kafkaStorageError, error.description)
         case .offsetOutOfRange, .unexpectedOffset, .staleLeaderEpoch, .unexpectedEpoch:

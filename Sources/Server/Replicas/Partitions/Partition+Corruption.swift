@@ -1,5 +1,6 @@
-internal import LogStorage
+package import LogStorage
 package import Model
+internal import Ports
 internal import Replication
 internal import ServerCore
 
@@ -36,6 +37,7 @@ extension Partition {
             replicaManager.corruptionListener?.reportCorruption(
                 in: key, corruptRange.from..<corruptRange.to)
         }
+        replicaManager.corruptionListener?.watchMissingRecords(of: key)
     }
 
     /// True while a replica outside the ISR is being repaired. It must not rejoin the ISR until the repair ends.
@@ -74,5 +76,30 @@ extension Partition {
     package func firstCorruptRange(from offset: Offset) -> CorruptRange? {
         guard !corruptRanges.isEmpty, offset >= log.logStartOffset else { return nil }
         return corruptRanges.filter { $0.to > offset }.min { $0.from < $1.from }
+    }
+
+    /// Like `firstCorruptRange(from:)`. For a `read_committed` consumer, missing records also hide the earlier records
+    /// of transactions whose markers may be missing.
+    func firstCorruptRange(from offset: Offset, for reader: FetchClient) -> CorruptRange? {
+        guard let first = firstCorruptRange(from: offset) else { return nil }
+        guard case .consumer(readCommitted: true, _) = reader,
+            let missing = log.missingRecords.first(where: { $0.offsets.contains(first.from) })
+        else { return first }
+        return CorruptRange(
+            from: missing.firstUndecidedOffset, to: first.to, isUnrepaired: first.isUnrepaired)
+    }
+
+    /// Returns true if `error` arose because sealed segment files were deleted. Their records are then repaired, and
+    /// the log directory stays online.
+    package func handleDeletedSegments(after error: LogError? = nil) -> Bool {
+        guard error?.isNotFound != false, !isOffline else { return false }
+        do throws(LogError) {
+            guard try log.detectDeletedSegments(now: context.loop.wallTime) else { return false }
+        } catch {
+            replicaManager.storageFailed(error, in: self)
+            return false
+        }
+        replicaManager.corruptionListener?.watchMissingRecords(of: key)
+        return true
     }
 }

@@ -44,7 +44,10 @@ extension Partition {
     func beginResync() -> Bool {
         if future?.resync != nil { return true }
         let target = future?.directory ?? directory
-        guard case .follower(let leader) = role, hasSpaceForCopy(in: target) else { return false }
+        guard case .follower(let leader) = role, hasSpaceForCopy(in: target),
+            // The records above the high watermark are copied from the local log.
+            log.missingRecords.allSatisfy({ $0.offsets.upperBound <= highWatermark })
+        else { return false }
         endMove()
         // The cleaner checkpoint of this log must not be applied to the copy.
         log.resetCleanerOffset()
@@ -112,7 +115,7 @@ extension Partition {
         copy.configuration = settings.log
         try copy.removeCopyMarker()
         // The log may have been compacted while the copy was not being updated.
-        if mayHaveGaps || !sharesPrefix(with: copy) {
+        if mayHaveGaps || !copy.missingRecords.isEmpty || !sharesPrefix(with: copy) {
             try copy.truncateFully(andStartAt: log.logStartOffset, now: context.loop.wallTime)
         }
         return copy

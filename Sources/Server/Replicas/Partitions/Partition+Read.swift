@@ -137,7 +137,7 @@ extension Partition {
         result.preferredReplica = preferredReadReplica(for: reader, from: target.fetchOffset)
         guard result.preferredReplica == nil else { return result }
         if case .follower(let id, _) = reader, isOverReplicationQuota(for: id) { return result }
-        let corruptRange = firstCorruptRange(from: target.fetchOffset)
+        let corruptRange = firstCorruptRange(from: target.fetchOffset, for: reader)
         if let corruptRange, corruptRange.from <= target.fetchOffset {
             return .failure(corruptRange.isUnrepaired ? .corruptMessage : .kafkaStorageError)
         }
@@ -282,6 +282,7 @@ extension Partition {
         switch error {
         case .offsetOutOfRange: return .offsetOutOfRange
         case .corruptBatch, .corruptFile: return .corruptMessage
+        case .missingRecords: return .kafkaStorageError
         case .file, .partialWrite, .midLogCorruption, .oldFormat, .topicIDMismatch, .closed:
             storageFailed(error)
             return .kafkaStorageError

@@ -27,6 +27,8 @@ package protocol FollowerListener: AnyObject {
 package protocol CorruptionListener: AnyObject {
     /// Called when a read has found corrupt data in `range`.
     func reportCorruption(in key: PartitionKey, _ range: Range<Offset>)
+    /// Called when the log may have missing records that can be repaired now.
+    func watchMissingRecords(of key: PartitionKey)
     /// Called after the log's corrupt segments have been repaired or replaced.
     func corruptionRepaired(in key: PartitionKey)
     /// Called after the whole log has been replaced.

@@ -82,12 +82,17 @@ extension LogScrubber {
         run.leaderEpoch = partition.assigned.leaderEpoch
         do throws(LogError) {
             let now = context.loop.wallTime
+            // The first attempt always tries the other replicas.
+            let acceptsLoss = !isFirstReport && partition.log.isLossAccepted(at: corruption.offset)
             // No repair starts while a compaction is running. The compaction hits the corruption too, and the next
             // round retries.
             let job = try partition.log.beginRepair(
-                run.scan, isCompacted: isCompacted(run), now: now)
+                run.scan, isCompacted: isCompacted(run), acceptsLoss: acceptsLoss, now: now)
             guard let job else {
                 return finishRepair(run, corruption, .closed, isFirstReport: isFirstReport)
+            }
+            if acceptsLoss {
+                logCorruption("recordLossAccepted", run, corruption, corruption.reason)
             }
             // Repairs are not throttled, because the partition has one intact replica fewer until they finish.
             let repair = SegmentRepair(partition, job, replicaManager: replicaManager) {
@@ -117,6 +122,7 @@ extension LogScrubber {
             replicaManager.corruptionListener?.corruptionRepaired(in: partition.key)
             context.node.log.info(
                 "segmentRepaired", ["partition": partition.name, "file": corruption.path])
+            watchMissingRecords(of: partition.key)
         case .failed(let cause, let isLost):
             if isFirstReport { logCorruption("segmentRepairFailed", run, corruption, cause) }
             guard !isLost || !beginResync(run, corruption) else { break }
@@ -135,12 +141,14 @@ extension LogScrubber {
         scrubNext(in: partition.directory)
     }
 
-    /// Starts to refetch the log from the leader if the corrupt range is in a compacted segment. Called after an
-    /// in-place repair has failed because no replica had identical batches.
+    /// Starts to refetch the log from the leader if the corrupt range is missing or in a compacted segment.
+    /// Called after an in-place repair has failed because no replica had identical batches.
     private func beginResync(_ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption)
         -> Bool
     {
-        guard corruption.isInRecords, !run.partition.isOffline, isCompacted(run) else {
+        guard corruption.isInRecords, !run.partition.isOffline,
+            isCompacted(run) || run.scan.isMissing
+        else {
             return false
         }
         return run.partition.beginResync()

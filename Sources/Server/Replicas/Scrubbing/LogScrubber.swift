@@ -59,6 +59,7 @@ final class LogScrubber {
     private var isRecheckScheduled = false
     /// The corrupt segments that have been logged and are not repaired yet.
     var corruptSegments: Set<SegmentKey> = []
+    var missingRecordsWatches: [PartitionKey: MissingRecordsWatch] = [:]
     /// The segments with valid checksums that differ from the leader's and have already been logged.
     private var differing: Set<SegmentKey> = []
 
@@ -217,6 +218,9 @@ final class LogScrubber {
             throttle(run, after: bytes) { $0.compare($1) }
         case .success(.deleted):
             clearSuspectedRanges(run)
+            if run.partition.log.containsSegment(run.scan) {
+                _ = run.partition.handleDeletedSegments()
+            }
             scrubNext(in: run.partition.directory)
         case .success(.corrupt(let corruption)): handleCorruption(corruption, run)
         case .failure(let error):

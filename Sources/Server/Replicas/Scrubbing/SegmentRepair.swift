@@ -123,7 +123,7 @@ final class SegmentRepair {
             sources = Self.sources(for: partition)
         }
         guard let replica = sources.last else {
-            return abort(because: "no other replica has the records")
+            return job.endEarly() ? step() : abort(because: "no other replica has the records")
         }
         reader.read(from: offset, at: replica) { [weak self] result in
             switch result {
@@ -163,6 +163,10 @@ final class SegmentRepair {
                 repair.partition.storageFailed(.file(error))
             case .failure(let error):
                 if case .unexpectedOffset = error { repair.isLost = true }
+                // The leader epochs that began among missing records may be unknown.
+                if case .unexpectedEpoch = error, !repair.partition.log.missingRecords.isEmpty {
+                    repair.isLost = true
+                }
                 repair.dropSource(by: replica, error.description, from: offset)
             }
         }

@@ -21,6 +21,8 @@ public final class SetAsideRegistry: Sendable {
     public let retention: Duration?
     private let entries = Mutex<[String: [SizedEntry]]>([:])
     private let missingOffsets = Mutex<[TopicPartition: Range<Offset>]>([:])
+    /// The descriptions of the records that each replica has lost with its segment files.
+    private let unrepaired = Mutex<[PartitionKey: [String]]>([:])
     private let changes = Atomic<Int>(0)
 
     public init(_ settings: BrokerSettings) {
@@ -46,6 +48,14 @@ public final class SetAsideRegistry: Sendable {
         missingOffsets.withLock { $0.removeValue(forKey: partition) }
     }
 
+    /// Replaces the report of a replica's missing records. `name` is nil if the replica has been removed.
+    public func setUnrepaired(
+        _ missing: [MissingRecords], of key: PartitionKey, named name: TopicPartition?
+    ) {
+        let descriptions = missing.compactMap { records in name?.describing(records.offsets) }
+        unrepaired.withLock { $0[key] = descriptions.isEmpty ? nil : descriptions }
+    }
+
     /// Replaces the entries of one log directory.
     public func update(_ found: [SizedEntry], in directory: String) {
         entries.withLock { $0[directory] = found }
@@ -64,15 +74,20 @@ public final class SetAsideRegistry: Sendable {
 
     /// Encodes the summary for a DescribeLogDirs response. The field has one line of text for each impact that has
     /// entries: the impact, the number of entries, their bytes and a description of the oldest entries, separated by
-    /// tabs.
+    /// tabs. A line with the impact `missing` describes the missing records that have not been repaired.
     public var summaryField: RawTaggedField {
-        let lines = SetAsideImpact.allCases.compactMap { impact -> String? in
+        var lines = SetAsideImpact.allCases.compactMap { impact -> String? in
             let found = entries(with: impact)
             guard !found.isEmpty else { return nil }
             let bytes = found.reduce(0) { $0 + $1.bytes }
             let examples = found.prefix(Self.maxExamples).map(\.entry.summary)
             return
                 "\(impact.rawValue)\t\(found.count)\t\(bytes)\t\(examples.joined(separator: ", "))"
+        }
+        let missing = unrepaired.withLock { $0.values.flatMap { $0 } }.sorted()
+        if !missing.isEmpty {
+            let examples = missing.prefix(Self.maxExamples).joined(separator: ", ")
+            lines.append("missing\t\(missing.count)\t0\t\(examples)")
         }
         return RawTaggedField(tag: Self.tag, data: SharedBytes(utf8: lines.joined(separator: "\n")))
     }
@@ -82,12 +97,31 @@ extension SetAsideEntry {
     /// The partition, the offsets and the reason, for an operator.
     fileprivate var summary: String {
         guard let offsets, !offsets.isEmpty else { return "\(partition) (\(reason.rawValue))" }
-        return "\(partition) offsets \(offsets.lowerBound.rawValue) to "
-            + "\(offsets.upperBound.rawValue - 1) (\(reason.rawValue))"
+        return "\(partition.describing(offsets)) (\(reason.rawValue))"
+    }
+}
+
+extension TopicPartition {
+    fileprivate func describing(_ offsets: Range<Offset>) -> String {
+        "\(self) offsets \(offsets.lowerBound.rawValue) to \(offsets.upperBound.rawValue - 1)"
     }
 }
 
 extension Log {
+    /// Logs that a replica has lost records with its segment files.
+    public func recordsMissing(_ records: MissingRecords, of partition: TopicPartition) {
+        error(
+            "recordsMissing",
+            [
+                "partition": partition, "from": records.offsets.lowerBound.rawValue,
+                "below": records.offsets.upperBound.rawValue,
+                "cause": "A segment file was deleted, emptied or shortened.",
+                "remedy":
+                    "The broker copies the records from another replica. If no replica has them, restore "
+                    + "the file from a backup, or accept the loss with: touch \(records.acceptancePath)",
+            ])
+    }
+
     /// Logs a new set-aside entry. The level depends on whether its records were committed.
     public func recordsSetAside(_ entry: SetAsideEntry) {
         write(

@@ -197,7 +197,7 @@ final class FaultInjector {
         node.replaceDisk()
     }
 
-    /// Flips one bit in a batch that all other replicas have.
+    /// Flips one bit in a batch that all other replicas have, or occasionally removes the batch with its segment.
     private func flipBit(on node: SimulatedNode) {
         guard node.role.isBroker, replaced == nil, bitFlipNode == nil || bitFlipNode == node.id
         else {
@@ -211,12 +211,30 @@ final class FaultInjector {
         let byte = cluster.randomInt(Self.firstCorruptibleByte...batch.bytes.count - 1)
         bitFlipNode = node.id
         cluster.checker.recordCorruption(of: topicPartition, on: node.id)
+        // The marker that lists a segment becomes durable with a later segment.
+        let later = batches.filter { $0.offsets.lowerBound > batch.offsets.lowerBound }
+        if byte % 4 == 0, Set(later.map(\.path)).subtracting([batch.path]).count >= 2 {
+            return loseSegment(of: batch, from: byte % 8 == 0 ? nil : byte, on: node)
+        }
         cluster.timeline.add(
             "disk of node \(node.id.rawValue) flips a bit of \(topicPartition) at "
                 + "\(batch.offsets.lowerBound.rawValue), byte \(byte) of the batch")
         node.disk.flipBit(
             cluster.randomInt(0...7), ofByte: batch.bytes.lowerBound + byte, in: batch.path)
         onBitFlip(topicPartition)
+    }
+
+    /// Cuts a segment off at `byte` of `batch`. Deletes the segment instead if `byte` is nil or the node is running,
+    /// because a short read would take the log directory offline.
+    private func loseSegment(of batch: ClosedSegmentBatch, from byte: Int?, on node: SimulatedNode)
+    {
+        guard let byte, !node.isRunning else {
+            cluster.timeline.add("disk of node \(node.id.rawValue) loses \(batch.path)")
+            return node.disk.remove(batch.path)
+        }
+        let size = batch.bytes.lowerBound + byte
+        cluster.timeline.add("disk of node \(node.id.rawValue) cuts \(batch.path) to \(size) bytes")
+        node.disk.resize(batch.path, to: size)
     }
 
     /// The first byte of a batch that may be corrupted. The preceding bytes are the offset, length and epoch, which the

@@ -1,0 +1,186 @@
+internal import Bytes
+internal import Model
+internal import Ports
+internal import ProducerState
+internal import Records
+
+/// The state machine that writes a segment for missing records (decision 0221). The segment is swapped in like a
+/// compacted segment, so its transaction index becomes durable together with its batches.
+///
+/// The task accepts only a replica that has a record for every offset. It writes at most `segment.bytes`, and the log
+/// keeps a placeholder for the remaining offsets.
+struct MissingRecordsRepairTask: SegmentRewriteTask {
+    private enum Phase {
+        case awaitingBatches
+        /// An operator has accepted the loss, and these batches take the place of the records.
+        case substituting([SharedBytes])
+        case written
+        case done
+    }
+
+    private let offsets: Range<Offset>
+    private let isCompacted: Bool
+    private let epochs: LeaderEpochCache
+    private let configuration: LogConfiguration
+    private let directory: String
+    private let fileSystem: any FileSystem
+    private var phase = Phase.awaitingBatches
+    private var rewriter: SegmentRewriter?
+    /// The producer state after the batches written so far. It knows the transactions that began in earlier segments.
+    private var producers: ProducerStateTable
+    private var aborted: [AbortedTransaction] = []
+    /// The next offset to write.
+    private(set) var verifiedUpTo: Offset
+
+    /// - Parameter isCompacted: True if compaction may have removed some of the missing records. Another replica's
+    ///   batches are then rejected, because they could restore deleted keys (decision 0054).
+    init(
+        _ placeholder: Segment, logStart: Offset, isCompacted: Bool, epochs: LeaderEpochCache,
+        configuration: LogConfiguration
+    ) {
+        offsets = placeholder.offsets
+        directory = placeholder.directory
+        fileSystem = placeholder.fileSystem
+        producers = placeholder.producersBeforeLoss ?? ProducerStateTable(expiration: .zero)
+        verifiedUpTo = max(placeholder.baseOffset, logStart)
+        self.isCompacted = isCompacted
+        self.epochs = epochs
+        self.configuration = configuration
+    }
+
+    var partialOutput: CleanedSegment? {
+        rewriter.map {
+            CleanedSegment(directory: directory, replaced: [], segmentInfo: $0.segmentInfo)
+        }
+    }
+
+    /// Makes the task write an abort marker for each transaction whose marker is missing, and one empty batch for the
+    /// other offsets.
+    ///
+    /// - Parameter stillOpen: The transactions that are known to continue after the missing records.
+    mutating func acceptLoss(stillOpen: [OpenTransaction], timestamp: Timestamp) throws(LogError) {
+        let ended = producers.open.filter { !stillOpen.contains($0) }
+            .compactMap { producers.entry($0.producerID) }
+        let end =
+            offsets.lowerBound + min(offsets.upperBound - offsets.lowerBound, Int64(Int32.max))
+        let firstUnused = offsets.lowerBound + Int64(ended.count)
+        guard firstUnused <= end else {
+            throw .corruptFile(
+                path: directory, reason: "the missing offsets cannot hold all abort markers")
+        }
+        var batches = ended.map {
+            RecordBatchBuilder.endTransaction(
+                EndTransactionMarker(
+                    isCommit: false, coordinatorEpoch: max($0.coordinatorEpoch, 0)),
+                producerID: $0.producerID, producerEpoch: $0.epoch, timestamp: timestamp)
+        }
+        if firstUnused < end {
+            batches.append(RecordBatchBuilder.emptyBatch(firstUnused..<end, timestamp: timestamp))
+        }
+        verifiedUpTo = offsets.lowerBound
+        phase = .substituting(batches)
+    }
+
+    mutating func step() throws(LogError) -> SegmentRewriteJob.Progress {
+        switch phase {
+        case .awaitingBatches: return .needsBatches(from: verifiedUpTo, below: offsets.upperBound)
+        case .substituting(let batches):
+            for bytes in batches {
+                var sequence = RecordBatchSequence(bytes)
+                guard var batch = try sequence.nextVerified() else { continue }
+                batch.stamp(baseOffset: verifiedUpTo)
+                batch.stamp(partitionLeaderEpoch: epoch(at: verifiedUpTo) ?? .none)
+                try write(batch)
+            }
+            return try finish()
+        case .written: return try finish()
+        case .done: return .done(CleanerStats(cleanedUpTo: .zero))
+        }
+    }
+
+    mutating func supply(_ bytes: SharedBytes) throws(LogError) {
+        let begin = verifiedUpTo
+        var batches = RecordBatchSequence(bytes)
+        while verifiedUpTo < offsets.upperBound, let batch = try batches.nextVerified() {
+            try check(batch.header)
+            let size = (rewriter?.segmentInfo.size ?? 0) + batch.sizeInBytes
+            let isFull =
+                size > min(configuration.segmentBytes, Int(Int32.max))
+                || batch.header.lastOffset - offsets.lowerBound > Int64(Int32.max)
+            if isFull, endEarly() { return }
+            try write(batch)
+        }
+        guard verifiedUpTo > begin else { throw .unexpectedOffset(expected: begin, found: .none) }
+        if verifiedUpTo == offsets.upperBound { phase = .written }
+    }
+
+    mutating func endEarly() -> Bool {
+        guard rewriter != nil else { return false }
+        phase = .written
+        return true
+    }
+
+    private func check(_ header: RecordBatchHeader) throws(LogError) {
+        // The first batch may start below the log start offset.
+        let lowest = rewriter == nil ? offsets.lowerBound : verifiedUpTo
+        guard !isCompacted, header.hasAllRecords,
+            (lowest...verifiedUpTo).contains(header.baseOffset),
+            header.nextOffset > verifiedUpTo, header.nextOffset <= offsets.upperBound,
+            header.lastOffset - offsets.lowerBound <= Int64(Int32.max) || rewriter != nil
+        else { throw .unexpectedOffset(expected: verifiedUpTo, found: header.baseOffset) }
+        let found = header.partitionLeaderEpoch
+        guard found <= .none || found == epoch(at: header.baseOffset) ?? found else {
+            throw .unexpectedEpoch(found, at: header.baseOffset)
+        }
+    }
+
+    /// Returns the leader epoch at `offset`. A cache that was rebuilt from the remaining batches may start later.
+    private func epoch(at offset: Offset) -> LeaderEpoch? {
+        epochs.epoch(at: offset) ?? epochs.entries.first?.epoch
+    }
+
+    private mutating func write(_ batch: RecordBatchView) throws(LogError) {
+        let marker = try batch.marker()
+        if rewriter == nil {
+            rewriter = try SegmentRewriter(
+                at: offsets.lowerBound, next: offsets.upperBound, in: directory,
+                indexInterval: configuration.indexIntervalBytes, on: fileSystem)
+        }
+        try rewriter?.append(batch)
+        if let entry = producers.apply(batch.header, marker: marker)?.abortedTransaction {
+            aborted.append(entry)
+        }
+        verifiedUpTo = batch.header.nextOffset
+    }
+
+    private mutating func finish() throws(LogError) -> SegmentRewriteJob.Progress {
+        try rewriter?.finish(aborted: aborted)
+        guard let segmentInfo = rewriter?.segmentInfo else {
+            preconditionFailure("the repaired segment has not been written")
+        }
+        (rewriter, phase) = (nil, .done)
+        producers.highWatermarkAdvanced(to: verifiedUpTo)
+        return .ready(
+            CleanedSegment(
+                directory: directory, replaced: [offsets.lowerBound], segmentInfo: segmentInfo,
+                producers: producers), bytes: 0)
+    }
+}
+
+extension RecordBatchBuilder {
+    /// Builds a batch without records that covers `offsets`. Compaction leaves such batches too, so Kafka and its
+    /// clients read past them.
+    static func emptyBatch(
+        _ offsets: Range<Offset>, epoch: LeaderEpoch = .none, timestamp: Timestamp? = nil
+    ) -> SharedBytes {
+        var options = Options()
+        options.baseOffset = offsets.lowerBound
+        options.partitionLeaderEpoch = epoch
+        options.maxTimestamp = timestamp
+        do {
+            return try RecordBatchBuilder(options).finish(lastOffset: offsets.upperBound - 1)
+        } catch {
+            preconditionFailure("an uncompressed batch could not be built: \(error)")
+        }
+    }
+}

@@ -1,0 +1,305 @@
+"""Tests segment files that are deleted, emptied or shortened.
+
+A broker must never serve the gap. It copies the records from another replica, or reports the loss until an operator
+accepts it.
+"""
+
+import glob
+import os
+import re
+import subprocess
+
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+
+from console_client import ConsoleClient
+from test_set_aside import MIB, NO_CHECKPOINTS, SetAsideCase, batches, data, read, restart, value, wait, write
+
+SIZE = 100_000
+
+
+def segments(node, topic="orders"):
+    return sorted(glob.glob(os.path.join(data(node), f"{topic}-0", "*.log")))
+
+
+def contents(node, topic="orders"):
+    """Returns the bytes of all segments, or None if a file is being replaced."""
+    found = b""
+    try:
+        for path in segments(node, topic):
+            with open(path, "rb") as file:
+                found += file.read()
+    except FileNotFoundError:
+        return None
+    return found
+
+
+def remove_with_indexes(path):
+    for name in glob.glob(path.removesuffix("log") + "*"):
+        os.remove(name)
+
+
+def damaged_segments(node):
+    return re.search(r"^martlet_log_damaged_segments\S* (\S+)$", node.metrics(), re.MULTILINE).group(1)
+
+
+class MissingSegmentsCase(SetAsideCase):
+    def status(self):
+        return self.admin("status", check=False).stdout
+
+    def wait_until_healthy(self):
+        wait("a healthy cluster", lambda: ": healthy" in self.status())
+
+    def lead_with(self, number, topic="orders"):
+        """Makes the preferred replica the leader."""
+
+        def elect():
+            arguments = ("--election-type", "preferred", "--topic", topic, "--partition", "0")
+            self.admin("leader-election", *arguments, check=False)
+            return self.cluster.leader(topic, 0) == number
+
+        wait("the election", elect)
+
+    def write_transactions(self):
+        """Commits 0 to 4, aborts 5 to 14 and commits 15 to 39. The abort marker is in the second segment."""
+        producer = Producer(
+            {"bootstrap.servers": self.bootstrap, "transactional.id": "t", "batch.num.messages": 1, "log_level": 0}
+        )
+        producer.init_transactions(90)
+        for numbers, is_commit in (range(5), True), (range(5, 15), False), (range(15, 40), True):
+            producer.begin_transaction()
+            for number in numbers:
+                producer.produce("orders", value(number, SIZE), partition=0)
+            self.assertEqual(producer.flush(90), 0)
+            (producer.commit_transaction if is_commit else producer.abort_transaction)(90)
+        write(self.bootstrap, "orders", [40])
+        return [*range(5), *range(15, 41)]
+
+    def read_until_error(self, isolation):
+        """Returns the records that a consumer receives before CORRUPT_MESSAGE."""
+        consumer = Consumer({"bootstrap.servers": self.bootstrap, "group.id": "g", "isolation.level": isolation})
+        self.addCleanup(consumer.close)
+        consumer.assign([TopicPartition("orders", 0, 0)])
+        numbers = []
+        while True:
+            message = consumer.poll(90)
+            self.assertIsNotNone(message, f"the consumer received {numbers}, and then no error")
+            if message.error():
+                self.assertEqual(message.error().code(), KafkaError.INVALID_MSG)
+                return numbers
+            numbers.append(int(message.value().split(b":")[0]))
+
+    def accept_loss(self, node):
+        """Runs the command that the broker has logged."""
+        command = re.findall(r"accept the loss with: (touch [^\s\"]+)", node.tail(100_000))[-1]
+        subprocess.run(command.split(), check=True)
+
+
+class ThreeReplicas(MissingSegmentsCase):
+    def test_a_restarted_replica_copies_the_records_of_lost_segments_and_leads_with_all_records(self):
+        _, node, intact, _ = self.begin(4, controllers=1, **NO_CHECKPOINTS)
+        self.create("orders", "2:3:4")
+        write(self.bootstrap, "orders", range(80), SIZE)
+        whole = contents(intact)
+
+        def several():
+            paths = segments(node)
+            for path in paths[0], paths[1], paths[4]:
+                remove_with_indexes(path)
+            os.truncate(paths[5], 0)
+            os.truncate(*batches(node, "orders")[3])
+            os.truncate(paths[6], 250_000)
+
+        for stop, damage in (
+            (node.kill, several),
+            (node.terminate, lambda: os.remove(segments(node)[3])),
+            (node.terminate, several),
+        ):
+            stop()
+            damage()
+            restart(node)
+            wait("the repair", lambda: contents(node) == whole)
+            self.wait_for_isr("orders", 3)
+            self.lead_with(2)
+            self.assertEqual(read(self.bootstrap, "orders"), list(range(80)))
+            self.assertEqual(contents(intact), whole)
+            self.wait_until_healthy()
+            self.assertEqual(damaged_segments(node), "0")
+
+    def test_replicas_that_have_lost_different_segments_repair_each_other(self):
+        _, *nodes = self.begin(4, controllers=1)
+        self.create("orders", "2:3:4")
+        write(self.bootstrap, "orders", range(50), SIZE)
+        whole = contents(nodes[0])
+        for node in nodes:
+            node.terminate()
+        for node, lost in zip(nodes, ((0, 1), (1, 2), (0, 2))):
+            for path in [segments(node)[index] for index in lost]:
+                os.remove(path)
+            node.start()
+        wait("the repairs", lambda: all(contents(node) == whole for node in nodes))
+        self.assertEqual(read(self.bootstrap, "orders"), list(range(50)))
+
+    def test_a_segment_that_is_deleted_under_a_running_leader_is_repaired_when_it_is_read(self):
+        _, node, _, _ = self.begin(4, controllers=1)
+        self.create("orders", "2:3:4")
+        write(self.bootstrap, "orders", range(50), SIZE)
+        whole = contents(node)
+        # After a restart, the broker has no open file descriptor for a sealed segment.
+        node.terminate()
+        restart(node)
+        self.lead_with(2)
+        os.remove(segments(node)[0])
+        self.assertEqual(read(self.bootstrap, "orders"), list(range(50)))
+        wait("the repair", lambda: contents(node) == whole)
+        self.assertNotIn("logDirectoryFailed", node.tail(100_000))
+
+    def test_aborted_records_stay_hidden_if_the_broker_is_killed_during_the_repair(self):
+        _, node, intact, _ = self.begin(4, controllers=1)
+        self.create("orders", "2:3:4")
+        committed = self.write_transactions()
+        self.wait_for_isr("orders", 3)
+        whole = wait("replication", lambda: contents(node) == contents(intact) and contents(node))
+        library = os.path.join(self.cluster.directory, "slow_calls.so")
+        source = os.path.join(os.path.dirname(os.path.abspath(__file__)), "slow_calls.c")
+        subprocess.run(["cc", "-shared", "-fPIC", "-o", library, source, "-ldl"], check=True)
+        node.prefix = ["env", f"LD_PRELOAD={library}", f"MARTLET_SLOW_CALLS={self.cluster.directory}"]
+        delay = os.path.join(self.cluster.directory, "sync")
+        for suffix in ".cleaned", ".swap":
+            node.terminate()
+            path = segments(node)[1]
+            remove_with_indexes(path)
+            # Slow syncs keep each stage of the repair visible.
+            with open(delay, "w") as file:
+                file.write("300")
+            node.start()
+            wait("the stage of the repair", lambda: os.path.exists(path + suffix) or os.path.exists(path))
+            node.kill()
+            os.remove(delay)
+            restart(node)
+            wait("the repair", lambda: contents(node) == whole)
+            self.lead_with(2)
+            self.assertEqual(read(self.bootstrap, "orders"), committed)
+
+    def test_a_replica_that_has_lost_a_compacted_segment_copies_the_whole_log(self):
+        settings = {"log_cleaner_backoff_ms": 100, "log_flush_offset_checkpoint_interval_ms": 200}
+        _, node, _, _ = self.begin(4, controllers=1, **settings)
+        self.create("orders", "2:3:4")
+        compact = "cleanup.policy=compact,min.cleanable.dirty.ratio=0.01"
+        self.admin("configs", "--alter", "--topic", "orders", "--add-config", compact)
+        producer = Producer({"bootstrap.servers": self.bootstrap, "batch.num.messages": 1, "log_level": 0})
+        for number in range(60):
+            producer.produce("orders", value(number, SIZE), b"%d" % (number if number % 10 < 7 else -1), partition=0)
+        self.assertEqual(producer.flush(90), 0)
+        wait("compaction", lambda: "logCompacted partition=orders-0" in node.tail(100_000))
+        self.admin("configs", "--alter", "--topic", "orders", "--add-config", "cleanup.policy=delete")
+        node.terminate()
+        restart(node)
+        self.wait_for_isr("orders", 3)
+        self.assertNotIn("recordsMissing", node.tail(100_000))
+        node.terminate()
+        os.remove(segments(node)[0])
+        restart(node)
+        wait("the copy", lambda: "replicaMoved partition=orders-0" in node.tail(100_000))
+        self.lead_with(2)
+        unique = [number for number in range(60) if number % 10 < 7]
+        self.assertEqual([number for number in read(self.bootstrap, "orders") if number % 10 < 7], unique)
+        self.wait_until_healthy()
+
+
+class OneReplica(MissingSegmentsCase):
+    def begin(self, nodes, **settings):
+        return super().begin(
+            nodes, transaction_state_log_replication_factor=1, transaction_state_log_min_isr=1, **settings
+        )
+
+    def test_a_loss_is_reported_until_it_is_accepted_and_aborted_records_stay_hidden(self):
+        [node] = self.begin(1, **NO_CHECKPOINTS)
+        self.create("orders", "1")
+        self.write_transactions()
+        node.kill()
+        remove_with_indexes(segments(node)[1])
+        for _ in range(2):
+            restart(node)
+            wait("the report", lambda: "orders-0 offsets 11 to 21" in self.status())
+            self.assertNotIn(": healthy", self.status())
+            wait("the metric", lambda: damaged_segments(node) == "1")
+            self.assertEqual(self.read_until_error("read_uncommitted"), list(range(10)))
+            self.assertEqual(self.read_until_error("read_committed"), list(range(5)))
+            node.terminate()
+        restart(node)
+        wait("doctor", lambda: "[missing-records]" in self.admin("doctor", check=False).stdout)
+        console = ConsoleClient(self.cluster.http_port(1))
+        console.wait("set-aside", lambda body: "orders-0 offsets 11 to 21" in str(body["findings"]))
+        self.accept_loss(node)
+        self.wait_until_healthy()
+        self.assertEqual(damaged_segments(node), "0")
+        for _ in range(2):
+            self.assertEqual(read(self.bootstrap, "orders"), [*range(5), *range(20, 41)])
+            node.kill()
+            restart(node)
+        self.wait_until_healthy()
+
+    def test_a_lost_first_segment_is_reported_until_its_records_are_deleted(self):
+        [node] = self.begin(1, **NO_CHECKPOINTS)
+        self.create("orders", "1")
+        write(self.bootstrap, "orders", range(40), SIZE)
+
+        def delete_records(offset):
+            path = os.path.join(self.cluster.directory, "offsets.json")
+            with open(path, "w") as file:
+                file.write('{"version":1,"partitions":[{"topic":"orders","partition":0,"offset":%d}]}' % offset)
+            self.admin("delete-records", "--offset-json-file", path)
+
+        delete_records(13)
+        wait("the deletion", lambda: len(segments(node)) == 3)
+        node.kill()
+        restart(node)
+        self.wait_until_healthy()
+        self.assertNotIn("recordsMissing", node.tail(100_000))
+        node.terminate()
+        os.remove(segments(node)[0])
+        restart(node)
+        wait("the report", lambda: "orders-0 offsets 10 to 19" in self.status())
+        delete_records(20)
+        self.wait_until_healthy()
+        self.assertEqual(damaged_segments(node), "0")
+        self.assertEqual(read(self.bootstrap, "orders"), list(range(20, 40)))
+
+    def test_lost_transaction_indexes_are_rebuilt(self):
+        [node] = self.begin(1)
+        self.create("orders", "1")
+        committed = self.write_transactions()
+        for damage in os.remove, lambda path: os.truncate(path, 0):
+            node.terminate()
+            [index] = glob.glob(os.path.join(data(node), "orders-0", "*.txnindex"))
+            damage(index)
+            restart(node)
+            self.assertEqual(read(self.bootstrap, "orders"), committed)
+
+    def test_a_group_coordinator_does_not_load_offsets_with_missing_records_until_the_loss_is_accepted(self):
+        [node] = self.begin(1, offsets_topic_num_partitions=1, offsets_topic_segment_bytes=MIB, log_roll_ms=1)
+        self.create("orders", "1")
+        write(self.bootstrap, "orders", range(5))
+
+        def group():
+            return Consumer({"bootstrap.servers": self.bootstrap, "group.id": "g", "log_level": 0})
+
+        def commit(offset):
+            consumer = group()
+            consumer.commit(offsets=[TopicPartition("orders", 0, offset)], asynchronous=False)
+            consumer.close()
+            return len(segments(node, "__consumer_offsets")) >= 3
+
+        wait("three segments", lambda: commit(1))
+        commit(2)
+        node.terminate()
+        os.remove(segments(node, "__consumer_offsets")[1])
+        restart(node)
+        wait("the report", lambda: "__consumer_offsets-0 offsets" in self.status())
+        consumer = group()
+        self.addCleanup(consumer.close)
+        with self.assertRaises(KafkaException):
+            consumer.committed([TopicPartition("orders", 0)], timeout=3)
+        self.accept_loss(node)
+        self.wait_until_healthy()
+        self.assertEqual(consumer.committed([TopicPartition("orders", 0)], timeout=90)[0].offset, 2)
