@@ -1,6 +1,7 @@
 internal import Bytes
 public import Model
 internal import Ports
+internal import ProducerState
 internal import Records
 
 /// An integrity check of one segment, run in steps of about one megabyte. It verifies the CRC of every batch and, for a

@@ -1,6 +1,5 @@
-internal import Model
-internal import ProducerState
-internal import Records
+package import Model
+package import Records
 
 /// A check of a segment's transaction index against the segment's batches, which also computes the correct entries. The
 /// file has no checksum in Kafka's format, and its entries decide which records a consumer skips.
@@ -8,7 +7,7 @@ internal import Records
 /// Batches must be passed in offset order. Entries for transactions that lie entirely in the segment are computed
 /// exactly. For a transaction that started in an earlier segment, or whose batches compaction may have removed, the
 /// stored entry is accepted if it is plausible.
-struct TransactionIndexVerifier: Sendable {
+package struct TransactionIndexVerifier: Sendable {
     private let base: Offset
     /// The transaction index entries on disk whose abort markers have not been reached yet.
     private var storedEntries: ArraySlice<AbortedTransaction>
@@ -20,10 +19,10 @@ struct TransactionIndexVerifier: Sendable {
     private var next: Offset
     private var isCompacted = false
     /// The correct transaction index entries for the batches processed so far.
-    private(set) var expectedEntries: [AbortedTransaction] = []
+    package private(set) var expectedEntries: [AbortedTransaction] = []
     private(set) var hasWrongEntry = false
 
-    init(from base: Offset, _ storedEntries: [AbortedTransaction]) {
+    package init(from base: Offset, _ storedEntries: [AbortedTransaction]) {
         self.base = base
         self.storedEntries = storedEntries[...]
         next = base
@@ -31,11 +30,11 @@ struct TransactionIndexVerifier: Sendable {
 
     /// True if the transaction index on disk differs from the computed entries. Valid only after the last batch is
     /// processed.
-    var hasMismatch: Bool { hasWrongEntry || !storedEntries.isEmpty }
+    package var hasMismatch: Bool { hasWrongEntry || !storedEntries.isEmpty }
 
     /// Updates the expected transaction index with a valid batch. For a control batch, `marker` is its transaction
     /// marker.
-    mutating func process(_ batch: RecordBatchHeader, _ marker: EndTransactionMarker?) {
+    package mutating func process(_ batch: RecordBatchHeader, _ marker: EndTransactionMarker?) {
         if batch.baseOffset > next || !batch.hasAllRecords { isCompacted = true }
         next = batch.nextOffset
         guard batch.isTransactional else { return }
