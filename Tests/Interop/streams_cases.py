@@ -112,7 +112,11 @@ class Generator:
         for input_kind in input_kinds:
             inputs.append(self.pick(input_kind, avoid=inputs if self.chance(0.85) else ()))
         fields = {}
-        if name in ("filter", "filterNot", "mapValues", "flatMap", "flatMapValues", "split"):
+        if name in ("filter", "filterNot", "mapValues", "flatMap", "flatMapValues", "split") or name in (
+            "windowAggregate",
+            "windowCogroup",
+        ):
+            # If `nulls` is false, the operator's function has a special case that ignores or passes on a tombstone.
             fields["nulls"] = self.chance(0.5)
         if name in ("aggregate", "windowAggregate", "tableAggregate"):
             fields["function"] = self.random.choice(["count", "reduce", "aggregate"])

@@ -309,7 +309,7 @@ public class StreamsInterpreter {
         Materialized store = store(op, function.equals("count") ? Serdes.Long() : TEXT);
         Initializer<String> initial = () -> "i";
         Aggregator<String, String, String> add = (k, v, sum) -> v == null ? concat(sum, "+", null) : added(v, sum);
-        Reducer<String> reduce = (sum, v) -> v == null ? sum : concat(sum, "r", v);
+        Reducer<String> reduce = (sum, v) -> v != null ? concat(sum, "r", v) : flag(op, "nulls") ? null : sum;
         if (!op.has("windows")) {
             return function.equals("count") ? counted(op.has("store") ? group.count(named, store) : group.count(named))
                 : function.equals("reduce")
@@ -337,7 +337,7 @@ public class StreamsInterpreter {
         var first = group(op, stream, "a");
         var second = group(op, input(op, 1), "b");
         CogroupedKStream<String, String> both = first.<String>cogroup((k, v, sum) -> v == null ? sum : added(v, sum))
-            .cogroup(second, (k, v, sum) -> v == null ? sum : concat(sum, "*", v));
+            .cogroup(second, (k, v, sum) -> v == null && !flag(op, "nulls") ? sum : concat(sum, "*", v));
         Initializer<String> initial = () -> "i";
         Materialized store = store(op, TEXT);
         if (!op.has("windows")) return both.aggregate(initial, named(op), store);

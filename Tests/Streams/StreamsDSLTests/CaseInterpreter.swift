@@ -65,37 +65,37 @@ struct CaseInterpreter {
 
     private func applyOperator(_ op: Operator, to stream: Stream) throws -> Any {
         let (name, nulls) = (op.name, op.nulls ?? false)
-        switch (op.op, nulls) {
-        case ("filter", _):
+        switch op.op {
+        case "filter":
             return stream.filter(named: name) { $1 == nil && !nulls || passesFilter($0, $1) }
-        case ("filterNot", _):
+        case "filterNot":
             return stream.filterNot(named: name) { $1 != nil && passesFilter($0, $1) }
-        case ("map", _): return stream.map(named: name) { (newKey($1), newValue($1)) }
-        case ("selectKey", _): return stream.selectKey(named: name) { newKey($1) }
-        case ("mapValues", _):
+        case "map": return stream.map(named: name) { (newKey($1), newValue($1)) }
+        case "selectKey": return stream.selectKey(named: name) { newKey($1) }
+        case "mapValues":
             return stream.mapValues(named: name) { $0 == nil && !nulls ? nil : newValue($0) }
                 as Stream
-        case ("flatMap", _):
+        case "flatMap":
             return stream.flatMap(named: name) {
                 $1 == nil && !nulls ? [] : [("a", concat($1, "f", $0)), ("b", concat($1, "g", $0))]
             } as Stream
-        case ("flatMapValues", _):
+        case "flatMapValues":
             return stream.flatMapValues(named: name) {
                 $0 == nil && !nulls ? [nil] : flatMappedValues($0)
             } as Stream
-        case ("peek", _): return stream.peek(named: name) { _, _ in }
-        case ("forEach", _): return stream.forEach(named: name) { _, _ in }
-        case ("print", _): return stream.print(named: name) { _ in }
-        case ("route", _):
+        case "peek": return stream.peek(named: name) { _, _ in }
+        case "forEach": return stream.forEach(named: name) { _, _ in }
+        case "print": return stream.print(named: name) { _ in }
+        case "route":
             return stream.route(named: name) { record, _ in "route\(checksum(record.value) % 2)" }
-        case ("merge", _): return stream.merge(try input(op, 1), named: name)
-        case ("split", _): return applySplit(op, stream)
-        case ("repartition", _):
+        case "merge": return stream.merge(try input(op, 1), named: name)
+        case "split": return applySplit(op, stream)
+        case "repartition":
             return stream.repartition(named: name, partitions: name == nil ? nil : 1)
-        case ("process", _), ("processValues", _): return applyProcessor(op, stream)
-        case ("toTable", _): return stream.toTable(as: op.materialized(), named: name)
-        case ("aggregate", _), ("windowAggregate", _): return applyAggregation(op, op.group(stream))
-        case ("cogroup", _), ("windowCogroup", _): return try applyCogroup(op, stream)
+        case "process", "processValues": return applyProcessor(op, stream)
+        case "toTable": return stream.toTable(as: op.materialized(), named: name)
+        case "aggregate", "windowAggregate": return applyAggregation(op, op.group(stream))
+        case "cogroup", "windowCogroup": return try applyCogroup(op, stream)
         default: return try applyJoin(op, stream)
         }
     }
@@ -141,12 +141,17 @@ struct CaseInterpreter {
             guard let value else { return concat(sum, "+", nil) }
             return addToAggregate(value, to: sum)
         }
-        let reduce: @Sendable (String, String?) -> String = { $1 == nil ? $0 : concat($0, "r", $1) }
+        let reduce: @Sendable (String, String?) -> String? = { [nulls = op.nulls] sum, value in
+            guard let value else { return nulls == true ? nil : sum }
+            return concat(sum, "r", value)
+        }
         guard let windows = op.windows else {
             if op.function == "count" {
                 return countsAsText(group.count(as: op.materialized(), named: name))
             }
-            if op.function == "reduce" { return group.reduce(as: store, named: name, reduce) }
+            if op.function == "reduce" {
+                return group.reduce(as: store, named: name) { concat($0, "r", $1) }
+            }
             return group.aggregate(from: "i", as: store, named: name, add)
         }
         let emit: EmitStrategy = windows.onClose ? .onWindowClose : .onUpdate
@@ -173,7 +178,9 @@ struct CaseInterpreter {
         )
         let both = first.cogroup(from: "i") { _, value, sum in
             if let value { addToAggregate(value, to: sum) } else { sum }
-        }.cogroup(second) { $1 == nil ? $2 : concat($2, "*", $1) }
+        }.cogroup(second) { [nulls = op.nulls] in
+            $1 == nil && nulls != true ? $2 : concat($2, "*", $1)
+        }
         guard let windows = op.windows else {
             return both.aggregate(as: op.materialized(), named: op.name)
         }
