@@ -49,6 +49,8 @@ final class SimulatedBackends: StateBackendFactory, @unchecked Sendable {
 
     init(memoryBytes: Int) {}
 
+    var usesRealDirectories: Bool { false }
+
     func openBackend(in directory: String) -> any StateBackend {
         let backend = backends[directory] ?? CrashableBackend()
         backends[directory] = backend

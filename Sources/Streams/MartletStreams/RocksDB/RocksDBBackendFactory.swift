@@ -22,6 +22,8 @@ package import StreamsCore
 
     deinit { unsafe crocks_pool_free(pool) }
 
+    package var usesRealDirectories: Bool { true }
+
     package func openBackend(in directory: String) throws(StateStoreError) -> any StateBackend {
         try RocksDBBackend(path: Self.databasePath(in: directory), factory: self)
     }

@@ -71,11 +71,27 @@ public struct ClosureProcessor<Key, Value>: Processor {
     public func process(_ record: StreamRecord<Key, Value>) throws { try body(record) }
 }
 
-/// A decorator of every processor in a topology, for example for tracing (KIP-1112).
+/// A decorator of every processor and every store in a topology, for example for tracing (KIP-1112).
 public protocol ProcessorWrapper: Sendable {
     /// Returns the processor that runs in place of `processor`. `context.processorName` identifies it.
     func wrap<Key, Value>(_ processor: any Processor<Key, Value>, context: ProcessingContext)
         -> any Processor<Key, Value>
+
+    /// Returns the definition that the application uses in place of `store`. `processors` names the processors that
+    /// are connected to the store. The method is called once for each store, before any task starts.
+    ///
+    /// The result can have other serdes, another backend, and other cache and changelog settings. Use
+    /// ``StoreDefinition/withSupplier(_:)`` to decorate or replace the backend. The name, the windows, the retention
+    /// and the header format must stay the same, or else the application fails to start with a ``TopologyError``.
+    func wrapStore<Store>(_ store: StoreDefinition<Store>, processors: [String])
+        -> StoreDefinition<Store>
+}
+
+extension ProcessorWrapper {
+    /// Returns `store` unchanged.
+    public func wrapStore<Store>(_ store: StoreDefinition<Store>, processors: [String])
+        -> StoreDefinition<Store>
+    { store }
 }
 
 /// An adapter that lets a `FixedKeyProcessor` run as a regular `Processor`.

@@ -11,7 +11,7 @@ public import Serialization
 ///
 /// A parent must be added before its children, so the graph has no cycles.
 public struct Topology: Sendable {
-    /// The wrapper that decorates every processor of the topology (KIP-1112).
+    /// The wrapper that decorates every processor and every store of the topology (KIP-1112).
     public var processorWrapper: (any ProcessorWrapper)?
 
     private(set) var nodes: [NodeDefinition] = []

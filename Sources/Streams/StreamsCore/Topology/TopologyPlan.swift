@@ -12,8 +12,11 @@ package struct TopologyPlan: Sendable {
             throw TopologyError("The topology is empty. Add at least one source.")
         }
         let groups = topology.nodeGroups
+        let definitions = try topology.wrappedStores()
         func makeSubtopology(_ id: Int, _ nodes: [NodeDefinition]) -> Subtopology {
-            Subtopology(id: id, nodes: nodes, topology: topology, applicationID: applicationID)
+            Subtopology(
+                id: id, nodes: nodes, definitions: definitions, topology: topology,
+                applicationID: applicationID)
         }
         subtopologies = groups.indices.filter { !topology.isGlobal(groups[$0]) }.map {
             makeSubtopology($0, groups[$0])
@@ -72,13 +75,16 @@ package struct Subtopology: Sendable {
         (sourceTopics + repartitionSourceTopics.map(\.name)).sorted()
     }
 
-    fileprivate init(id: Int, nodes: [NodeDefinition], topology: Topology, applicationID: String) {
+    fileprivate init(
+        id: Int, nodes: [NodeDefinition], definitions: [String: ErasedStoreDefinition],
+        topology: Topology, applicationID: String
+    ) {
         func qualifiedTopicName(_ topic: String) -> String {
             topology.internalTopics[topic] == nil ? topic : "\(applicationID)-\(topic)"
         }
         self.id = id
         self.nodes = nodes.map { $0.renamingTopics(qualifiedTopicName) }
-        definitions = topology.stores
+        self.definitions = definitions
         wrapper = topology.processorWrapper
 
         let inputs = Set(nodes.flatMap { $0.sourceTopics?.names ?? [] }).sorted()
@@ -101,7 +107,7 @@ package struct Subtopology: Sendable {
             seen.insert($0).inserted
         }
         .compactMap { name in
-            topology.stores[name].map {
+            definitions[name].map {
                 StoreDescriptor(
                     $0.configuration, applicationID: applicationID,
                     sourceTopic: topology.sourceChangelogs[name].map(qualifiedTopicName))

@@ -132,7 +132,7 @@ private struct ForeignKeyJoinBuilder<Key, Value, ForeignKey, Other, Result> {
     private func addResponders(after source: GraphNode) -> [GraphNode] {
         let (join, view) = (join, right.view())
         let store = Stores.keyValue(join.storeName, key: .bytes, value: Subscription.serde)
-            .inMemory(graph.options.storeType == .inMemory).withHeaders()
+            .with(graph.options.storeType).withHeaders()
         let prefix = "SUBSCRIPTION-PROCESSOR-"
         let receiver = graph.add(nodeName(prefix, "-subscription-receive"), after: [source]) {
             topology, node in

@@ -16,7 +16,7 @@ struct StreamJoinPlan<Key, Left, Right> {
     let unmatchedStore: String
     private let window: JoinWindow
     private let changelog: Changelog
-    private let isInMemory: Bool
+    private let storeType: StoreType
 
     /// Generates the names of the join's processors and stores. The counter for generated names advances five times.
     init(
@@ -44,11 +44,11 @@ struct StreamJoinPlan<Key, Left, Right> {
         let sharedSuffix = type == .outer ? "-outer-shared-join" : "-left-shared-join"
         unmatchedStore =
             (settings.storeName.map { $0 + sharedSuffix }
-                ?? "KSTREAM-OUTERSHARED-\(leftJoin.suffix(10))")
+                ?? graph.registerGeneratedName("KSTREAM-OUTERSHARED-\(leftJoin.suffix(10))"))
             + "-store"
         self.window = window
         changelog = settings.changelog
-        isInMemory = (settings.storeType ?? graph.options.storeType) == .inMemory
+        storeType = settings.storeType ?? graph.options.storeType
         graph.require(
             window.size >= 0 && window.grace >= 0,
             "The window of \(merge) is not valid. Neither its size nor its grace period may be negative."
@@ -69,7 +69,7 @@ struct StreamJoinPlan<Key, Left, Right> {
         let store = Stores.window(
             side.store, key: key, value: value, windowSize: .milliseconds(window.size),
             retention: .milliseconds(window.retention), retainsDuplicates: true
-        ).inMemory(isInMemory).withHeaders().with(changelog)
+        ).with(storeType).withHeaders().with(changelog)
         try topology.addOperator(side.window, parents: parents, stores: [store]) {
             (context: ProcessorContext<Key, Value>) in
             try StreamStreamJoin<Key, Left, Right, Never>.makeWindowStoreHandler(
@@ -88,7 +88,7 @@ struct StreamJoinPlan<Key, Left, Right> {
         var shared: [String] = []
         if join.type != .inner {
             let store = Stores.keyValue(unmatchedStore, key: .bytes, value: .list(.bytes))
-            try topology.addStore(store.inMemory(isInMemory).with(changelog))
+            try topology.addStore(store.with(storeType).with(changelog))
             shared = [unmatchedStore]
         }
         try topology.addOperator(

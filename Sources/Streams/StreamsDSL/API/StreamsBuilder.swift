@@ -17,6 +17,7 @@ public import StreamsCore
 ///
 /// The same calls in the same order give the same processor, store and topic names as in Kafka Streams. Generated
 /// names contain a counter, so name all stores and repartition topics of a topology that will change.
+/// ``StreamsBuilderOptions/requiresExplicitNames`` enforces this rule.
 public final class StreamsBuilder {
     private let graph: LogicalGraph
 

@@ -12,6 +12,7 @@ final class LogicalGraph {
     private var copartitionGroups: [[String]] = []
     /// The partition counts that the user set for repartition topics. The key is the name of the source node.
     var explicitPartitions: [String: Int32] = [:]
+    private var generatedNames: [String] = []
     private var nextNumber = 0
     private var nextPriority = 0
     private var firstError: TopologyError?
@@ -31,9 +32,16 @@ final class LogicalGraph {
         let digits = String(nextNumber)
         nextNumber += 1
         guard let given else {
-            return prefix + String(repeating: "0", count: max(10 - digits.count, 0)) + digits
+            return registerGeneratedName(
+                prefix + String(repeating: "0", count: max(10 - digits.count, 0)) + digits)
         }
         return given + suffix
+    }
+
+    /// Records that `name` contains the counter, and returns `name`.
+    func registerGeneratedName(_ name: String) -> String {
+        generatedNames.append(name)
+        return name
     }
 
     @discardableResult
@@ -101,7 +109,18 @@ final class LogicalGraph {
             }
         }
         try addCopartitionGroups(to: &topology)
+        if options.requiresExplicitNames { try checkNamesAreExplicit(in: topology) }
         return topology
+    }
+
+    private func checkNamesAreExplicit(in topology: Topology) throws {
+        let unnamed = topology.stateNames.filter { generatedNames.contains(where: $0.hasPrefix) }
+        guard unnamed.isEmpty else {
+            throw TopologyError(
+                "requiresExplicitNames is set, but these stores and repartition topics have generated names: "
+                    + "\(unnamed.joined(separator: ", ")). Name them with the parameters as, named or with."
+            )
+        }
     }
 
     private func addCopartitionGroups(to topology: inout Topology) throws {

@@ -65,10 +65,10 @@ struct StoreSpec<Key, Value>: Sendable {
     /// The history retention in milliseconds, or nil if the store is not versioned.
     var history: Int64? { settings.history?.inMilliseconds }
 
-    var isInMemory: Bool { (settings.storeType ?? options.storeType) == .inMemory }
+    private var type: StoreType { settings.storeType ?? options.storeType }
 
     /// True if the store keeps record headers. As in Kafka, only persistent stores can keep headers.
-    var storesHeaders: Bool { options.storesHeaders && !isInMemory }
+    var storesHeaders: Bool { options.storesHeaders && type != .inMemory }
 
     func tableDefinition() throws -> any AnyStoreDefinition {
         let (key, value) = try serdes.requireSerde(by: "Store \(name)")
@@ -100,12 +100,20 @@ struct StoreSpec<Key, Value>: Sendable {
     }
 
     func applyingOptions<Store>(_ definition: StoreDefinition<Store>) -> StoreDefinition<Store> {
-        definition.inMemory(isInMemory).withCaching(settings.isCached).withHeaders(storesHeaders)
+        definition.with(type).withCaching(settings.isCached).withHeaders(storesHeaders)
             .with(settings.changelog)
     }
 }
 
 extension StoreDefinition {
+    func with(_ type: StoreType) -> Self {
+        switch type {
+        case .persistent: self
+        case .inMemory: inMemory()
+        case .custom(let supplier): withSupplier(supplier)
+        }
+    }
+
     func with(_ changelog: Changelog) -> Self {
         switch changelog {
         case .enabled(let configs): withLogging(topicConfigs: configs)

@@ -8,18 +8,23 @@ public struct StreamsBuilderOptions: Sendable {
     public var storesHeaders: Bool
     /// The enabled optimizations (`topology.optimization`). Optimizations change the set of internal topics.
     public var optimizations: TopologyOptimizations
-    /// The decorator of every processor (`processor.wrapper.class`, KIP-1112).
+    /// The decorator of every processor and every store (`processor.wrapper.class`, KIP-1112).
     public var processorWrapper: (any ProcessorWrapper)?
+    /// True if ``StreamsBuilder/build()`` rejects stores and repartition topics that have generated names
+    /// (`ensure.explicit.internal.resource.naming`, KIP-1111). Generated names change when an operator is added.
+    public var requiresExplicitNames: Bool
 
     /// Creates builder options. The defaults are the same as in Kafka Streams.
     public init(
         storeType: StoreType = .persistent, storesHeaders: Bool = false,
-        optimizations: TopologyOptimizations = [], processorWrapper: (any ProcessorWrapper)? = nil
+        optimizations: TopologyOptimizations = [], processorWrapper: (any ProcessorWrapper)? = nil,
+        requiresExplicitNames: Bool = false
     ) {
         self.storeType = storeType
         self.storesHeaders = storesHeaders
         self.optimizations = optimizations
         self.processorWrapper = processorWrapper
+        self.requiresExplicitNames = requiresExplicitNames
     }
 }
 
@@ -29,6 +34,8 @@ public enum StoreType: Hashable, Sendable {
     case persistent
     /// The store keeps its entries in memory, and is restored from its changelog at every start.
     case inMemory
+    /// The store keeps its entries in the backend that the supplier returns. The supplier's base backend is RocksDB.
+    case custom(StoreSupplier)
 }
 
 /// A set of topology optimizations (KIP-295, KIP-862).

@@ -59,7 +59,7 @@ final class TaskStateTable {
 
     private func loadTaskState(_ id: StreamTaskID, stores: [StoreDescriptor]) throws -> TaskState {
         guard let backends = context.environment.backends,
-            stores.contains(where: \.configuration.isPersistent)
+            stores.contains(where: \.configuration.usesDirectory)
         else {
             return try TaskState(stores: stores, persistentBackend: nil)
         }
@@ -67,7 +67,9 @@ final class TaskStateTable {
             taskDirectory(of: id), withParents: false)
         let backend = try backends.openBackend(in: taskDirectory(of: id))
         do {
-            return try TaskState(stores: stores, persistentBackend: backend)
+            return try TaskState(
+                stores: stores, persistentBackend: backend,
+                directory: backends.usesRealDirectories ? taskDirectory(of: id) : nil)
         } catch {
             do {
                 try backend.close()

@@ -1,40 +1,54 @@
-/// An ordered byte store with atomic writes, which holds the committed state of one task.
+/// An ordered byte store with atomic writes, which holds the committed state of one task. Conform to this protocol to
+/// keep a store in another storage engine, and return the backend from a ``StoreSupplier``.
 ///
-/// A backend never sees uncommitted data: `TaskState` buffers all writes and passes them to `write` in one batch,
-/// together with the changelog offsets. Keys are ordered as unsigned bytes. One thread at a time uses a backend.
-package protocol StateBackend: AnyObject {
-    /// Returns the identifier of the keyspace `name`, and creates the keyspace if it does not exist.
+/// A backend never sees uncommitted data: the task buffers all writes and passes them to `write` in one batch,
+/// together with the changelog offsets. Keys are ordered as unsigned bytes. A key or a value can be empty. One thread
+/// at a time uses a backend. An error of the kind `corrupt` makes the runtime delete and restore the task's state.
+public protocol StateBackend: AnyObject {
+    /// Returns the identifier of the keyspace `name`, and creates the keyspace if it does not exist. The task opens a
+    /// keyspace for each store, and the keyspace `:metadata` for the changelog offsets.
+    /// - Throws: ``StateStoreError`` if the keyspace cannot be read or created.
     func openKeyspace(named name: String) throws(StateStoreError) -> Int
 
+    /// Returns the value of `key`, or nil if the keyspace does not contain the key.
+    /// - Throws: ``StateStoreError`` if the backend cannot be read.
     func value(for key: [UInt8], in keyspace: Int) throws(StateStoreError) -> [UInt8]?
 
     /// Returns the first `limit` entries of `range`, in ascending or descending key order. A shorter result means that
     /// the range has no further entries.
+    /// - Throws: ``StateStoreError`` if the backend cannot be read.
     func scan(_ range: ByteRange, in keyspace: Int, reversed: Bool, limit: Int)
         throws(StateStoreError) -> [(key: [UInt8], value: [UInt8])]
 
     /// Applies `mutations` in order, as one atomic batch. In a crash, the backend may lose only its newest batches. The
     /// task restores the lost batches from the changelog.
+    /// - Throws: ``StateStoreError`` if the batch cannot be written.
     func write(_ mutations: [StateMutation]) throws(StateStoreError)
 
     /// Makes all batches durable and releases the backend's resources.
+    /// - Throws: ``StateStoreError`` if the batches cannot be made durable.
     func close() throws(StateStoreError)
 }
 
 /// One change in a batch of writes.
-package enum StateMutation: Hashable, Sendable {
+public enum StateMutation: Hashable, Sendable {
+    /// Sets the value of a key.
     case put(keyspace: Int, key: [UInt8], value: [UInt8])
+    /// Deletes a key, which need not exist.
     case delete(keyspace: Int, key: [UInt8])
+    /// Deletes all keys in a range.
     case deleteRange(keyspace: Int, range: ByteRange)
 }
 
 /// A half-open range of keys.
-package struct ByteRange: Hashable, Sendable {
-    package var lower: [UInt8]
+public struct ByteRange: Hashable, Sendable {
+    /// The first key in the range.
+    public var lower: [UInt8]
     /// The first key after the range, or nil if the range has no upper bound.
-    package var upper: [UInt8]?
+    public var upper: [UInt8]?
 
-    package init(lower: [UInt8] = [], upper: [UInt8]? = nil) {
+    /// Creates a range. By default, the range contains all keys.
+    public init(lower: [UInt8] = [], upper: [UInt8]? = nil) {
         self.lower = lower
         self.upper = upper
     }

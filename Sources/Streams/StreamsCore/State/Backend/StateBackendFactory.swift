@@ -3,6 +3,9 @@ package protocol StateBackendFactory: Sendable {
     /// Creates a factory whose backends together use about `memoryBytes` for caches and write buffers.
     init(memoryBytes: Int) throws(StateStoreError)
 
+    /// True if task directories exist in the operating system's file system, so that a `StoreSupplier` can use them.
+    var usesRealDirectories: Bool { get }
+
     /// Opens or creates the backend of one task. `directory` is an absolute path that exists and belongs to that task.
     /// The directory can also contain the files of a Kafka Streams application.
     func openBackend(in directory: String) throws(StateStoreError) -> any StateBackend

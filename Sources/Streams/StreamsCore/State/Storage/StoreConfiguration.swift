@@ -37,6 +37,11 @@ package struct StoreConfiguration: Hashable, Sendable {
     package var storesHeaders = false
     /// The user's settings for the changelog topic.
     package var topicConfigs: [String: String] = [:]
+    /// The suppliers of the store's backend. Each supplier receives the backend of the previous supplier as its base.
+    package var suppliers: [StoreSupplier] = []
+
+    /// True if the store can have files in its task's directory.
+    package var usesDirectory: Bool { isPersistent || !suppliers.isEmpty }
 
     /// True if writes go through the record cache. As in Kafka, stores that keep versions or duplicates have no cache.
     var usesCache: Bool {

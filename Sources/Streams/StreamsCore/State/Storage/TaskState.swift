@@ -1,12 +1,15 @@
 /// The stores of one task, which commit and abort together (Kafka's `ProcessorStateManager`).
 ///
 /// Writes stay in memory until `commit` passes them to the backend in one atomic batch, together with the changelog
-/// offsets. The backend's contents therefore always match its offsets, and a crash never requires a full restore.
+/// offsets. The backend's contents therefore always match its offsets, and a crash never requires a full restore. A
+/// store with a supplier has its own backend, which holds that store's offsets.
 package final class TaskState {
     /// The stores in topology order.
     package let stores: [ByteStore]
     package let context: StoreContext
     private let groups: [BackendGroup]
+    /// All backends in the order in which they were opened. A backend can use the backends before it.
+    private let backends: [any StateBackend]
 
     /// The stores that share a backend.
     private struct BackendGroup {
@@ -38,22 +41,46 @@ package final class TaskState {
     }
 
     /// Opens the stores. Persistent stores use `persistentBackend`, or an in-memory backend if it is nil. The `close`
-    /// method closes the backend. If this initializer throws, the caller must close the backend.
-    package init(stores descriptors: [StoreDescriptor], persistentBackend: (any StateBackend)?)
-        throws(StateStoreError)
-    {
+    /// method closes the backend. If this initializer throws, the caller must close the backend. `directory` is the
+    /// task's directory, which store suppliers receive.
+    package init(
+        stores descriptors: [StoreDescriptor], persistentBackend: (any StateBackend)?,
+        directory: String? = nil
+    ) throws(StateStoreError) {
         let context = StoreContext()
-        var groups = [try BackendGroup(InMemoryBackend())]
+        var builtIn = [try BackendGroup(InMemoryBackend())]
         // The persistent backend commits first, because the in-memory backend cannot fail to write.
-        if let persistentBackend { groups.insert(try BackendGroup(persistentBackend), at: 0) }
+        if let persistentBackend { builtIn.insert(try BackendGroup(persistentBackend), at: 0) }
+        var custom: [BackendGroup] = []
+        var supplied: [any StateBackend] = []
         var stores: [ByteStore] = []
-        for descriptor in descriptors {
-            let index = descriptor.configuration.isPersistent ? 0 : groups.count - 1
-            stores.append(try groups[index].open(descriptor, context: context))
+        do {
+            for descriptor in descriptors {
+                let configuration = descriptor.configuration
+                let index = configuration.isPersistent ? 0 : builtIn.count - 1
+                guard !configuration.suppliers.isEmpty else {
+                    stores.append(try builtIn[index].open(descriptor, context: context))
+                    continue
+                }
+                var backend = builtIn[index].backend
+                for supplier in configuration.suppliers {
+                    backend = try supplier.open(
+                        store: configuration.name, directory: directory, base: backend)
+                    supplied.append(backend)
+                }
+                var group = try BackendGroup(backend)
+                stores.append(try group.open(descriptor, context: context))
+                custom.append(group)
+            }
+        } catch {
+            guard let closeError = Self.close(supplied) else { throw error }
+            throw StateStoreError(
+                error.kind, "\(error) A store also failed to close: \(closeError)")
         }
         self.context = context
-        self.groups = groups
         self.stores = stores
+        groups = custom + builtIn
+        backends = builtIn.map(\.backend) + supplied
     }
 
     package func store(named name: String) -> ByteStore? { stores.first { $0.name == name } }
@@ -131,6 +158,19 @@ package final class TaskState {
         abort()
         deactivate()
         for store in stores { store.isClosed = true }
-        for group in groups { try group.backend.close() }
+        if let error = Self.close(backends) { throw error }
+    }
+
+    /// Closes all backends in reverse order, even if some of them fail. Returns the first error.
+    private static func close(_ backends: [any StateBackend]) -> StateStoreError? {
+        var firstError: StateStoreError?
+        for backend in backends.reversed() {
+            do {
+                try backend.close()
+            } catch {
+                firstError = firstError ?? error
+            }
+        }
+        return firstError
     }
 }

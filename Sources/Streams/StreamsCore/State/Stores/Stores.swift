@@ -85,6 +85,12 @@ public struct StoreDefinition<Store>: AnyStoreDefinition {
         modifyingConfiguration { $0.isPersistent = !isInMemory }
     }
 
+    /// Keeps the store in the backend that `supplier` returns (KIP-954). If the store already has a supplier, the new
+    /// supplier receives that supplier's backend as its base, and can decorate it.
+    public func withSupplier(_ supplier: StoreSupplier) -> Self {
+        modifyingConfiguration { $0.suppliers.append(supplier) }
+    }
+
     /// Enables the record cache, which combines repeated writes to a key until the next commit or until the cache is
     /// full. Versioned stores and stores that retain duplicates ignore this setting.
     public func withCaching(_ isCached: Bool = true) -> Self {
@@ -126,7 +132,7 @@ public protocol AnyStoreDefinition: Sendable {
 public struct ErasedStoreDefinition: Sendable {
     package let configuration: StoreConfiguration
     package let storeType: ObjectIdentifier
-    fileprivate let definition: any Sendable
+    let definition: any Sendable
 
     /// Returns the serde of the store's keys, or nil if the definition has another type.
     package func keySerde<Store, Key>(of type: Store.Type) -> Serde<Key>? {
