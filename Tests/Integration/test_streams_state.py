@@ -24,6 +24,19 @@ class PersistentState(ApplicationCase, SingleNodeCase):
         self.assert_exact_counts({"a": 51, "b": 50})
         instance.wait_line("restored 1_0 counts 0")
 
+    def test_a_combined_count_in_a_supplied_store_keeps_its_local_state_after_sigkill(self):
+        self.create("in", "out", partitions=1)
+        instance = self.start("combined-count", processing_guarantee="exactly_once_v2")
+        self.send(*["a b"] * 50)
+        instance.wait_response("get counts b", "ok 50")
+        [directory] = glob.glob(f"{instance.properties['state.dir']}/*/1_0")
+        instance.wait_line(f"supplied counts {directory}")
+        instance.kill()
+        instance.start()
+        self.send("a")
+        instance.wait_response("get counts a", "ok 51")
+        instance.wait_line("restored 1_0 counts 0")
+
     def test_a_store_with_corrupt_rocksdb_files_is_restored_from_its_changelog(self):
         instance = self.start_counting()
         self.send("a")

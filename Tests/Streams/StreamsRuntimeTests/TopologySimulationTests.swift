@@ -59,6 +59,20 @@ struct TopologySimulationTests {
         #expect(try simulateRegionCounts(builder, .atLeastOnce).values.count { $0 >= 20 } == 7)
     }
 
+    @Test(arguments: [false, true])
+    func `a combined count is exact while instances and brokers fail`(hasCustomStore: Bool) throws {
+        // The custom store loses its contents whenever its task closes, while the task's other state survives.
+        let supplier = StoreSupplier("volatile") { _ in InMemoryBackend() }
+        let builder = StreamsBuilder()
+        builder.stream("users", key: Serde<String>.string, value: Serde<String>.string)
+            .groupBy { _, region in region }.combining()
+            .count(as: Materialized("counts", storeType: hasCustomStore ? .custom(supplier) : nil))
+            .toStream().toTable(as: "copy").toStream().to("counts")
+        #expect(
+            try Array(simulateRegionCounts(builder, .exactlyOnce).values)
+                == Array(repeating: 20, count: 7))
+    }
+
     @Test func `a processor error fails the simulation with the position of its record`() throws {
         var topology = Topology()
         let source = try topology.addSource("source", topics: "input", key: .string, value: .string)

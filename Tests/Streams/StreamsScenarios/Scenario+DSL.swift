@@ -103,6 +103,20 @@ extension Scenario {
         return try builder.build()
     }
 
+    /// Counts words with a combiner, in a store whose supplier prints the task's directory and returns the base backend.
+    @Sendable static func combinedCount(_ properties: Properties) throws -> Topology {
+        let supplier = StoreSupplier("printing") { store in
+            emit("supplied \(store.name) \(store.directory, default: "none")")
+            return store.base
+        }
+        let builder = StreamsBuilder(StreamsBuilderOptions(storeType: .custom(supplier)))
+        builder.stream(.names([topic("in", properties)]), key: .string, value: .string)
+            .flatMapValues { $0?.split(separator: " ").map { String($0) } ?? [] }
+            .groupBy { _, word in word }.combining().count(as: "counts")
+            .toStream().mapValues { $0?.description }.to(topic("out", properties))
+        return try builder.build()
+    }
+
     /// Counts the rows of a table by value. The table is restored from its source topic.
     @Sendable static func sourceTable(_ properties: Properties) throws -> Topology {
         let builder = StreamsBuilder(StreamsBuilderOptions(optimizations: .reuseSourceTopics))

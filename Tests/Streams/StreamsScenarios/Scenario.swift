@@ -13,6 +13,7 @@ enum Scenario {
         "quiet": quiet,
         "source-table": sourceTable,
         "sliding": sliding,
+        "combined-count": combinedCount,
         "filter": Workload.scenario { $0.filter() },
         "word-count": Workload.scenario { $0.wordCount() },
         "windowed-count": Workload.scenario { $0.windowedCount() },

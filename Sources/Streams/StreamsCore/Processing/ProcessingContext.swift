@@ -109,6 +109,12 @@ public class ProcessingContext {
         task.commitHooks.append((processorName, { _ in try callback() }))
     }
 
+    /// Calls `flush` in every commit, after all caches and `beforeCommit` callbacks have forwarded their records. Only
+    /// sinks and stateless processors may receive the records that `flush` forwards.
+    package final func flushOutputBeforeCommit(_ flush: @escaping () throws -> Void) {
+        task.outputFlushHooks.append((processorName, { _ in try flush() }))
+    }
+
     /// Returns the object that the processors of this task share under `name`. The first call creates the object.
     package final func sharedObject<Object: AnyObject>(_ name: String, make: () throws -> Object)
         rethrows -> Object

@@ -35,6 +35,7 @@ final class TaskContext: ChangelogWriter {
     let wallClockPunctuations = PunctuationQueue()
     var quietInputHooks: [ProcessorTimeCallback] = []
     var commitHooks: [ProcessorTimeCallback] = []
+    var outputFlushHooks: [ProcessorTimeCallback] = []
     var sharedObjects: [String: AnyObject] = [:]
 
     init(
@@ -71,6 +72,7 @@ final class TaskContext: ChangelogWriter {
         wallClockPunctuations.removeAll()
         quietInputHooks = []
         commitHooks = []
+        outputFlushHooks = []
         sharedObjects = [:]
     }
 

@@ -237,15 +237,9 @@ package final class StreamTask {
     /// records.
     package func prepareCommit() throws(StreamsError) -> [InputOffset] {
         try flushCaches()
-        for hook in context.commitHooks {
-            context.stores.record = RecordContext(timestamp: context.wallClockTime)
-            do {
-                try hook.run(context.wallClockTime)
-            } catch {
-                throw context.failure(.processing, error, in: hook.processor)
-            }
-        }
+        try runCommitHooks(context.commitHooks)
         if !context.commitHooks.isEmpty { try flushCaches() }
+        try runCommitHooks(context.outputFlushHooks)
         preparedOffsets = group.queues.compactMap { queue in
             let metadata = CommitMetadata(
                 partitionTime: max(queue.partitionTime, quietStreamTime),
@@ -273,6 +267,17 @@ package final class StreamTask {
             try state.commit()
         } catch {
             throw context.failure(.state, error, in: nil)
+        }
+    }
+
+    private func runCommitHooks(_ hooks: [TaskContext.ProcessorTimeCallback]) throws(StreamsError) {
+        for hook in hooks {
+            context.stores.record = RecordContext(timestamp: context.wallClockTime)
+            do {
+                try hook.run(context.wallClockTime)
+            } catch {
+                throw context.failure(.processing, error, in: hook.processor)
+            }
         }
     }
 

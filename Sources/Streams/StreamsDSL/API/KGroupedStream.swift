@@ -55,9 +55,9 @@ public struct KGroupedStream<Key, Value> {
         @OperatorResult<Value> _ combine:
             @escaping @Sendable (_ aggregate: Value, _ value: Value) throws -> Value
     ) -> KTable<Key, Value> {
-        reduce(keyed, keyed.makeRecordHandler, as: materialized, named: named) { aggregate, value in
-            try value.map { try combine(aggregate, $0) }
-        }
+        reduce(
+            keyed, keyed.makeRecordHandler, .reducingValues(combine), as: materialized, named: named
+        )
     }
 
     /// Folds the values of each key into an aggregate. If `add` returns nil, the row is deleted. The type of `initial`
@@ -102,13 +102,13 @@ public struct KGroupedStream<Key, Value> {
     fileprivate func reduce<ResultKey>(
         _ kind: some AggregationKind<Key, ResultKey>,
         _ handler: @escaping AggregationHandlerFactory<Key, Value, ResultKey, Value>,
-        as materialized: Materialized<Key, Value>?,
-        named: String?, _ combine: @escaping @Sendable (Value, Value?) throws -> Value?
+        _ aggregator: Aggregator<Key, Value, Value>, as materialized: Materialized<Key, Value>?,
+        named: String?
     ) -> KTable<ResultKey, Value> {
         var materialized = materialized ?? Materialized()
         materialized.valueSerde = materialized.valueSerde ?? input.serdes.value
         return aggregate(
-            kind, handler, .reducingAggregator(combine), as: materialized, named: named,
+            kind, handler, aggregator, as: materialized, named: named,
             prefix: "KSTREAM-REDUCE-")
     }
 
@@ -169,7 +169,9 @@ public struct TimeWindowedKStream<Key, Value> {
         @OperatorResult<Value?> _ combine:
             @escaping @Sendable (_ aggregate: Value, _ value: Value?) throws -> Value?
     ) -> KTable<Windowed<Key>, Value> {
-        group.reduce(kind, kind.makeRecordHandler, as: materialized, named: named, combine)
+        group.reduce(
+            kind, kind.makeRecordHandler, .reducingAggregator(combine), as: materialized,
+            named: named)
     }
 
     /// Folds the values of each key and window. If `add` returns nil, the window's row is deleted.
@@ -210,7 +212,9 @@ public struct SessionWindowedKStream<Key, Value> {
         @OperatorResult<Value?> _ combine:
             @escaping @Sendable (_ aggregate: Value, _ value: Value?) throws -> Value?
     ) -> KTable<Windowed<Key>, Value> {
-        group.reduce(kind, kind.makeRecordHandler, as: materialized, named: named, combine)
+        group.reduce(
+            kind, kind.makeRecordHandler, .reducingAggregator(combine), as: materialized,
+            named: named)
     }
 
     /// Aggregates the values of each session. For each record, `merge` first combines the initial value with the

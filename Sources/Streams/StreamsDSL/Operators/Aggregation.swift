@@ -28,6 +28,13 @@ extension Aggregator where Aggregate == Int64 {
 }
 
 extension Aggregator where Aggregate == Value {
+    /// Returns the aggregator of a reduction without windows, which never receives a tombstone.
+    static func reducingValues(_ combine: @escaping @Sendable (Value, Value) throws -> Value)
+        -> Self
+    {
+        reducingAggregator { aggregate, value in try value.map { try combine(aggregate, $0) } }
+    }
+
     static func reducingAggregator(_ combine: @escaping @Sendable (Value, Value?) throws -> Value?)
         -> Self
     {
