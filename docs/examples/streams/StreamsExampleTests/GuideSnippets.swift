@@ -27,3 +27,11 @@ func configurationOfJavaApplication() throws -> StreamsConfiguration {
         "processing.guarantee": "exactly_once_v2",
     ])
 }
+
+func builderThatRequiresNames() -> StreamsBuilder {
+    StreamsBuilder(StreamsBuilderOptions(requiresExplicitNames: true))
+}
+
+func combinedCounts(of words: KStream<String, String>) -> KTable<String, Int64> {
+    words.groupBy { _, word in word }.combining().count(as: "counts")
+}
