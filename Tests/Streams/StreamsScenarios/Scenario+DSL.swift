@@ -103,7 +103,7 @@ extension Scenario {
         return try builder.build()
     }
 
-    /// Counts words with a combiner, in a store whose supplier prints the task's directory and returns the base backend.
+    /// Counts words with a combiner. The store's supplier prints the task's directory and returns the base backend.
     @Sendable static func combinedCount(_ properties: Properties) throws -> Topology {
         let supplier = StoreSupplier("printing") { store in
             emit("supplied \(store.name) \(store.directory, default: "none")")
