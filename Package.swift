@@ -86,7 +86,8 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("ObjectStore", uses: "Cryptography", "HTTP", "HTTPClient", "TimeFormats"),
         module("SQLClient", uses: "CSQL", "Platform"),
         module(
-            "IdentityProviders", uses: "CKerberos", "HTTPClient", "TextFormats", for: .size),
+            "IdentityProviders", uses: "CKerberos", "Cryptography", "HTTPClient", "TextFormats",
+            for: .size),
     ],
     "Sources/Server": [
         module(

@@ -90,6 +90,7 @@ enum ModuleLayers {
         "HTTP": ModuleSet(modules: ["Telemetry"]),
         "ChildSupervision": ModuleSet(modules: ["Telemetry"]),
         "ObjectStore": ModuleSet(modules: ["Cryptography"]),
+        "IdentityProviders": ModuleSet(modules: ["Cryptography"]),
         "Tools": ModuleSet(layers: [.connect]),
         "martlet": ModuleSet(
             layers: [.tools],

@@ -7,17 +7,38 @@ import os
 import ssl
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 import unittest
+import urllib.parse
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
 
 from certificates import Certificates  # noqa: E402
 from cluster import BINARY, Cluster  # noqa: E402
 from logins import PACKAGE, TokenIssuer, sasl_exchange  # noqa: E402
+from swift_client import run_scenario  # noqa: E402
 
 ALLOWED = "-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls="
+JWT_BEARER = "urn:ietf:params:oauth:grant-type:jwt-bearer"
+PASSPHRASE = "key-secret"
+
+
+def openssl(*arguments, data=None):
+    return subprocess.run(["openssl", *arguments], input=data, capture_output=True, timeout=120)
+
+
+def from_base64(text):
+    return base64.urlsafe_b64decode(text + "==")
+
+
+def der_signature(raw):
+    """Converts an ES256 signature to the DER sequence that OpenSSL verifies."""
+    numbers = [int.from_bytes(part, "big") for part in (raw[:32], raw[32:])]
+    digits = [number.to_bytes(number.bit_length() // 8 + 1, "big") for number in numbers]
+    body = b"".join(bytes([2, len(part)]) + part for part in digits)
+    return bytes([0x30, len(body)]) + body
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -36,6 +57,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def do_POST(self):
         body = self.rfile.read(int(self.headers["Content-Length"]))
+        if "Authorization" not in self.headers:
+            return self.reply_to_assertion(dict(urllib.parse.parse_qsl(body.decode())))
         client, secret = base64.b64decode(self.headers["Authorization"].split()[1]).decode().split(":")
         self.server.token_requests.append(client)
         if client == "unlucky" and self.server.token_requests.count(client) < 3:
@@ -44,6 +67,18 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.reply(401, b'{"error": "invalid_client"}')
         else:
             self.reply(200, json.dumps({"access_token": self.server.issuer.token(client, life=10)}).encode())
+
+    def reply_to_assertion(self, form):
+        if form["grant_type"] == JWT_BEARER:
+            claims = self.server.verified_claims(form["assertion"])
+        else:
+            assert form["client_assertion_type"] == "urn:ietf:params:oauth:client-assertion-type:jwt-bearer"
+            claims = self.server.verified_claims(form["client_assertion"])
+        if claims is None:
+            return self.reply(401, b'{"error": "invalid_client"}')
+        self.server.token_requests.append(claims["iss"])
+        self.server.assertions[claims["iss"]] = form, claims
+        self.reply(200, json.dumps({"access_token": self.server.issuer.token(claims["iss"], life=10)}).encode())
 
     def log_message(self, *_):
         pass
@@ -56,6 +91,12 @@ class IdentityProvider(http.server.ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), Handler)
         self.issuer = TokenIssuer(directory)
         self.key_requests, self.token_requests = 0, []
+        # The latest request and claims of each client that has sent a valid assertion.
+        self.assertions = {}
+        self.client_keys = {name: os.path.join(directory, f"{name}.pem") for name in ("RS256", "ES256")}
+        for name, kind in ("RS256", ["RSA"]), ("ES256", ["EC", "-pkeyopt", "ec_paramgen_curve:P-256"]):
+            protection = ["-aes256", "-pass", f"pass:{PASSPHRASE}"]
+            openssl("genpkey", "-algorithm", *kind, *protection, "-out", self.client_keys[name]).check_returncode()
         self.certificates = Certificates(os.path.join(directory, "certificates"))
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(self.certificates.make("provider"))
@@ -66,6 +107,26 @@ class IdentityProvider(http.server.ThreadingHTTPServer):
     def handle_error(self, *_):
         """Ignores clients that reject the certificate or exit."""
 
+    def verified_claims(self, assertion):
+        """Returns the claims of an assertion, or None if it has expired or no client key has signed it."""
+        content, _, encoded = assertion.rpartition(".")
+        header, claims = (json.loads(from_base64(part)) for part in content.split("."))
+        signature = from_base64(encoded)
+        with tempfile.NamedTemporaryFile() as file:
+            file.write(der_signature(signature) if header["alg"] == "ES256" else signature)
+            file.flush()
+            key = ["-prverify", self.client_keys[header["alg"]], "-passin", f"pass:{PASSPHRASE}"]
+            verified = openssl("dgst", "-sha256", *key, "-signature", file.name, data=content.encode())
+        return claims if verified.returncode == 0 and claims["nbf"] <= time.time() < claims["exp"] else None
+
+    def assertion_settings(self, client, algorithm="RS256"):
+        return {
+            "sasl.oauthbearer.assertion.claim.iss": client,
+            "sasl.oauthbearer.assertion.algorithm": algorithm,
+            "sasl.oauthbearer.assertion.private.key.file": self.client_keys[algorithm],
+            "sasl.oauthbearer.assertion.private.key.passphrase": PASSPHRASE,
+        }
+
     def jaas(self, client, secret=None, trusted=True):
         trust = f' ssl.truststore.type="PEM" ssl.truststore.location="{self.certificates.authority}"'
         return (
@@ -75,7 +136,10 @@ class IdentityProvider(http.server.ThreadingHTTPServer):
 
 
 class OAuthEndpoints(unittest.TestCase):
-    """Tests on two nodes that also authenticate to each other with tokens from the provider."""
+    """Tests on two nodes that also authenticate to each other with tokens from the provider.
+
+    Node 1 requests its tokens with a client secret, and node 2 with a client assertion.
+    """
 
     @classmethod
     def setUpClass(cls):
@@ -103,6 +167,7 @@ class OAuthEndpoints(unittest.TestCase):
                     "sasl.jaas.config": provider.jaas(f"node-{number}"),
                     "sasl.oauthbearer.jwks.endpoint.url": provider.keys_url,
                     "sasl.oauthbearer.token.endpoint.url": provider.token_url,
+                    **(provider.assertion_settings("node-2") if number == 2 else {}),
                 }
             )
         cls.cluster.start(120)
@@ -119,10 +184,10 @@ class OAuthEndpoints(unittest.TestCase):
         ]
 
     @classmethod
-    def topics(cls, jaas, *arguments, options=None):
+    def topics(cls, jaas, *arguments, options=None, settings=None):
         path = os.path.join(cls.cluster.directory, "client.properties")
         with open(path, "w") as file:
-            file.write("\n".join(cls.settings(jaas)))
+            file.write("\n".join(cls.settings(jaas) + [f"{key}={value}" for key, value in (settings or {}).items()]))
         return subprocess.run(
             [BINARY, "topics", "--bootstrap-server", cls.cluster.bootstrap, "--command-config", path, *arguments],
             capture_output=True,
@@ -159,6 +224,40 @@ class OAuthEndpoints(unittest.TestCase):
     def test_nodes_replace_their_tokens_before_they_expire(self):
         self.wait_for(lambda: all(self.provider.token_requests.count(f"node-{n}") >= 3 for n in self.cluster.nodes))
         self.assertEqual(self.topics(self.provider.jaas("ann"), "--create", "--topic", "later").returncode, 0)
+
+    def test_a_node_requests_its_tokens_with_a_client_assertion(self):
+        self.wait_for(lambda: "node-2" in self.provider.assertions)
+        form, claims = self.provider.assertions["node-2"]
+        self.assertEqual((form["grant_type"], form["client_id"]), ("client_credentials", "node-2"))
+        self.assertEqual((claims["exp"] - claims["iat"], claims["iat"] - claims["nbf"]), (300, 60))
+
+    def test_a_tool_sends_an_assertion_file_only_if_the_file_contains_a_jwt(self):
+        jaas = self.provider.jaas("dora")
+        self.assertIn("open", self.topics(jaas, "--list", settings=self.provider.assertion_settings("dora")).stdout)
+        assertion = self.provider.assertions.pop("dora")[0]["client_assertion"]
+        path = os.path.join(self.cluster.directory, "assertion")
+        for text, expected in (assertion + "\n", "open"), ("root:x:0:0", "does not contain a signed JWT"):
+            with open(path, "w") as file:
+                file.write(text)
+            done = self.topics(jaas, "--list", settings={"sasl.oauthbearer.assertion.file": path})
+            self.assertIn(expected, done.stdout + done.stderr)
+        self.assertEqual(self.provider.assertions["dora"][0]["client_assertion"], assertion)
+
+    def test_an_unusable_assertion_key_causes_an_error_that_names_the_setting(self):
+        for name, value in ("private.key.passphrase", "guessed"), ("algorithm", "ES256"):
+            setting = f"sasl.oauthbearer.assertion.{name}"
+            settings = {**self.provider.assertion_settings("erin"), setting: value}
+            self.assertIn(setting, self.topics(self.provider.jaas("erin"), "--list", settings=settings).stderr)
+
+    def test_the_swift_client_uses_the_jwt_bearer_grant_with_an_elliptic_curve_key(self):
+        settings = dict(line.split("=", 1) for line in self.settings(self.provider.jaas("unused")))
+        settings.update(self.provider.assertion_settings("fred", "ES256"))
+        settings["sasl.oauthbearer.jwt.retriever.class"] = f"{PACKAGE}.oauthbearer.JwtBearerJwtRetriever"
+        settings["sasl.oauthbearer.assertion.claim.jti.include"] = "true"
+        run_scenario("backpressure", self.cluster, **settings)
+        form, claims = self.provider.assertions["fred"]
+        self.assertEqual((form["grant_type"], form["scope"]), (JWT_BEARER, "a b"))
+        self.assertIn("jti", claims)
 
     def test_rotated_signing_key_is_fetched_on_first_use(self):
         old = self.provider.issuer.token("ann", life=600)

@@ -589,6 +589,7 @@ class OnAConnectWorker(TwoClusters):
         for change, message in [
             ({"source.cluster.bootstrap.servers": None}, "Set source.cluster.bootstrap.servers."),
             ({"source.cluster.sasl.oauthbearer.token.endpoint.url": "file:///etc/passwd"}, "must be an HTTP URL"),
+            ({"source.cluster.sasl.oauthbearer.assertion.file": "/etc/passwd"}, "names a file of the worker"),
         ]:
             status, body = worker.request("PUT", "/connectors/m/config", {**config, **change})
             self.assertEqual(status, 400)

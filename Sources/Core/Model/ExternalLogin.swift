@@ -32,13 +32,52 @@ public struct KerberosLogin: Hashable, Sendable {
     public init() {}
 }
 
-/// The settings of the OAuth client credentials grant (RFC 6749 §4.4, KIP-768). It contains a secret, so it must never
-/// be printed.
+/// A JWT with which a client proves its identity to a token endpoint (RFC 7523).
+public enum OAuthAssertion: Hashable, Sendable {
+    /// The settings of an assertion that the client signs itself. They contain a secret, so they must never be printed.
+    /// The names in brackets follow `sasl.oauthbearer.assertion.`.
+    public struct Signing: Hashable, Sendable {
+        /// The path of the private key in PEM format [`private.key.file`].
+        public var keyFile: String
+        /// The passphrase of an encrypted private key [`private.key.passphrase`].
+        public var passphrase: String?
+        /// The signature algorithm, `RS256` or `ES256` [`algorithm`].
+        public var algorithm = "RS256"
+        /// The claims `iss`, `sub` and `aud` by name [`claim.iss`, `claim.sub`, `claim.aud`].
+        public var claims: [String: String] = [:]
+        /// The path of a JSON file with further `header` and `payload` members [`template.file`].
+        public var templateFile: String?
+        /// The number of seconds for which the assertion is valid [`claim.exp.seconds`].
+        public var lifetimeSeconds = 300
+        /// The number of seconds before its creation from which the assertion is valid [`claim.nbf.seconds`].
+        public var notBeforeSeconds = 60
+        /// Whether each assertion has a unique `jti` claim [`claim.jti.include`].
+        public var includesID = false
+
+        public init(keyFile: String) { self.keyFile = keyFile }
+    }
+
+    /// The path of a file in which another program keeps a valid assertion [`sasl.oauthbearer.assertion.file`].
+    case file(String)
+    case signed(Signing)
+}
+
+/// The settings with which a client requests access tokens (KIP-768). They contain a secret, so they must never be
+/// printed.
 public struct OAuthTokenEndpoint: Hashable, Sendable {
+    /// The OAuth grant and the proof of the client's identity.
+    public enum Grant: Hashable, Sendable {
+        /// The client credentials grant with a secret (RFC 6749 §4.4).
+        case clientSecret(clientID: String, secret: String)
+        /// The client credentials grant with an assertion instead of a secret (RFC 7523 §2.2, KIP-1258).
+        case clientAssertion(clientID: String?, OAuthAssertion)
+        /// The JWT bearer grant (RFC 7523 §2.1, KIP-1139).
+        case jwtBearer(OAuthAssertion)
+    }
+
     /// The HTTP or HTTPS URL [`sasl.oauthbearer.token.endpoint.url`].
     public var url: String
-    public var clientID: String
-    public var clientSecret: String
+    public var grant: Grant
     public var scope: String?
     /// The SASL extensions that the client sends to the broker with the token (KIP-342).
     public var extensions: [String: String] = [:]
@@ -58,9 +97,8 @@ public struct OAuthTokenEndpoint: Hashable, Sendable {
     /// The fraction of its lifetime after which a token is replaced, from 0 to 1 [`sasl.login.refresh.window.factor`].
     public var refreshWindowFactor = 0.8
 
-    public init(url: String, clientID: String, clientSecret: String) {
+    public init(url: String, grant: Grant) {
         self.url = url
-        self.clientID = clientID
-        self.clientSecret = clientSecret
+        self.grant = grant
     }
 }

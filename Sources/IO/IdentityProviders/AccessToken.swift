@@ -14,19 +14,36 @@ struct AccessToken: Sendable {
     /// The time from the response until the token expires.
     let lifetime: Duration
 
-    /// Returns the request for the client credentials grant (RFC 6749 §4.4.2).
-    static func request(to endpoint: OAuthTokenEndpoint) -> HTTPClientRequest {
-        let credentials = [endpoint.clientID, endpoint.clientSecret]
-            .map { endpoint.encodesCredentials ? formEncoded($0) : $0 }.joined(separator: ":")
-        let scope = endpoint.scope.map { "&scope=\(formEncoded($0))" } ?? ""
+    /// Returns the token request for the endpoint's grant (RFC 6749 §4.4.2, RFC 7523 §2). It may block on a file.
+    static func request(to endpoint: OAuthTokenEndpoint, now: Timestamp) throws(LoginError)
+        -> HTTPClientRequest
+    {
+        var headers = [
+            HTTPHeaderField("Accept", "application/json"),
+            HTTPHeaderField("Cache-Control", "no-cache"),
+            HTTPHeaderField("Content-Type", "application/x-www-form-urlencoded"),
+        ]
+        var form: [(name: String, value: String?)] = [("grant_type", "client_credentials")]
+        switch endpoint.grant {
+        case .clientSecret(let clientID, let secret):
+            let credentials = [clientID, secret]
+                .map { endpoint.encodesCredentials ? formEncoded($0) : $0 }.joined(separator: ":")
+            headers.append(
+                HTTPHeaderField("Authorization", "Basic \(SharedBytes(utf8: credentials).base64)"))
+        case .clientAssertion(let clientID, let assertion):
+            form.append(
+                ("client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer"))
+            form.append(("client_assertion", try assertion.text(now: now)))
+            form.append(("client_id", clientID))
+        case .jwtBearer(let assertion):
+            form = [("grant_type", "urn:ietf:params:oauth:grant-type:jwt-bearer")]
+            form.append(("assertion", try assertion.text(now: now)))
+        }
+        form.append(("scope", endpoint.scope))
+        let body = form.compactMap { name, value in value.map { "\(name)=\(formEncoded($0))" } }
         var request = HTTPClientRequest(
-            method: "POST", url: endpoint.url,
-            headers: [
-                HTTPHeaderField("Accept", "application/json"),
-                HTTPHeaderField("Authorization", "Basic \(SharedBytes(utf8: credentials).base64)"),
-                HTTPHeaderField("Cache-Control", "no-cache"),
-                HTTPHeaderField("Content-Type", "application/x-www-form-urlencoded"),
-            ], body: SharedBytes(utf8: "grant_type=client_credentials\(scope)"))
+            method: "POST", url: endpoint.url, headers: headers,
+            body: SharedBytes(utf8: body.joined(separator: "&")))
         request.tls = endpoint.tls
         request.connectTimeout = endpoint.connectTimeout
         request.timeout = endpoint.connectTimeout + endpoint.readTimeout

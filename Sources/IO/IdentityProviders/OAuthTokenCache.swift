@@ -93,9 +93,10 @@ final class OAuthTokenCache: Sendable {
     }
 
     private func requestOnce() throws(LoginError) -> AccessToken {
+        let request = try AccessToken.request(to: endpoint, now: SystemClock.wall())
         let response: HTTPClientResponse
         do throws(HTTPClientError) {
-            response = try http.perform(AccessToken.request(to: endpoint))
+            response = try http.perform(request)
         } catch {
             throw LoginError(error.description, isRetriable: error.isRetriable)
         }

@@ -13,21 +13,48 @@ struct AccessTokenTests {
             now: Timestamp(1_000_000))
     }
 
-    @Test func `the token request encodes the scope, and the credentials only if configured`() {
-        var endpoint = OAuthTokenEndpoint(url: "https://id", clientID: "a b", clientSecret: "é:")
+    @Test func `the token request encodes the scope, and the credentials only if configured`()
+        throws
+    {
+        var endpoint = OAuthTokenEndpoint(
+            url: "https://id", grant: .clientSecret(clientID: "a b", secret: "é:"))
         endpoint.scope = "x&y z"
-        func credentials() -> String? {
-            let field = AccessToken.request(to: endpoint).headers.first {
+        func credentials() throws -> String? {
+            let field = try AccessToken.request(to: endpoint, now: Timestamp(0)).headers.first {
                 $0.name == "Authorization"
             }
             return field.flatMap { SharedBytes(base64: String($0.value.dropFirst(6))) }?.utf8
         }
         #expect(
-            AccessToken.request(to: endpoint).body?.utf8
+            try AccessToken.request(to: endpoint, now: Timestamp(0)).body?.utf8
                 == "grant_type=client_credentials&scope=x%26y+z")
-        #expect(credentials() == "a b:é:")
+        #expect(try credentials() == "a b:é:")
         endpoint.encodesCredentials = true
-        #expect(credentials() == "a+b:%C3%A9%3A")
+        #expect(try credentials() == "a+b:%C3%A9%3A")
+    }
+
+    @Test
+    func
+        `an assertion template overrides the configured claims but not the algorithm or the times`()
+        throws
+    {
+        var signing = OAuthAssertion.Signing(keyFile: "key.pem")
+        signing.claims = ["iss": "ann", "aud": "configured"]
+        let template = #"{"header":{"kid":"k","alg":"none"},"payload":{"aud":["a"],"exp":1}}"#
+        let content = try signing.content(template: template, now: Timestamp(1_000_000), id: .zero)
+        #expect(
+            content.split(separator: ".").map { SharedBytes(base64URL: $0)?.utf8 } == [
+                #"{"alg":"RS256","kid":"k","typ":"JWT"}"#,
+                #"{"aud":["a"],"exp":1300,"iat":1000,"iss":"ann","nbf":940}"#,
+            ])
+    }
+
+    @Test(arguments: ["", "[]", #"{"payload":1}"#])
+    func `an assertion template that is not an object of objects is rejected`(template: String) {
+        #expect(throws: LoginError.self) {
+            try OAuthAssertion.Signing(keyFile: "key.pem").content(
+                template: template, now: Timestamp(0), id: .zero)
+        }
     }
 
     @Test func `the lifetime comes from the exp claim, or else from expires_in`() throws {

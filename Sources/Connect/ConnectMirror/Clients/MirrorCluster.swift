@@ -3,6 +3,7 @@ internal import ClientSetup
 internal import ConnectAPI
 internal import ConnectWorker
 internal import Model
+internal import Settings
 internal import TextFormats
 
 /// The client settings of the source or target cluster of a flow.
@@ -13,6 +14,10 @@ struct ClusterClientSettings {
     typealias Role = ClientSettings.Role
 
     static let tokenURLSetting = "sasl.oauthbearer.token.endpoint.url"
+    /// The settings that name a local file whose contents or signature reach the token endpoint.
+    static let assertionFileSettings = ["file", "private.key.file", "template.file"].map {
+        "sasl.oauthbearer.assertion.\($0)"
+    }
 
     /// The client settings that the connectors read in addition to the settings in their tables.
     static let usage = SettingUsage(
@@ -51,6 +56,13 @@ struct ClusterClientSettings {
             throw ConnectError(
                 .config, "A connector's \(Self.tokenURLSetting) must be an HTTP URL.",
                 remedy: "To allow file URLs, add the setting's name to the worker's \(allowlist).")
+        }
+        let allowed = SettingKind.entries(worker[allowlist] ?? "")
+        for name in Self.assertionFileSettings where values[name] != nil && !allowed.contains(name)
+        {
+            throw ConnectError(
+                .config, "A connector must not set \(name), because it names a file of the worker.",
+                remedy: "To allow it, add the setting's name to the worker's \(allowlist).")
         }
         let label = "\(flow.sourceAlias)->\(flow.targetAlias)|\(purpose)"
         values["client.id"] = values["client.id"].map { "\($0)|\(label)" } ?? label

@@ -96,9 +96,11 @@ struct MirrorMakerConfig {
             "status.storage.topic": "mm2-status.\(flow.source).internal",
             "config.storage.topic": "mm2-configs.\(flow.source).internal",
             "key.converter": converter, "value.converter": converter, "header.converter": converter,
-            // Allow connectors to read a token from a file. This is safe, because only the operator writes their
-            // settings.
-            "connector.client.config.override.allowlist": ClusterClientSettings.tokenURLSetting,
+            // Allow connectors to read tokens and keys from files. This is safe, because only the operator writes
+            // their settings.
+            "connector.client.config.override.allowlist":
+                ([ClusterClientSettings.tokenURLSetting]
+                + ClusterClientSettings.assertionFileSettings).joined(separator: ","),
         ]
         settings.merge(self.settings(ofCluster: flow.target)) { $1 }
         settings.merge(raw.filter { Self.isWorkerSetting($0.key) }) { $1 }

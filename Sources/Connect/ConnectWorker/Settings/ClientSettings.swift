@@ -125,7 +125,10 @@ package struct ClientSettings: Sendable {
     private func allowsOverride(_ name: String, policy: String) -> Bool {
         switch policy {
         // Forbid the token URL, because a file URL would let a user send any local file to a broker of their choice.
-        case "All": name != "sasl.oauthbearer.token.endpoint.url"
+        // Forbid the assertion settings, because they would let a user send a local file or choose the signed claims.
+        case "All":
+            name != "sasl.oauthbearer.token.endpoint.url"
+                && !name.hasPrefix("sasl.oauthbearer.assertion.")
         case "Principal":
             ["security.protocol", "sasl.mechanism", "sasl.jaas.config"].contains(name)
         case "Allowlist": worker[WorkerSetting.overrideAllowlist].contains(name)

@@ -9,9 +9,6 @@ extension SettingTables {
         if tieredPrefixes.contains(where: name.hasPrefix) {
             return "tiered storage is not supported"
         }
-        if name.hasPrefix("sasl.oauthbearer.assertion.") {
-            return "Martlet authenticates to a token endpoint only with a client secret"
-        }
         return withoutEffect.first { $0.names.contains(name) }?.reason
     }
 
@@ -100,7 +97,6 @@ extension SettingTables {
                 "group.share.dlq.manager.class.name", "group.share.persister.class.name",
                 "group.streams.assignors", "group.streams.topology.description.plugin.class",
                 "kafka.metrics.reporters", "metric.reporters",
-                "sasl.oauthbearer.jwt.retriever.class",
             ]
         ),
         (

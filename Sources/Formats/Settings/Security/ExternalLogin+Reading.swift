@@ -1,4 +1,5 @@
 public import Model
+internal import TextFormats
 
 extension ExternalLogin {
     /// Parses the login of a client or node. Returns nil if the mechanism and settings need neither Kerberos nor an
@@ -111,9 +112,7 @@ private struct LoginSettingsReader {
         guard let url = value("sasl.oauthbearer.token.endpoint.url"), url.isHTTPURL else {
             return nil
         }
-        var endpoint = OAuthTokenEndpoint(
-            url: url, clientID: try credential("id", or: "clientId"),
-            clientSecret: try credential("secret", or: "clientSecret"))
+        var endpoint = OAuthTokenEndpoint(url: url, grant: try grant())
         endpoint.scope = value("sasl.oauthbearer.scope") ?? option("scope")
         endpoint.extensions = try extensions()
         endpoint.encodesCredentials =
@@ -131,13 +130,72 @@ private struct LoginSettingsReader {
         return endpoint
     }
 
+    /// Selects the grant as Kafka does. The retriever class selects the JWT bearer grant. In the client credentials
+    /// grant, an assertion file or an issuer claim selects an assertion instead of a secret.
+    private func grant() throws(ConfigError) -> OAuthTokenEndpoint.Grant {
+        let setting = "sasl.oauthbearer.jwt.retriever.class"
+        let prefix = "org.apache.kafka.common.security.oauthbearer."
+        switch value(setting) {
+        case prefix + "JwtBearerJwtRetriever": return .jwtBearer(try assertion())
+        case nil, prefix + "DefaultJwtRetriever", prefix + "ClientCredentialsJwtRetriever": break
+        case let other:
+            throw ConfigError(
+                setting, value: other,
+                allowed: "DefaultJwtRetriever, ClientCredentialsJwtRetriever or "
+                    + "JwtBearerJwtRetriever, with the prefix \(prefix)")
+        }
+        let selectors = ["sasl.oauthbearer.assertion.file", "sasl.oauthbearer.assertion.claim.iss"]
+        guard selectors.contains(where: { value($0) != nil }) else {
+            return .clientSecret(
+                clientID: try credential("id", or: "clientId"),
+                secret: try credential("secret", or: "clientSecret"))
+        }
+        let clientID = value("sasl.oauthbearer.client.credentials.client.id") ?? option("clientId")
+        return .clientAssertion(clientID: clientID, try assertion())
+    }
+
+    private func assertion() throws(ConfigError) -> OAuthAssertion {
+        if let path = value("sasl.oauthbearer.assertion.file") { return .file(path) }
+        let keySetting = "sasl.oauthbearer.assertion.private.key.file"
+        guard let keyFile = value(keySetting) else {
+            throw ConfigError(
+                keySetting, value: nil,
+                allowed:
+                    "the key that signs assertions, unless sasl.oauthbearer.assertion.file is set")
+        }
+        var signing = OAuthAssertion.Signing(keyFile: keyFile)
+        signing.passphrase = value("sasl.oauthbearer.assertion.private.key.passphrase")
+        signing.templateFile = value("sasl.oauthbearer.assertion.template.file")
+        signing.claims["iss"] = value("sasl.oauthbearer.assertion.claim.iss")
+        signing.claims["sub"] = value("sasl.oauthbearer.assertion.claim.sub")
+        signing.claims["aud"] = value("sasl.oauthbearer.assertion.claim.aud")
+        let algorithms = [("RS256", "RS256"), ("ES256", "ES256")]
+        signing.algorithm =
+            try read(.choice("sasl.oauthbearer.assertion.algorithm", of: algorithms))
+            ?? signing.algorithm
+        signing.lifetimeSeconds =
+            try read(.int("sasl.oauthbearer.assertion.claim.exp.seconds", in: 0...86_400))
+            ?? signing.lifetimeSeconds
+        signing.notBeforeSeconds =
+            try read(.int("sasl.oauthbearer.assertion.claim.nbf.seconds", in: 0...3_600))
+            ?? signing.notBeforeSeconds
+        signing.includesID =
+            try read(.boolean("sasl.oauthbearer.assertion.claim.jti.include")) ?? false
+        return .signed(signing)
+    }
+
+    private func read<Value>(_ key: ConfigKey<Value>) throws(ConfigError) -> Value? {
+        guard let text = value(key.name) else { return nil }
+        return try SettingsReader(Properties([key.name: text])).read(key)
+    }
+
     private func credential(_ suffix: String, or name: Identifier) throws(ConfigError) -> String {
         let setting = "sasl.oauthbearer.client.credentials.client.\(suffix)"
         guard let found = value(setting) ?? option(name) else {
             throw ConfigError(
                 setting, value: nil,
-                allowed: "set, or given as the JAAS option \(name). "
-                    + "Only the client credentials grant with a secret is supported")
+                allowed: "set, or given as the JAAS option \(name). To use an assertion instead "
+                    + "of a secret, set sasl.oauthbearer.assertion.claim.iss")
         }
         return found
     }
