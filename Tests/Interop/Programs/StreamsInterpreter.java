@@ -69,7 +69,9 @@ public class StreamsInterpreter {
         expected.put("description", topology.describe().toString().replaceAll("class: [^)]*", "class: closure"));
         ArrayNode steps = expected.putArray("steps");
         try (TopologyTestDriver driver = new TopologyTestDriver(topology, settings, Instant.ofEpochMilli(0))) {
-            expected.set("topics", JSON.valueToTree(internalTopics(topology)));
+            InternalTopologyBuilder internal = internalBuilder(topology);
+            expected.set("topics", JSON.valueToTree(internalTopics(internal)));
+            expected.set("copartitionGroups", JSON.valueToTree(internal.copartitionGroups()));
             for (JsonNode step : test.get("steps")) steps.add(JSON.valueToTree(perform(step, driver)));
         } catch (RuntimeException error) {
             Throwable cause = error;
@@ -78,11 +80,15 @@ public class StreamsInterpreter {
         }
     }
 
-    static SortedSet<String> internalTopics(Topology topology) throws Exception {
+    static InternalTopologyBuilder internalBuilder(Topology topology) throws Exception {
         java.lang.reflect.Field field = Topology.class.getDeclaredField("internalTopologyBuilder");
         field.setAccessible(true);
+        return (InternalTopologyBuilder) field.get(topology);
+    }
+
+    static SortedSet<String> internalTopics(InternalTopologyBuilder internal) {
         SortedSet<String> lines = new TreeSet<>();
-        for (var info : ((InternalTopologyBuilder) field.get(topology)).subtopologyToTopicsInfo().values()) {
+        for (var info : internal.subtopologyToTopicsInfo().values()) {
             List<InternalTopicConfig> topics = new ArrayList<>(info.nonSourceChangelogTopics());
             topics.addAll(info.repartitionSourceTopics.values());
             for (InternalTopicConfig topic : topics) {

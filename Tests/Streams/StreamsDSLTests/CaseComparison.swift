@@ -24,6 +24,7 @@ extension DifferentialCase {
         {
             return found
         }
+        if let found = try copartitionDifference(topology) { return found }
         let driver = try TopologyTestDriver(
             topology, options: ProcessingOptions(applicationID: "app"),
             cacheBytes: cache ? 1 << 20 : 0, throttlesWindows: throttle == true)
@@ -33,6 +34,21 @@ extension DifferentialCase {
         }
         try driver.close()
         return nil
+    }
+
+    /// Compares the copartition groups and their order, except where Martlet deliberately requires more than Kafka.
+    private func copartitionDifference(_ topology: Topology) throws -> String? {
+        guard let groups = expected.copartitionGroups, !operators.contains(where: { $0.pattern == true })
+        else { return nil }
+        let repartitionTopics = groups.joined().filter { $0.hasPrefix("app-") }
+        let names = operators.map { $0.op.lowercased() }
+        let mayJoinUncheckedTable = names.drop { !$0.hasPrefix("suppress") && !$0.hasSuffix("cogroup") }
+            .contains { $0.hasSuffix("join") }
+        guard Set(repartitionTopics).count == repartitionTopics.count, !mayJoinUncheckedTable else { return nil }
+        return Self.describeDifference(
+            "The list of copartition groups",
+            try TopologyPlan(topology, applicationID: "app").merged.copartitionGroups.map { "\($0)" },
+            groups.map { "\($0.map { SourceTopics.names([$0]) })" })
     }
 
     /// Sorts the neighbors of each node, because the order in which Kafka prints them is not consistent.

@@ -31,6 +31,7 @@ struct DifferentialCase: Codable, Sendable {
     struct Expected: Codable {
         let buildError, runError, description: String?
         let topics: [String]?
+        let copartitionGroups: [[String]]?
         /// The records that each step produced, ordered by topic. If Kafka Streams failed, the later steps are missing.
         let steps: [[String]]?
     }

@@ -13,9 +13,11 @@ package struct TopologyPlan: Sendable {
         }
         let groups = topology.nodeGroups
         let definitions = try topology.wrappedStores()
+        let copartitioning = CopartitionGroups(of: topology, applicationID: applicationID)
         func makeSubtopology(_ id: Int, _ nodes: [NodeDefinition]) -> Subtopology {
             Subtopology(
                 id: id, nodes: nodes, definitions: definitions, topology: topology,
+                copartitioning: copartitioning,
                 applicationID: applicationID)
         }
         subtopologies = groups.indices.filter { !topology.isGlobal(groups[$0]) }.map {
@@ -51,7 +53,8 @@ package struct InternalTopic: Hashable, Sendable {
     package let configs: [String: String]
 }
 
-/// The nodes that run together in one task, and their topics. Lists of topics are sorted by name.
+/// The nodes that run together in one task, and their topics. Lists of topics are sorted by name, except for
+/// the copartition groups.
 package struct Subtopology: Sendable {
     package let id: Int
     /// The input topics that the sub-topology reads by name, excluding repartition topics.
@@ -61,7 +64,8 @@ package struct Subtopology: Sendable {
     package let repartitionSinkTopics: [String]
     /// The changelog topics to create. The list excludes source topics that serve as changelogs.
     package let changelogTopics: [InternalTopic]
-    /// The groups of input topics that must have the same partition count.
+    /// The groups of input topics that must have the same partition count, in Kafka Streams' order. Each element of a
+    /// group is one topic or one pattern.
     package let copartitionGroups: [[SourceTopics]]
     /// The stores, in the order in which their caches are flushed.
     package let stores: [StoreDescriptor]
@@ -77,10 +81,10 @@ package struct Subtopology: Sendable {
 
     fileprivate init(
         id: Int, nodes: [NodeDefinition], definitions: [String: ErasedStoreDefinition],
-        topology: Topology, applicationID: String
+        topology: Topology, copartitioning: CopartitionGroups, applicationID: String
     ) {
         func qualifiedTopicName(_ topic: String) -> String {
-            topology.internalTopics[topic] == nil ? topic : "\(applicationID)-\(topic)"
+            topology.qualifiedName(of: topic, applicationID: applicationID)
         }
         self.id = id
         self.nodes = nodes.map { $0.renamingTopics(qualifiedTopicName) }
@@ -119,7 +123,7 @@ package struct Subtopology: Sendable {
                     name: $0, partitions: nil, configs: store.configuration.changelogConfigs)
             }
         }.sorted { $0.name < $1.name }
-        copartitionGroups = Self.copartitionGroups(topology.copartitionedSources, in: self.nodes)
+        copartitionGroups = copartitioning.groups(readBy: self.nodes)
     }
 
     /// Returns the source that reads `topic`. A source that names the topic takes precedence over a pattern source.
@@ -147,23 +151,6 @@ package struct Subtopology: Sendable {
         "cleanup.policy": "delete", "message.timestamp.type": "CreateTime", "retention.ms": "-1",
         "segment.bytes": "52428800",
     ]
-
-    /// Merges the copartition groups that share a source, and returns the topics and patterns of each merged group.
-    private static func copartitionGroups(_ declared: [[String]], in nodes: [NodeDefinition])
-        -> [[SourceTopics]]
-    {
-        var groups: [Set<String>] = []
-        for sources in declared {
-            let overlapping = groups.filter { !$0.isDisjoint(with: sources) }
-            groups.removeAll(where: overlapping.contains)
-            groups.append(overlapping.reduce(Set(sources)) { $0.union($1) })
-        }
-        return groups.map { group in
-            let topics = nodes.filter { group.contains($0.name) }.compactMap(\.sourceTopics)
-            return topics.flatMap(\.names).sorted().map { SourceTopics.names([$0]) }
-                + topics.filter { $0.pattern != nil }
-        }.filter { !$0.isEmpty }
-    }
 }
 
 extension NodeDefinition {
@@ -204,21 +191,12 @@ extension Topology {
             .map { $0.value.map { nodes[$0] } }
     }
 
+    /// Returns the name that a topic has in the cluster. An internal topic's name starts with the application ID.
+    func qualifiedName(of topic: String, applicationID: String) -> String {
+        internalTopics[topic] == nil ? topic : "\(applicationID)-\(topic)"
+    }
+
     func isGlobal(_ group: [NodeDefinition]) -> Bool {
         group.contains { globalSources.values.contains($0.name) }
-    }
-}
-
-/// A reimplementation of the iteration order of a `java.util.HashSet` of strings. In Kafka, this order determines both
-/// the topology description and the order in which caches are flushed.
-enum JavaHashOrder {
-    static func sorted(_ names: [String]) -> [String] {
-        var capacity = 16
-        while names.count * 4 > capacity * 3 { capacity *= 2 }
-        func hashBucket(_ name: String) -> Int {
-            let hash = name.utf16.reduce(UInt32(0)) { $0 &* 31 &+ UInt32($1) }
-            return Int(hash ^ hash >> 16) & (capacity - 1)
-        }
-        return names.enumerated().map { (hashBucket($1), $0, $1) }.sorted { $0 < $1 }.map(\.2)
     }
 }

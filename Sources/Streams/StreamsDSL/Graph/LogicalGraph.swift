@@ -127,13 +127,13 @@ final class LogicalGraph {
         // A group can name a repartition topic that the optimizer has removed.
         let sources = Set(topology.sourceNames)
         for group in copartitionGroups {
-            let members = Set(group).intersection(sources).sorted()
+            let members = group.filter(sources.contains)
             guard Set(members.compactMap { explicitPartitions[$0] }).count <= 1 else {
                 throw TopologyError(
-                    "The inputs \(members) of a join have different partition counts. Give all inputs the same count."
+                    "The inputs \(Set(members).sorted()) of a join have different partition counts. Give all inputs the same count."
                 )
             }
-            if members.count > 1 { try topology.copartition(sources: members) }
+            try topology.copartition(sources: members)
         }
     }
 }

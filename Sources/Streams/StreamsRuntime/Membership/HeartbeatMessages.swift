@@ -1,7 +1,7 @@
 internal import ClientRuntime
 internal import Model
-internal import StreamsCore
-internal import WireMessages
+package import StreamsCore
+package import WireMessages
 
 // Conversions between the runtime's types and the messages of streams groups.
 
@@ -38,11 +38,6 @@ extension StreamsGroupHeartbeatRequest {
                 replicationFactor: context.settings.runtime.replicationFactor ?? -1,
                 topicConfigs: keyValuePairs(topic.configs))
         }
-        func topicIndexes(of names: [String], in group: [SourceTopics]) throws -> [Int16] {
-            try names.indices.filter { index in
-                try group.contains { try $0.contains(names[index]) }
-            }.map(Int16.init(clamping:))
-        }
         return try Subtopology(
             subtopologyID: Identifier(String(part.id)),
             sourceTopics: sources.map { Identifier($0) },
@@ -50,9 +45,7 @@ extension StreamsGroupHeartbeatRequest {
             repartitionSinkTopics: part.repartitionSinkTopics.map { Identifier($0) },
             repartitionSourceTopics: part.repartitionSourceTopics.map(topicInfo),
             copartitionGroups: part.copartitionGroups.map {
-                try CopartitionGroup(
-                    sourceTopics: topicIndexes(of: sources, in: $0), sourceTopicRegex: [],
-                    repartitionSourceTopics: topicIndexes(of: repartitions, in: $0))
+                try CopartitionGroup($0, sources: sources, repartitions: repartitions)
             })
     }
 
@@ -86,6 +79,22 @@ extension StreamsGroupHeartbeatRequest {
         taskOffsets = tasks.map { taskOffset($0.task, $0.offset) }
         taskEndOffsets = tasks.compactMap { sums in sums.endOffset.map { taskOffset(sums.task, $0) }
         }
+    }
+}
+
+extension StreamsGroupHeartbeatRequest.CopartitionGroup {
+    /// Converts a group to indexes into the sub-topology's topic lists. The indexes keep the order of the group, because
+    /// a Kafka broker compares the order.
+    package init(_ group: [SourceTopics], sources: [String], repartitions: [String]) throws {
+        func indexes(in topics: [String]) throws -> [Int16] {
+            var seen: Set<Int> = []
+            return try group.flatMap { input in
+                try topics.indices.filter { try input.contains(topics[$0]) && seen.insert($0).inserted }
+            }.map(Int16.init(clamping:))
+        }
+        try self.init(
+            sourceTopics: indexes(in: sources), sourceTopicRegex: [],
+            repartitionSourceTopics: indexes(in: repartitions))
     }
 }
 
