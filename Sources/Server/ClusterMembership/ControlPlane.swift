@@ -385,7 +385,7 @@ extension ControlPlane: QuorumListener {
         let endpoint = address.map {
             Endpoint(listener: listener, host: $0.host, port: $0.port)
         }
-        channel.controllerChanged(to: leadership.leader, endpoint)
+        channel.controllerChanged(to: leadership.leader, endpoint, awaitsResponses: true)
         lifecycle?.controllerChanged(to: leadership.leader, endpoint)
         if leadership.leader != nil { controllerRegistration?.register() }
         // A broker opens once it is registered. A controller-only node is open while it knows the quorum leader.

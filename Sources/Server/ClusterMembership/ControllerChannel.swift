@@ -22,6 +22,8 @@ final class ControllerChannel {
     /// The last known active controller, or nil while the quorum has no leader.
     private(set) var controller: (id: BrokerID, endpoint: Endpoint)?
     private var connection: PeerConnection?
+    /// The connection to the previous controller while the quorum has no leader. It carries no new requests.
+    private var previousConnection: PeerConnection?
     private var waiting: [QueuedRequest] = []
     /// Called when the connection to the controller broke.
     var disconnected: ((CloseReason) -> Void)?
@@ -46,7 +48,10 @@ final class ControllerChannel {
     }
 
     /// Switches to a new quorum leader, or to none, and sends the requests that waited for a controller.
-    func controllerChanged(to id: BrokerID?, _ endpoint: Endpoint?) {
+    ///
+    /// - Parameter awaitsResponses: If true, the requests in flight fail only when the next leader is known. A leader
+    ///   that removes itself from the quorum resigns right after its response, and a retry would get VOTER_NOT_FOUND.
+    func controllerChanged(to id: BrokerID?, _ endpoint: Endpoint?, awaitsResponses: Bool = false) {
         let next = id.flatMap { id in endpoint.map { (id: id, endpoint: $0) } }
         if let next, let controller, next.id == controller.id, next.endpoint == controller.endpoint
         {
@@ -54,8 +59,9 @@ final class ControllerChannel {
         }
         controller = next
         connection?.disconnected = nil
-        connection?.close()
+        previousConnection = connection ?? previousConnection
         connection = nil
+        if next != nil || !awaitsResponses { previousConnection.take()?.close() }
         guard next != nil else { return }
         let ready = waiting
         waiting = []

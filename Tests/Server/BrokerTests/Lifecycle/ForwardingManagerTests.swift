@@ -43,12 +43,14 @@ struct ForwardingManagerTests {
     }
 
     private static let port: UInt16 = 9093
+    private static let endpoint = Endpoint(listener: "CONTROLLER", host: "localhost", port: port)
     private static let version: Int16 = 3
 
     private let loop = VirtualLoop()
     private let controller = FakeController()
     private let client = Client()
     private let network: VirtualNetwork
+    private let channel: ControllerChannel
     private let forwarder: ForwardingManager
 
     private var outcome: Outcome { client.outcome.withLock { $0 } }
@@ -56,10 +58,9 @@ struct ForwardingManagerTests {
     init() throws {
         network = VirtualNetwork(loop)
         network.servers[Self.port] = controller.handle
-        let channel = ControllerChannel(
+        channel = ControllerChannel(
             clientID: "test", loop: loop, transport: network, security: .none)
-        channel.controllerChanged(
-            to: BrokerID(2), Endpoint(listener: "CONTROLLER", host: "localhost", port: Self.port))
+        channel.controllerChanged(to: BrokerID(2), Self.endpoint)
         let barrier = MetadataBarrier(
             loop: loop, logEndOffset: { Offset(1) }, appliedOffset: { Offset(0) })
         forwarder = ForwardingManager(node: try Node(on: loop), channel: channel, barrier: barrier)
@@ -121,6 +122,24 @@ struct ForwardingManagerTests {
         #expect(outcome == .pending)
         _ = try respond(conflict)
         #expect(outcome == .disconnected)
+    }
+
+    @Test func `a response that arrives after the controller has resigned is relayed`() throws {
+        try forward(CreateTopicsRequest(), from: "martlet")
+        channel.controllerChanged(to: nil, nil, awaitsResponses: true)
+        let response = try respond(CreateTopicsResponse())
+        #expect(controller.received.count == 1)
+        #expect(outcome == .relayed(response))
+    }
+
+    @Test func `a request without a response is resent once the next controller is known`() throws {
+        try forward(CreateTopicsRequest(), from: "martlet")
+        channel.controllerChanged(to: nil, nil, awaitsResponses: true)
+        loop.run(.seconds(1))
+        #expect(controller.received.count == 1)
+        channel.controllerChanged(to: BrokerID(3), Self.endpoint, awaitsResponses: true)
+        loop.run(.seconds(1))
+        #expect(controller.received.count == 2)
     }
 
     @Test(arguments: ["apache-kafka-java", "librdkafka", "unknown"])
