@@ -63,7 +63,8 @@ class ChangeEvents(SinkTestCase):
             skipped_operations="none",
             setup="""
             CREATE TABLE items (id int PRIMARY KEY, "Day" date, at timestamp, zoned timestamptz, clock time,
-                span interval, doc json, code uuid, flags varbit(5), amount numeric, days date[], data bytea);""",
+                span interval, doc json, code uuid, flags varbit(5), amount numeric, days date[], data bytea,
+                words tsvector);""",
         )
         self.start_streaming()
         self.start_sink(table_name_format=None, truncate_enabled="true")
@@ -71,7 +72,7 @@ class ChangeEvents(SinkTestCase):
             UPDATE items SET id = 8 WHERE id = 7; ALTER TABLE items ADD added int;
             INSERT INTO items VALUES (9, '2020-02-29', '2020-02-29 01:02:03.456789', '2020-02-29 01:02:03+05',
                 '01:02:03.4', '-100:02:03.000004', '{"a": 1}', gen_random_uuid(), '00101', 1.25, '{2020-01-01}',
-                'a\\000', 1);
+                'a\\000', 'fat cat', 1);
             INSERT INTO items (id, at, zoned) VALUES (10, 'infinity', '-infinity')""")
         self.assert_target("SELECT * FROM typed_public_items ORDER BY id", self.sql("SELECT * FROM items ORDER BY id"))
         columns = "SELECT {}, atttypid FROM pg_attribute WHERE attrelid = '{}'::regclass AND attnum > 0 ORDER BY attnum"
@@ -90,6 +91,16 @@ class ChangeEvents(SinkTestCase):
                 self.start_streaming()
                 self.start_sink()
                 self.assert_copied()
+
+    def test_debezium_sink_stores_iso_dates_before_the_year_1_and_after_the_year_9999(self):
+        table = "CREATE TABLE items (id int PRIMARY KEY, day date, at timestamp, zoned timestamptz, more timestamptz[]);"
+        self.prepare_pipeline("eras", setup=table, target=table, time_precision_mode="isostring")
+        self.start_streaming()
+        self.start_sink()
+        self.sql("""INSERT INTO items SELECT id, t, t, t, ARRAY[t]
+            FROM unnest('{12345-01-02 03:04:05.6, 0044-03-15 12:00 BC, 0001-02-03 BC, 0001-02-03}'::timestamptz[])
+            WITH ORDINALITY AS times (t, id)""")
+        self.assert_copied()
 
     def test_debezium_sink_applies_each_change_event_to_the_table_named_in_the_events_source_field(self):
         table = 'CREATE TABLE "Other" ("Id" int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, version int);'

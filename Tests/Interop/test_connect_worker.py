@@ -4,6 +4,7 @@ import json
 import os
 import tempfile
 import unittest
+import urllib.parse
 
 from confluent_kafka import Producer
 
@@ -13,6 +14,7 @@ from cluster import Cluster, run
 from databases import eventually
 from mixed_cluster import KAFKA, MixedCluster
 from standalone_worker import StandaloneWorker, TopicReader
+from test_connect_check import check
 from test_connect_distributed import distributed_worker
 from test_connect_standalone import STRINGS, append, lines_of, states
 
@@ -104,6 +106,50 @@ class WorkerTakeover(unittest.TestCase):
         eventually(lambda: "other:1" in connect("status", "in"), worker.log)
         for words in ["restart", "in"], ["stop", "in"], ["offsets", "reset", "in"], ["delete", "in"]:
             connect(*words)
+
+    def test_connect_check_predicts_which_connectors_of_a_java_worker_run_on_a_martlet_worker(self):
+        settings = {
+            "config_providers": "file",
+            "config_providers_file_class": "org.apache.kafka.common.config.provider.FileConfigProvider",
+            "plugin_discovery": "service_load",
+            "scheduled_rebalance_max_delay_ms": 0,
+        }
+        kafka, martlet = (
+            distributed_worker(self.cluster, self.directory, self.cluster.port_base + 60, "g", command, **settings)
+            for command in (kafka_worker("connect-distributed"), None)
+        )
+        append(self.input, ["line"])
+        append(f"{self.directory}/secrets", ["topic=lines"])
+        connectors = {
+            "plain": self.source,
+            "stopped": self.source,
+            "a b/ü%2F+?": self.source,
+            "provider": {**self.source, "topic": f"${{file:{self.directory}/secrets:topic}}"},
+            "misspelled": {**self.source, "batch.sice": "1"},
+            "outside": {**self.source, "file": os.path.join(distribution.HERE, "run")},
+        }
+        self.start(kafka)
+        for name, config in connectors.items():
+            status, body = kafka.request("POST", "/connectors", {"name": name, "config": config})
+            self.assertEqual(status, 201, body)
+        kafka.request("PUT", "/connectors/stopped/stop")
+        eventually(lambda: states(kafka, "stopped") == ["STOPPED"], kafka.log)
+
+        expected = {name: ["runs"] for name in connectors} | {
+            "misspelled": ["differs", "ignored-setting"],
+            "outside": ["rejected", "invalid-setting"],
+        }
+        self.assertEqual(check(kafka.url, "--worker-config", kafka.config), (3, expected))
+        self.assertEqual(check(kafka.url)[1]["provider"], ["unchecked", "not-checked"])
+
+        kafka.terminate()
+        self.start(martlet).request("PUT", "/connectors/stopped/resume")
+        for name, (outcome, *_) in expected.items():
+            path = urllib.parse.quote(name, safe="")
+            if outcome in ("runs", "differs"):
+                eventually(lambda: states(martlet, path) == ["RUNNING"] * 2, martlet.log)
+            else:
+                eventually(lambda: martlet.failure(path), martlet.log)
 
     def test_java_and_martlet_workers_take_over_each_others_tasks_with_the_sessioned_protocol(self):
         self.take_over("sessioned")

@@ -17,6 +17,17 @@ enum PostgresText {
         }.joined(separator: ",")
     }
 
+    /// Converts an ISO 8601 date or timestamp. In ISO 8601, a year after 9999 has a plus sign, and the year 0 is 1 BC.
+    /// PostgreSQL accepts neither notation. Other texts, such as `infinity`, are returned unchanged.
+    static func date(iso8601 text: String) -> String {
+        guard let yearEnd = text.utf8.dropFirst().firstIndex(of: UInt8(ascii: "-")),
+            let year = Int32(text[..<yearEnd]), !(1...9_999).contains(year)
+        else { return text }
+        guard year < 1 else { return "\(year)\(text[yearEnd...])" }
+        let digits = String(1 - Int(year))
+        return String(repeating: "0", count: max(4 - digits.count, 0)) + "\(digits)\(text[yearEnd...]) BC"
+    }
+
     static func interval(microseconds: Int64) -> String {
         let fraction = String(1_000_000 + microseconds.magnitude % 1_000_000).dropFirst()
         let (hours, seconds) = (microseconds.magnitude / 1_000_000).quotientAndRemainder(

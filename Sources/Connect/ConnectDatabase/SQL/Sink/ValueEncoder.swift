@@ -11,6 +11,9 @@ struct ValueEncoder {
         "io.debezium.time.MicroTimestamp": (1, 1), "io.debezium.time.NanoTime": (1, 1_000),
         "io.debezium.time.NanoTimestamp": (1, 1_000),
     ]
+    private static let isoDateSchemas: [String?] = [
+        zonedTimestamp, "io.debezium.time.IsoDate", "io.debezium.time.IsoTimestamp",
+    ]
     private static let variableScaleDecimal = "io.debezium.data.VariableScaleDecimal"
     /// The kind of each PostgreSQL date or time type, by type name. Array elements of these types are encoded by kind.
     private static let elementKinds: [String: SQLColumn.Kind] = [
@@ -175,16 +178,23 @@ struct ValueEncoder {
         case "time.ZonedTime" where isPostgres: return ("TIMETZ", .text)
         case "time.MicroDuration" where isPostgres: return ("INTERVAL", .text)
         case "data.Uuid" where isPostgres: return ("UUID", .text)
+        case "data.Ltree" where isPostgres: return ("LTREE", .text)
+        case "data.Tsvector" where isPostgres: return ("TSVECTOR", .text)
         case "data.Xml" where isPostgres: return ("XML", .text)
         case "data.Bits" where isPostgres: return ("BIT VARYING", .text)
         default: return nil
         }
     }
 
-    /// Converts Debezium's intervals, bit strings and hstores to PostgreSQL's text format.
+    /// Converts Debezium's intervals, ISO 8601 dates, bit strings and hstores to PostgreSQL's text format.
     private static func postgresText(_ value: Value, schema: Schema, typeName: String) -> String? {
         if typeName == "interval", schema.name == "io.debezium.time.MicroDuration" {
             return value.integer.map(PostgresText.interval)
+        }
+        if case .string(let text) = value, isoDateSchemas.contains(schema.name),
+            typeName == "date" || typeName.hasPrefix("timestamp")
+        {
+            return PostgresText.date(iso8601: text)
         }
         if case .bytes(let bytes) = value, schema.name == "io.debezium.data.Bits",
             typeName.hasPrefix("bit")
