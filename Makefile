@@ -53,7 +53,7 @@ ACTIONLINT := $(BUILD)/actionlint/bin/actionlint
 BIOME := $(BUILD)/biome/bin/biome
 
 .PHONY: deps packages python java build quick quick-test debug-build test test-extended test-all unit seeds tested-binary integration \
-	conformance processes simulate simulate-soak simulate-mutants fuzz lint format bench failover-bench counts cluster \
+	conformance processes simulate simulate-soak simulate-mutants fuzz lint api format bench failover-bench counts cluster \
 	debezium-bench librdkafka-suite interop upgrade-drill install install-files dist docker-image docker-test clean help \
 	coverage seaweedfs opensearch helm console-screenshots docs release-check kubernetes kubernetes-test
 
@@ -249,6 +249,9 @@ lint: debug-build python $(ACTIONLINT) $(BIOME) ## check the Swift, Python and J
 	swift format lint --strict --parallel --recursive Package.swift Sources Tests docs/examples/streams
 	$(ACTIONLINT) .github/workflows/*.yml
 	@$(STAGES) unit --filter ArchitectureTests
+
+api: debug-build ## record the public API of the libraries in docs/api, which `make lint` compares with the sources
+	@MARTLET_REGENERATE=1 $(STAGES) unit --filter PublicAPITests
 
 format: python $(BIOME) ## format the Swift, Python and JavaScript code
 	$(PYTHON) -m ruff check --quiet --select I --fix Tests docs/site

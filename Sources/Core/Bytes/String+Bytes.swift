@@ -1,4 +1,8 @@
+#if canImport(Glibc)
 internal import Glibc
+#else
+internal import Darwin
+#endif
 
 /// Comparison and hashing by UTF-8 bytes. The operators of `String` use Unicode canonical equivalence instead.
 extension String {
@@ -18,10 +22,10 @@ extension String {
                 return order == 0 ? left.count - right.count : Int(order)
             }
         }
-        guard case let order?? = result else {
-            preconditionFailure("the bytes of a string are always contiguous on Linux")
-        }
-        return order
+        if case let order?? = result { return order }
+        // Only a string that is bridged from Objective-C has no contiguous bytes.
+        return utf8.lexicographicallyPrecedes(other.utf8)
+            ? -1 : utf8.elementsEqual(other.utf8) ? 0 : 1
     }
 
     /// Feeds the UTF-8 bytes of this string and their count into `hasher`.

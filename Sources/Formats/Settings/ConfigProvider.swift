@@ -5,6 +5,7 @@ public import TextFormats
 public struct ConfigProvider: Hashable, Sendable {
     /// The provider type. The raw value is the name of Kafka's provider class.
     public enum ProviderType: String, CaseIterable, Sendable {
+        /// A provider that reads environment variables.
         case environment = "EnvVarConfigProvider"
         /// The provider that reads values from a properties file.
         case file = "FileConfigProvider"
@@ -12,7 +13,9 @@ public struct ConfigProvider: Hashable, Sendable {
         case directory = "DirectoryConfigProvider"
     }
 
+    /// The name with which variables refer to the provider, from `config.providers`.
     public let name: String
+    /// The source from which the provider reads values.
     public let providerType: ProviderType
     /// The allowlist: a pattern for environment variable names, or the allowed paths. Nil means no restriction.
     public let limit: String?
@@ -42,6 +45,7 @@ extension Properties {
     /// unchanged.
     ///
     /// - Parameter lookUp: Returns the value for a path and key, or nil if none exists. The path is empty if omitted.
+    /// - Throws: ``ConfigError`` if the settings of a provider are invalid, or the error of `lookUp`.
     public func resolvingVariables(
         by lookUp: (
             _ provider: ConfigProvider, _ path: String, _ key: String

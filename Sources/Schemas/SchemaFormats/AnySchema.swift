@@ -2,11 +2,16 @@ public import TextFormats
 
 /// A schema of any supported type. See `ParsedSchema` for the meaning of its properties and methods.
 public enum AnySchema: Sendable {
+    /// An Avro schema.
     case avro(AvroSchema)
+    /// A JSON Schema.
     case json(JSONSchema)
+    /// A Protobuf schema.
     case protobuf(ProtobufSchema)
 
     /// Parses `text` as a schema of `type`.
+    ///
+    /// - Throws: ``SchemaError`` if the text or a reference is invalid, or exceeds a limit.
     public init(
         _ type: SchemaType, parsing text: String, references: [ResolvedReference] = [],
         isNew: Bool = true
@@ -28,17 +33,26 @@ public enum AnySchema: Sendable {
         }
     }
 
+    /// The format of the schema.
     public var type: SchemaType { Swift.type(of: base).type }
+    /// The text that the registry stores.
     public var canonicalText: String { base.canonicalText }
+    /// The text that the registry stores if normalization is enabled.
     public var normalizedText: String { base.normalizedText }
+    /// The name for the record name strategies, or nil if the schema has no name.
     public var fullName: String? { base.fullName }
 
+    /// Returns the text with which a look-up compares this schema to the versions of a subject.
     public func comparisonText(isNormalized: Bool) -> String {
         base.comparisonText(isNormalized: isNormalized)
     }
 
+    /// Returns the schema in the REST API's `format`, such as `serialized`, or nil if the type has no such format.
     public func text(format: String) -> String? { base.text(format: format) }
 
+    /// Returns the JSON form of a payload that was written with this schema.
+    ///
+    /// - Throws: ``PayloadError`` if the payload does not match the schema.
     public func decode(payload: ArraySlice<UInt8>) throws(PayloadError) -> JSONValue {
         try base.decode(payload: payload)
     }
@@ -52,6 +66,9 @@ public enum AnySchema: Sendable {
         }
     }
 
+    /// Returns the payload for a value in the form that ``decode(payload:)`` returns.
+    ///
+    /// - Throws: ``PayloadError`` if the value does not match the schema.
     public func encode(_ value: JSONValue) throws(PayloadError) -> [UInt8] {
         try base.encode(value)
     }
@@ -80,6 +97,10 @@ public enum AnySchema: Sendable {
         }
     }
 
+    /// Checks that this schema can read a payload that was written with `writer`.
+    ///
+    /// - Throws: ``PayloadError`` if the schemas have different formats, or if this schema would reject or misread the
+    ///   payload.
     public func checkReadable(payload: ArraySlice<UInt8>, writer: AnySchema) throws(PayloadError) {
         switch (self, writer) {
         case (.avro(let reader), .avro(let writer)):

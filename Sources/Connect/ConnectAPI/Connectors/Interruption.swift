@@ -10,11 +10,15 @@ public final class Interruption: Sendable {
     private let requested = Atomic(false)
     private let handlers = Mutex(Handlers())
 
+    /// Creates an interruption that has not been requested.
     public init() {}
 
+    /// True once an interruption has been requested.
     public var isRequested: Bool { requested.load(ordering: .acquiring) }
 
-    /// Throws `ConnectError.interrupted` if an interruption was requested.
+    /// Checks whether the caller must stop.
+    ///
+    /// - Throws: ``ConnectError/interrupted`` if an interruption was requested.
     public func check() throws(ConnectError) {
         if isRequested { throw .interrupted }
     }
@@ -32,6 +36,8 @@ public final class Interruption: Sendable {
     /// The handler ends a blocking call, for example by shutting down its socket. The handler may run on another
     /// thread, must return promptly, and must not call `request` or `withHandler`. The handler never runs after this
     /// method has returned.
+    ///
+    /// - Throws: The error of `body`.
     public func withHandler<Result, Failure: Error>(
         _ handler: @escaping @Sendable () -> Void, during body: () throws(Failure) -> Result
     ) throws(Failure) -> Result {

@@ -34,10 +34,12 @@ public struct SettingUsage: Sendable {
 
     /// The settings that the plug-in reads although its `ConfigDefinition` does not list them.
     public var unlisted: [String]
+    /// The rules that state when a setting has an effect.
     public var rules: [Rule]
     /// A function that returns the names of further settings that the plug-in reads, given the configured values.
     public var derivedNames: @Sendable ([String: String]) -> [String] = { _ in [] }
 
+    /// Creates a description of how a plug-in uses its settings.
     public init(unlisted: [String] = [], rules: [Rule] = []) {
         (self.unlisted, self.rules) = (unlisted, rules)
     }

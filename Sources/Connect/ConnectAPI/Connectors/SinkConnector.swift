@@ -1,6 +1,8 @@
 /// A connector that copies data from Kafka into an external system.
 public protocol SinkConnector: Connector {
     /// Creates and starts a task. This method runs on the task's thread, so it may block.
+    ///
+    /// - Throws: An error that fails the task.
     static func makeTask(config: Config, context: any SinkTaskContext) throws(ConnectError)
         -> any SinkTask
 
@@ -13,6 +15,9 @@ public protocol SinkConnector: Connector {
 }
 
 extension SinkConnector {
+    /// The default implementation returns false, because the connector keeps no offsets in the external system.
+    ///
+    /// - Throws: No error.
     public func alterOffsets(_ offsets: [SinkPartition: Int64?]) throws(ConnectError) -> Bool {
         false
     }
@@ -21,10 +26,14 @@ extension SinkConnector {
 /// A task that writes to an external system. The worker makes all calls on the task's own thread, one at a time.
 public protocol SinkTask: AnyObject {
     /// Called with newly assigned partitions, before `put` receives any of their records.
+    ///
+    /// - Throws: An error that fails the task.
     func open(_ partitions: [SinkPartition]) throws(ConnectError)
 
     /// Writes or buffers records. The worker also calls this method with no records about once a second, for time-based
     /// work. After a retriable error, the worker waits and passes the same records again.
+    ///
+    /// - Throws: An error of the kind `retriable` for a temporary failure. Any other error fails the task.
     func put(_ records: [SinkRecord]) throws(ConnectError)
 
     /// Returns the offsets that are safe to commit. Each offset identifies the next record to consume.
@@ -34,10 +43,13 @@ public protocol SinkTask: AnyObject {
     /// last committed offsets.
     ///
     /// - Parameter current: the position after the last consumed record of each partition that is being committed.
+    /// - Throws: An error of the kind `retriable` for a temporary failure. Any other error fails the task.
     func preCommit(_ current: [SinkPartition: Int64]) throws(ConnectError) -> [SinkPartition: Int64]
 
     /// Called when partitions are revoked or lost. The task must discard its buffered records of these partitions. For
     /// revoked partitions, the worker calls `preCommit` first.
+    ///
+    /// - Throws: An error that fails the task.
     func close(_ partitions: [SinkPartition]) throws(ConnectError)
 
     /// Releases the task's resources. The worker makes this call last, also after a failure.
@@ -45,10 +57,19 @@ public protocol SinkTask: AnyObject {
 }
 
 extension SinkTask {
+    /// The default implementation does nothing.
+    ///
+    /// - Throws: No error.
     public func open(_ partitions: [SinkPartition]) throws(ConnectError) {}
+    /// The default implementation returns `current`.
+    ///
+    /// - Throws: No error.
     public func preCommit(_ current: [SinkPartition: Int64]) throws(ConnectError) -> [SinkPartition:
         Int64]
     { current }
+    /// The default implementation does nothing.
+    ///
+    /// - Throws: No error.
     public func close(_ partitions: [SinkPartition]) throws(ConnectError) {}
 }
 
@@ -61,11 +82,15 @@ public protocol SinkTaskContext: TaskContext {
     var errantRecordReporter: (any ErrantRecordReporter)? { get }
 
     /// Returns the partition's current end offset. The call blocks until a broker responds.
+    ///
+    /// - Throws: ``ConnectError`` if the offset cannot be fetched, or if an interruption is requested.
     func endOffset(of partition: SinkPartition) throws(ConnectError) -> Int64
 
     /// Moves the consumer to these offsets. A sink that stores offsets with its data calls this method in `open`.
     func seek(to offsets: [SinkPartition: Int64])
+    /// Stops fetching records from these partitions until the task calls `resume`.
     func pause(_ partitions: [SinkPartition])
+    /// Resumes fetching records from partitions that the task has paused.
     func resume(_ partitions: [SinkPartition])
     /// Sets the delay before the worker retries `put` after a retriable error.
     func setRetryBackoff(_ delay: Duration)

@@ -1,6 +1,8 @@
 /// A connector that copies data from an external system into Kafka.
 public protocol SourceConnector: Connector {
     /// Creates and starts a task. This method runs on the task's thread, so it may block.
+    ///
+    /// - Throws: A ``ConnectError`` that describes the failure.
     static func makeTask(config: Config, context: any SourceTaskContext) throws(ConnectError)
         -> any SourceTask
 
@@ -18,8 +20,13 @@ public protocol SourceConnector: Connector {
 }
 
 extension SourceConnector {
+    /// The default value is false.
     public var supportsExactlyOnce: Bool { false }
+    /// The default value is false.
     public var canDefineTransactionBoundaries: Bool { false }
+    /// The default implementation accepts all offsets without validation, and returns false.
+    ///
+    /// - Throws: No error.
     public func alterOffsets(_ offsets: [SourcePartition: SourceOffset?]) throws(ConnectError)
         -> Bool
     { false }
@@ -30,20 +37,28 @@ public protocol SourceTask: AnyObject {
     /// Returns the next records. If no records are available, the method should block for at most about 500 ms and
     /// return an empty array, because the worker commits, pauses and stops only between calls. After a retriable error,
     /// the worker retries with backoff.
+    ///
+    /// - Throws: An error of the kind `retriable` for a temporary failure. Any other error fails the task.
     func poll() throws(ConnectError) -> [SourceRecord]
 
     /// Keeps the task's connections alive. The worker calls this method about once a second while it cannot call
     /// `poll`, because the task is paused or Kafka is not accepting records.
+    ///
+    /// - Throws: A ``ConnectError`` that describes the failure.
     func keepAlive() throws(ConnectError)
 
     /// Called after the worker has stored `offsets` durably. Kafka has all records up to these offsets, so the task may
     /// release the records in the source system.
+    ///
+    /// - Throws: A ``ConnectError`` that describes the failure.
     func commit(_ offsets: [SourcePartition: SourceOffset]) throws(ConnectError)
 
     /// Whether the worker calls `commitRecord`. The worker reads this property once, and frees records earlier if the
     /// value is false.
     var needsRecordCommits: Bool { get }
     /// Called for each record that Kafka has acknowledged. `position` is nil if the record was filtered or skipped.
+    ///
+    /// - Throws: A ``ConnectError`` that describes the failure.
     func commitRecord(_ record: SourceRecord, position: RecordPosition?) throws(ConnectError)
 
     /// Releases the task's resources. The worker makes this call last, after the final `commit` or after a failure.
@@ -51,9 +66,19 @@ public protocol SourceTask: AnyObject {
 }
 
 extension SourceTask {
+    /// The default implementation does nothing.
+    ///
+    /// - Throws: No error.
     public func keepAlive() throws(ConnectError) {}
+    /// The default implementation does nothing.
+    ///
+    /// - Throws: No error.
     public func commit(_ offsets: [SourcePartition: SourceOffset]) throws(ConnectError) {}
+    /// The default value is false.
     public var needsRecordCommits: Bool { false }
+    /// The default implementation does nothing.
+    ///
+    /// - Throws: No error.
     public func commitRecord(_ record: SourceRecord, position: RecordPosition?) throws(ConnectError)
     {}
 }
@@ -62,6 +87,8 @@ extension SourceTask {
 public protocol SourceTaskContext: TaskContext {
     /// Returns the stored source offsets of `partitions`, omitting partitions that have no offset. The call blocks
     /// until the worker has read the latest offsets.
+    ///
+    /// - Throws: ``ConnectError`` if the offsets cannot be read, or if an interruption is requested.
     func offsets(for partitions: [SourcePartition]) throws(ConnectError) -> [SourcePartition:
         SourceOffset]
     /// The interface with which the task ends its transactions. It is nil unless exactly-once support is enabled with
@@ -71,6 +98,8 @@ public protocol SourceTaskContext: TaskContext {
 
 extension SourceTaskContext {
     /// Returns the stored offset of one partition, or nil if it has none.
+    ///
+    /// - Throws: ``ConnectError`` if the offsets cannot be read, or if an interruption is requested.
     public func offset(for partition: SourcePartition) throws(ConnectError) -> SourceOffset? {
         try offsets(for: [partition])[partition]
     }
@@ -82,6 +111,8 @@ extension SourceTaskContext {
 /// An index refers to the array that the current `poll` returns. A nil index means the end of that array, even if the
 /// array is empty.
 public protocol TransactionContext: AnyObject {
+    /// Commits the transaction after the record at `index`.
     func commitTransaction(afterRecordAt index: Int?)
+    /// Aborts the transaction after the record at `index`.
     func abortTransaction(afterRecordAt index: Int?)
 }

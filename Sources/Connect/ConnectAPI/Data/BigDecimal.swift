@@ -107,6 +107,7 @@ public struct BigDecimal: Hashable, Sendable {
         return Array(padded[start...])
     }
 
+    /// True if the number is less than zero.
     public var isNegative: Bool {
         switch unscaled {
         case .small(let number): number < 0

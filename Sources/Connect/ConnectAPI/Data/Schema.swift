@@ -5,30 +5,40 @@
 public final class Schema: Sendable {
     /// The physical type. The raw value is the name of Kafka's `Schema.Type` in lower case.
     public enum Kind: String, Hashable, Sendable, CaseIterable {
+        /// A primitive type.
         case int8, int16, int32, int64, float32, float64, boolean, string, bytes
+        /// A type that contains other values.
         case array, map, `struct`
 
+        /// True unless the type is an array, a map or a struct.
         public var isPrimitive: Bool { self != .array && self != .map && self != .struct }
     }
 
     /// A name-value pair that qualifies a schema, such as the scale of a decimal.
     public struct Parameter: Hashable, Sendable {
+        /// The name of the parameter, such as `scale`.
         public var name: String
+        /// The value of the parameter.
         public var value: String
 
+        /// Creates a parameter.
         public init(_ name: String, _ value: String) {
             self.name = name
             self.value = value
         }
     }
 
+    /// The physical type of the schema's values.
     public let kind: Kind
     /// Whether the value may be null.
     public let isOptional: Bool
     /// The value that replaces null, or `.null` if the schema has no default.
     public let defaultValue: Value
+    /// The name of the schema, which may identify a logical type.
     public let name: String?
+    /// The version of the schema, if its author assigned a version.
     public let version: Int32?
+    /// The documentation of the schema.
     public let doc: String?
     /// The parameters, in the order in which converters write them.
     public let parameters: [Parameter]
@@ -100,28 +110,49 @@ extension Schema: Hashable, CustomStringConvertible {
 }
 
 extension Schema {
+    /// The schema of a required 8-bit integer.
     public static let int8 = SchemaBuilder(.int8).build()
+    /// The schema of a required 16-bit integer.
     public static let int16 = SchemaBuilder(.int16).build()
+    /// The schema of a required 32-bit integer.
     public static let int32 = SchemaBuilder(.int32).build()
+    /// The schema of a required 64-bit integer.
     public static let int64 = SchemaBuilder(.int64).build()
+    /// The schema of a required 32-bit floating-point number.
     public static let float32 = SchemaBuilder(.float32).build()
+    /// The schema of a required 64-bit floating-point number.
     public static let float64 = SchemaBuilder(.float64).build()
+    /// The schema of a required Boolean.
     public static let boolean = SchemaBuilder(.boolean).build()
+    /// The schema of a required string.
     public static let string = SchemaBuilder(.string).build()
+    /// The schema of a required byte array.
     public static let bytes = SchemaBuilder(.bytes).build()
 
+    /// The schema of an 8-bit integer that may be null.
     public static let optionalInt8 = int8.optional()
+    /// The schema of a 16-bit integer that may be null.
     public static let optionalInt16 = int16.optional()
+    /// The schema of a 32-bit integer that may be null.
     public static let optionalInt32 = int32.optional()
+    /// The schema of a 64-bit integer that may be null.
     public static let optionalInt64 = int64.optional()
+    /// The schema of a 32-bit floating-point number that may be null.
     public static let optionalFloat32 = float32.optional()
+    /// The schema of a 64-bit floating-point number that may be null.
     public static let optionalFloat64 = float64.optional()
+    /// The schema of a Boolean that may be null.
     public static let optionalBoolean = boolean.optional()
+    /// The schema of a string that may be null.
     public static let optionalString = string.optional()
+    /// The schema of a byte array that may be null.
     public static let optionalBytes = bytes.optional()
 
+    /// The schema of a required date, as Kafka's logical type `Date`.
     public static let date = SchemaBuilder(logical: .date).build()
+    /// The schema of a required time of day, as Kafka's logical type `Time`.
     public static let time = SchemaBuilder(logical: .time).build()
+    /// The schema of a required timestamp, as Kafka's logical type `Timestamp`.
     public static let timestamp = SchemaBuilder(logical: .timestamp).build()
 
     /// Returns a required schema for decimals with `scale` digits after the point.
@@ -151,9 +182,11 @@ extension Schema {
 
 /// A field of a struct schema.
 public struct Field: Hashable, Sendable {
+    /// The name of the field, which is unique within its struct.
     public let name: String
     /// The field's index in `Schema.fields` and in `Struct.values`.
     public let index: Int
+    /// The schema of the field's values.
     public let schema: Schema
 }
 

@@ -1,19 +1,27 @@
 /// The mutable description of a schema. `build` creates the immutable `Schema`.
 public struct SchemaBuilder: Sendable {
+    /// The physical type of the schema's values.
     public let kind: Schema.Kind
+    /// Whether a value may be null.
     public var isOptional: Bool
     /// The value that replaces null, or `.null` for no default. The value must be valid for the schema.
     public var defaultValue = Value.null
+    /// The name of the schema, which may identify a logical type.
     public var name: String?
+    /// The version of the schema.
     public var version: Int32?
+    /// The documentation of the schema.
     public var doc: String?
+    /// The parameters of the schema, such as the scale of a decimal.
     public var parameters: [Schema.Parameter] = []
+    /// The fields of a struct, in the order in which they were added.
     public private(set) var fields: [Field] = []
     /// The schema of a map's keys.
     public var keySchema: Schema?
     /// The schema of a map's values or an array's elements.
     public var valueSchema: Schema?
 
+    /// Creates a builder for a primitive type or a struct.
     public init(
         _ kind: Schema.Kind, name: String? = nil, version: Int32? = nil, isOptional: Bool = false
     ) {
@@ -23,16 +31,19 @@ public struct SchemaBuilder: Sendable {
         self.isOptional = isOptional
     }
 
+    /// Creates a builder for one of Kafka's logical types, with that type's name and the version 1.
     public init(logical type: LogicalType, isOptional: Bool = false) {
         self.init(type.kind, name: type.schemaName, version: 1, isOptional: isOptional)
         if case .decimal(let scale) = type { setParameter("scale", String(scale)) }
     }
 
+    /// Creates a builder for an array whose elements have the schema `element`.
     public init(arrayOf element: Schema, isOptional: Bool = false) {
         self.init(.array, isOptional: isOptional)
         valueSchema = element
     }
 
+    /// Creates a builder for a map with the given schemas of its keys and values.
     public init(keys: Schema, values: Schema, isOptional: Bool = false) {
         self.init(.map, isOptional: isOptional)
         keySchema = keys

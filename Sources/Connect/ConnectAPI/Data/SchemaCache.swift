@@ -7,9 +7,12 @@ public struct SchemaCache<Entry> {
     private var entries: [Schema: Entry] = [:]
     private var latest: (schema: Schema, entry: Entry)?
 
+    /// Creates an empty cache for at most `capacity` schemas.
     public init(capacity: Int = 1_000) { self.capacity = capacity }
 
     /// Returns the cached result for `schema`. On a cache miss, calls `compute` and caches its result.
+    ///
+    /// - Throws: The error of `compute`, which is not cached.
     public mutating func entry(
         for schema: Schema, compute: (Schema) throws(ConnectError) -> Entry
     ) throws(ConnectError) -> Entry {

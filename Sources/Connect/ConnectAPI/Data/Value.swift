@@ -1,19 +1,32 @@
 /// A key, a value or a header value in Connect's data model. Numbers and short strings need no allocation.
 public enum Value: Hashable, Sendable {
+    /// The absence of a value.
     case null
+    /// A Boolean.
     case boolean(Bool)
+    /// An 8-bit integer.
     case int8(Int8)
+    /// A 16-bit integer.
     case int16(Int16)
+    /// A 32-bit integer.
     case int32(Int32)
+    /// A 64-bit integer.
     case int64(Int64)
+    /// A 32-bit floating-point number.
     case float32(Float)
+    /// A 64-bit floating-point number.
     case float64(Double)
+    /// A string.
     case string(String)
+    /// A byte array.
     case bytes([UInt8])
+    /// A sequence of values.
     case array([Value])
     /// A map, as entries with distinct keys in insertion order. A schemaless JSON object is a map with string keys.
     case map([MapEntry])
+    /// A value with the named fields of its schema.
     case `struct`(Struct)
+    /// A decimal number of any precision, as Kafka's logical type `Decimal`.
     case decimal(BigDecimal)
     /// A date, as the number of days since 1970-01-01.
     case date(Int32)
@@ -22,6 +35,7 @@ public enum Value: Hashable, Sendable {
     /// An instant, as the number of milliseconds since 1970-01-01T00:00:00Z.
     case timestamp(Int64)
 
+    /// True if the value is `null`.
     @inlinable public var isNull: Bool { if case .null = self { true } else { false } }
 
     /// The contents of a string, or nil for any other value.
@@ -84,14 +98,18 @@ public enum Value: Hashable, Sendable {
 
 /// A key and its value in `Value.map`.
 public struct MapEntry: Hashable, Sendable {
+    /// The key of the entry.
     public var key: Value
+    /// The value of the entry.
     public var value: Value
 
+    /// Creates an entry with a key of any type.
     public init(key: Value, value: Value) {
         self.key = key
         self.value = value
     }
 
+    /// Creates an entry with a string key.
     public init(_ name: String, _ value: Value) { self.init(key: .string(name), value: value) }
 }
 
@@ -112,6 +130,7 @@ extension [MapEntry] {
 
 /// A value with one element per field of its schema.
 public struct Struct: Hashable, Sendable {
+    /// The schema that defines the struct's fields.
     public let schema: Schema
     /// The field values, without defaults applied. The array must have exactly one value per field, in schema order.
     public var values: [Value]
@@ -139,7 +158,9 @@ public struct Struct: Hashable, Sendable {
         return field.schema.defaultValue
     }
 
-    /// Sets a field. Throws if the schema has no such field or the value is invalid for the field.
+    /// Sets a field.
+    ///
+    /// - Throws: An error of the kind `data` if the schema has no such field, or if the value is invalid for the field.
     public mutating func put(_ name: String, _ value: Value) throws(ConnectError) {
         guard let field = schema.field(name) else {
             throw ConnectError(.data, "The schema \(schema) has no field '\(name)'.")
@@ -151,14 +172,18 @@ public struct Struct: Hashable, Sendable {
 
 /// A value and its schema. The schema is nil for schemaless data.
 public struct SchemaAndValue: Hashable, Sendable {
+    /// The schema of the value, or nil for schemaless data.
     public var schema: Schema?
+    /// The value.
     public var value: Value
 
+    /// Pairs a value with a schema, without validating the value.
     public init(_ schema: Schema?, _ value: Value) {
         self.schema = schema
         self.value = value
     }
 
+    /// Pairs a struct with its own schema.
     public init(_ contents: Struct) { self.init(contents.schema, .struct(contents)) }
 
     /// A null value without a schema, such as the value of a tombstone.
@@ -169,6 +194,7 @@ extension Schema {
     /// Checks that `value` conforms to this schema, including its elements and fields.
     ///
     /// - Parameter field: the name of the field that holds the value, for the error message.
+    /// - Throws: An error of the kind `data` that describes the first mismatch.
     public func validate(_ value: Value, field: String? = nil) throws(ConnectError) {
         func invalid(_ reason: String) -> ConnectError {
             ConnectError(

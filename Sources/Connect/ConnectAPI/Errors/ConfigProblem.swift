@@ -9,7 +9,9 @@ extension ConnectError {
 }
 
 extension ConfigDefinition {
-    /// Validates `properties`. Throws an error of the kind `config` that lists all problems.
+    /// Validates `properties`, and returns the configuration that they define.
+    ///
+    /// - Throws: An error of the kind `config` that lists all problems.
     public func parse(_ properties: [String: String]) throws(ConnectError) -> Config {
         let problems = validate(properties)
         guard problems.isEmpty else { throw ConnectError(problems) }

@@ -17,12 +17,14 @@ public struct ConnectError: Error, Hashable, Sendable, CustomStringConvertible {
         case interrupted
     }
 
+    /// The category of the failure.
     public var kind: Kind
     /// The description of what happened and why, written as complete sentences.
     public var message: String
     /// The action that the operator should take, written as a complete sentence.
     public var remedy: String?
 
+    /// Creates an error from its category, its description and an optional remedy.
     public init(_ kind: Kind, _ message: String, remedy: String? = nil) {
         self.kind = kind
         self.message = message
@@ -32,6 +34,7 @@ public struct ConnectError: Error, Hashable, Sendable, CustomStringConvertible {
     /// The error that a blocking call throws after an interruption.
     public static let interrupted = ConnectError(.interrupted, "The task is stopping.")
 
+    /// True if the same call may succeed later.
     public var isRetriable: Bool { kind == .retriable }
 
     public var description: String { remedy.map { "\(message) \($0)" } ?? message }

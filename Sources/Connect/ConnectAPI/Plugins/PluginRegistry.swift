@@ -33,11 +33,16 @@ public struct PluginRegistry: Sendable {
     }
 
     /// Returns the source or sink connector with this class name or alias.
+    ///
+    /// - Throws: An error of the kind `config` if no connector has this name.
     public func connector(named name: String) throws(ConnectError) -> Plugin {
         try plugin(named: name, kinds: [.source, .sink])
     }
 
     /// Creates a converter from its settings, whose names have no prefix such as `value.converter.`.
+    ///
+    /// - Throws: An error of the kind `config` if no such plug-in exists or a setting is invalid, or the error of the
+    ///   plug-in's factory.
     public func makeConverter(
         _ name: String, properties: [String: String], isKey: Bool
     ) throws(ConnectError) -> any Converter {
@@ -48,6 +53,10 @@ public struct PluginRegistry: Sendable {
         return try make(plugin.descriptor.config.parse(properties), isKey)
     }
 
+    /// Creates a header converter from its settings, whose names have no prefix such as `header.converter.`.
+    ///
+    /// - Throws: An error of the kind `config` if no such plug-in exists or a setting is invalid, or the error of the
+    ///   plug-in's factory.
     public func makeHeaderConverter(
         _ name: String, properties: [String: String]
     ) throws(ConnectError) -> any HeaderConverter {
@@ -58,6 +67,10 @@ public struct PluginRegistry: Sendable {
         return try make(plugin.descriptor.config.parse(properties))
     }
 
+    /// Creates a transform from its settings, whose names have no prefix such as `transforms.mask.`.
+    ///
+    /// - Throws: An error of the kind `config` if no such plug-in exists or a setting is invalid, or the error of the
+    ///   plug-in's factory.
     public func makeTransformation(
         _ name: String, properties: [String: String]
     ) throws(ConnectError) -> any Transformation {
@@ -68,6 +81,10 @@ public struct PluginRegistry: Sendable {
         return try make(plugin.descriptor.config.parse(properties))
     }
 
+    /// Creates a predicate from its settings, whose names have no prefix such as `predicates.isOrder.`.
+    ///
+    /// - Throws: An error of the kind `config` if no such plug-in exists or a setting is invalid, or the error of the
+    ///   plug-in's factory.
     public func makePredicate(_ name: String, properties: [String: String]) throws(ConnectError)
         -> any RecordPredicate
     {

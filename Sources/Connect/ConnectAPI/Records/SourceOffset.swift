@@ -9,12 +9,15 @@ public struct SourceOffset: Hashable, Sendable, ExpressibleByDictionaryLiteral,
     /// The entries in the order in which they are stored. The keys are strings.
     public var entries: [MapEntry]
 
+    /// Creates an offset from its fields.
     public init(_ entries: [MapEntry]) { self.entries = entries }
 
+    /// Creates an offset from a literal such as `["position": .int64(7)]`.
     public init(dictionaryLiteral elements: (String, Value)...) {
         entries = elements.map { MapEntry($0.0, $0.1) }
     }
 
+    /// The value of the field with this name, or nil if there is no such field.
     public subscript(name: String) -> Value? {
         get { entries[name] }
         set { entries[name] = newValue }
@@ -83,6 +86,8 @@ public final class SourcePartition: Hashable, Sendable, ExpressibleByDictionaryL
     public let fields: SourceOffset
     private let precomputedHash: Int
 
+    /// Creates a source partition from its fields. Neither the order of the fields nor the width of an integer affects
+    /// equality.
     public init(_ fields: SourceOffset) {
         let entries = fields.entries.map {
             MapEntry(key: $0.key, value: $0.value.integer.map(Value.int64) ?? $0.value)
@@ -91,10 +96,12 @@ public final class SourcePartition: Hashable, Sendable, ExpressibleByDictionaryL
         precomputedHash = self.fields.hashValue
     }
 
+    /// Creates a source partition from a literal such as `["table": .string("orders")]`.
     public convenience init(dictionaryLiteral elements: (String, Value)...) {
         self.init(SourceOffset(elements.map { MapEntry($0.0, $0.1) }))
     }
 
+    /// The value of the field with this name, or nil if there is no such field.
     public subscript(name: String) -> Value? { fields[name] }
 
     public var description: String { fields.description }

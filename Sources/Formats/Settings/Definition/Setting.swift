@@ -24,21 +24,29 @@ public struct Setting: Sendable {
         }
     }
 
+    /// The importance of a setting, as in Kafka's `ConfigDef.Importance`.
     public enum Importance: String, Sendable {
+        /// Most users need to consider the setting.
         case high = "HIGH"
+        /// Some users need to change the setting.
         case medium = "MEDIUM"
+        /// Few users need to change the setting.
         case low = "LOW"
     }
 
+    /// The name of the setting, such as `retention.ms`.
     public var name: String
+    /// The type of the setting's value.
     public var kind: SettingKind
     /// The text of the default value, or nil if there is none (null in Kafka).
     public var defaultText: String?
+    /// The description of the setting for users.
     public var documentation: String
     /// Whether a configuration that lacks the setting is invalid.
     public var isRequired = false
     /// Whether messages and logs must hide the value. This is true for passwords and for URLs that may contain one.
     public var isSensitive: Bool
+    /// The importance of the setting.
     public var importance = Importance.medium
     /// The heading under which user interfaces show the setting.
     public var group: String?

@@ -1,13 +1,22 @@
 /// The data type of a setting. The raw value is the `ConfigType` code in DescribeConfigs.
 public enum SettingKind: Int8, Sendable, CaseIterable {
+    /// `true` or `false`.
     case boolean = 1
+    /// Any text.
     case string = 2
+    /// A 32-bit integer.
     case int = 3
+    /// A 16-bit integer.
     case short = 4
+    /// A 64-bit integer.
     case long = 5
+    /// A floating-point number.
     case double = 6
+    /// A list of entries that are separated by commas.
     case list = 7
+    /// The name of a Java class.
     case className = 8
+    /// A secret text, which is never displayed.
     case password = 9
 
     /// The type name used in error messages.

@@ -8,6 +8,7 @@ extension ExternalLogin {
     /// - Parameters:
     ///   - options: The options of the JAAS login module.
     ///   - text: Returns a setting's value, or nil or an empty string if it is unset.
+    /// - Throws: ``ConfigError`` if a setting or an option is missing or invalid.
     public init?(
         _ mechanism: SASLMechanism, options: [Identifier: String],
         reading text: @escaping (String) -> String?
@@ -44,6 +45,8 @@ extension KerberosLogin {
 extension TLSSettings {
     /// Parses the TLS settings for a token or JWKS endpoint. As in Kafka, they are the `ssl.*` options of the JAAS
     /// login module, not the settings of the listener or client.
+    ///
+    /// - Throws: ``ConfigError`` if a setting or an option is missing or invalid.
     public init(loginOptions options: [Identifier: String]) throws(ConfigError) {
         try self.init { options[Identifier($0)] }
     }

@@ -10,6 +10,7 @@ public struct JAASConfigFile: Hashable, Sendable {
 
     /// The error for text that is not a valid JAAS configuration file.
     public struct ParseError: Error, Hashable, Sendable, CustomStringConvertible {
+        /// The reason why the file was rejected.
         public let description = "the file has no section of the form Name { … };"
     }
 
@@ -19,6 +20,9 @@ public struct JAASConfigFile: Hashable, Sendable {
     /// Returns the login modules of a section in order. The array is empty if the file has no such section.
     public func modules(inSection name: String) -> [LoginModule] { sections[name] ?? [] }
 
+    /// Parses the text of a JAAS configuration file.
+    ///
+    /// - Throws: ``ParseError`` if the text is malformed.
     public init(parsing text: String) throws(ParseError) {
         var parser = LoginModule.Parser(text, isFile: true)
         var sections: [String: [LoginModule]] = [:]

@@ -6,15 +6,22 @@ public import Model
 public struct LoginModule: Hashable, Sendable {
     /// The class name of the login module without its package.
     public let name: String
+    /// The options of the module, such as `username`.
     public let options: [Identifier: String]
 
     /// A JAAS syntax error. It never includes option values, because they can be passwords.
     public enum ParseError: Error, Hashable, Sendable, CustomStringConvertible {
+        /// The text does not start with the class name of a login module.
         case noModule
+        /// The class name is not followed by a control flag, such as `required`.
         case noFlag
+        /// An option has no value.
         case noValue(option: String)
+        /// The quoted value of an option has no closing quotation mark.
         case unterminatedString(option: String)
+        /// The module does not end with a semicolon.
         case noSemicolon
+        /// More text follows the module.
         case secondModule
 
         public var description: String {
@@ -31,6 +38,9 @@ public struct LoginModule: Hashable, Sendable {
         }
     }
 
+    /// Parses the value of `sasl.jaas.config`, which must contain exactly one login module.
+    ///
+    /// - Throws: ``ParseError`` if the text is malformed.
     public init(parsing text: String) throws(ParseError) {
         var parser = Parser(text)
         try self.init(&parser)

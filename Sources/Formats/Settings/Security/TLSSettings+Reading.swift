@@ -4,6 +4,7 @@ extension TLSSettings {
     /// Parses the `ssl.*` settings of a listener or client, and validates their combinations as Kafka does.
     ///
     /// - Parameter text: Returns a setting's value, or nil or an empty string if it is unset.
+    /// - Throws: ``ConfigError`` if a setting or a combination of settings is invalid.
     public init(reading text: @escaping (String) -> String?) throws(ConfigError) {
         self.init()
         let reader = TLSSettingsReader(text: text)

@@ -1,13 +1,18 @@
 /// A table of typed settings, which validates and documents them. It corresponds to Kafka's `ConfigDef`.
 public struct ConfigDefinition: Sendable, ExpressibleByArrayLiteral {
+    /// The keys of the settings, in the order of their definition.
     public let keys: [any AnyConfigKey]
 
+    /// Creates a definition from its keys.
     public init(_ keys: [any AnyConfigKey]) { self.keys = keys }
 
+    /// Creates a definition from an array literal of keys.
     public init(arrayLiteral keys: any AnyConfigKey...) { self.keys = keys }
 
+    /// Returns a definition with the keys of `a`, followed by the keys of `b`.
     public static func + (a: Self, b: Self) -> Self { Self(a.keys + b.keys) }
 
+    /// The description of each setting, in the order of `keys`.
     public var entries: [Setting] { keys.map(\.entry) }
 
     /// Returns one error for each invalid or missing setting. Unknown settings are ignored, as in Kafka.

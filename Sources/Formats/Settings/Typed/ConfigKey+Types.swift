@@ -1,6 +1,7 @@
 package import Model
 
 extension ConfigKey<String> {
+    /// Returns the key of a setting that accepts any text.
     public static func string(
         _ name: String, default value: String? = nil, _ documentation: String = ""
     )
@@ -21,6 +22,7 @@ extension ConfigKey<String> {
 }
 
 extension ConfigKey<Password> {
+    /// Returns the key of a secret setting, whose value is never displayed.
     public static func password(
         _ name: String, default value: String? = nil, _ documentation: String = ""
     ) -> Self {
@@ -29,6 +31,7 @@ extension ConfigKey<Password> {
 }
 
 extension ConfigKey<Bool> {
+    /// Returns the key of a setting that is `true` or `false`.
     public static func boolean(
         _ name: String, default value: Bool? = nil, _ documentation: String = ""
     )
@@ -70,6 +73,7 @@ extension ConfigKey<Int> {
 }
 
 extension ConfigKey<Double> {
+    /// Returns the key of a floating-point setting.
     public static func double(
         _ name: String, default value: Double? = nil, _ documentation: String = ""
     )

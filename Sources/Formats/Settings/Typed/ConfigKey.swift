@@ -1,7 +1,9 @@
 /// The reason why a setting's value is invalid, as a sentence such as "The value must be positive."
 public struct InvalidValue: Error, Hashable, Sendable {
+    /// The reason why the value is invalid.
     public var reason: String
 
+    /// Creates an error with the reason why a value is invalid.
     public init(_ reason: String) { self.reason = reason }
 }
 
@@ -20,6 +22,7 @@ extension Setting {
 
 /// A setting of any value type, as an element of a `ConfigDefinition`.
 public protocol AnyConfigKey: Sendable {
+    /// The setting's name, type, default and documentation.
     var entry: Setting { get }
     /// Returns the reason why `text` is invalid, or nil if it is valid. A nil `text` means that the setting is absent.
     func check(_ text: String?) -> InvalidValue?
@@ -34,10 +37,12 @@ public protocol AnyConfigKey: Sendable {
 ///
 /// A setting without a default is required, unless it is made `optional()`.
 public struct ConfigKey<Parsed>: AnyConfigKey {
+    /// The setting's name, type, default and documentation.
     public private(set) var entry: Setting
     /// Parses the configured text, which is nil if the setting is absent.
     let read: @Sendable (String?) throws(InvalidValue) -> Parsed
 
+    /// The name of the setting.
     public var name: String { entry.name }
 
     /// Creates a setting of any type. `parse` receives the text or the default, without surrounding white space.
@@ -80,6 +85,8 @@ public struct ConfigKey<Parsed>: AnyConfigKey {
         self.read = read
     }
 
+    /// Returns the reason why `text` is invalid for this setting, or nil if the text is valid. Nil stands for an unset
+    /// value.
     public func check(_ text: String?) -> InvalidValue? {
         do { _ = try read(text) } catch { return error }
         return nil
@@ -117,10 +124,12 @@ public struct ConfigKey<Parsed>: AnyConfigKey {
         }
     }
 
+    /// Returns this key with another importance.
     public func importance(_ importance: Setting.Importance) -> Self {
         with { $0.importance = importance }
     }
 
+    /// Returns this key as a member of a group of related settings.
     public func group(_ group: String) -> Self { with { $0.group = group } }
 
     /// Returns a setting whose value messages and logs hide.

@@ -3,6 +3,7 @@ internal import Compression
 
 /// The compression of the blocks of a container file. The raw value is the file's `avro.codec`.
 public enum AvroCodec: String, CaseIterable, Sendable {
+    /// A codec, under its name in the Avro specification. The codec `null` does not compress.
     case null, deflate, snappy, zstandard
 
     func compress(_ bytes: [UInt8]) throws(PayloadError) -> [UInt8] {

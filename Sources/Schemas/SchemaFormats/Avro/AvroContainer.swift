@@ -18,6 +18,8 @@ public struct AvroContainerWriter: Sendable {
 
     /// Creates a writer. `syncMarker` is the 16 bytes that separate the blocks, and should be unlikely to occur in the
     /// data.
+    ///
+    /// - Throws: ``SchemaError`` if the schema and its references are nested too deeply.
     public init(schema: AvroSchema, codec: AvroCodec, syncMarker: [UInt8]) throws(SchemaError) {
         precondition(
             syncMarker.count == 16, "The sync marker of an Avro container file must have 16 bytes.")
@@ -37,6 +39,7 @@ public struct AvroContainerWriter: Sendable {
     /// Adds a record, and returns the next bytes of the file, which are empty unless a block is complete.
     ///
     /// - Parameter record: The binary encoding that `AvroSchema.append(_:to:)` produced with the file's schema.
+    /// - Throws: ``PayloadError`` if a block cannot be compressed.
     public mutating func append(_ record: [UInt8]) throws(PayloadError) -> [UInt8] {
         block += record
         blockRecords += 1
@@ -45,6 +48,8 @@ public struct AvroContainerWriter: Sendable {
     }
 
     /// Ends the current block and returns the bytes that are still buffered. The file is valid after each call.
+    ///
+    /// - Throws: ``PayloadError`` if a block cannot be compressed.
     public mutating func flush() throws(PayloadError) -> [UInt8] {
         var output = header
         if blockRecords > 0 {

@@ -6,6 +6,7 @@ public import TextFormats
 public struct AvroDefaultDecoder {
     private var decoder: AvroJSONDecoder
 
+    /// Creates a decoder for the types of `schema`.
     public init(_ schema: AvroSchema) {
         decoder = AvroJSONDecoder(
             types: schema.types, readsDefaults: true,
@@ -13,6 +14,9 @@ public struct AvroDefaultDecoder {
     }
 
     /// Decodes a value of one of the schema's types.
+    ///
+    /// - Throws: ``PayloadError`` if the JSON does not match the type, or if the decoded values exceed the schema's
+    ///   size limit.
     public mutating func value(_ json: JSONValue, as id: AvroTypeID) throws(PayloadError)
         -> AvroValue
     {

@@ -4,11 +4,13 @@ internal import TextFormats
 public enum AvroLogicalType: Hashable, Sendable {
     /// The unit of a time or a timestamp. The raw value is the suffix of the logical type's name.
     public enum Unit: String, Hashable, Sendable, CaseIterable {
+        /// Milliseconds, microseconds or nanoseconds.
         case millis, micros, nanos
     }
 
     /// A big-endian two's complement integer, divided by ten to the power of `scale`.
     case decimal(precision: Int, scale: Int)
+    /// A UUID, as text or as 16 bytes.
     case uuid
     /// Days since the Unix epoch.
     case date

@@ -8,13 +8,18 @@ public import TextFormats
 /// let value = try schema.value(fromPayload: payload[...])
 /// ```
 public struct AvroSchema: ParsedSchema {
+    /// The format, which is Avro.
     public static var type: SchemaType { .avro }
 
+    /// The type of the schema's top-level value.
     public let root: AvroTypeID
     private(set) var types: [AvroType]
     /// The size in bytes of the schema and its references.
     let textBytes: Int
 
+    /// Parses a schema in Avro's JSON syntax. `references` define the other named types that the schema uses.
+    ///
+    /// - Throws: ``SchemaError`` if the text or a reference is invalid, or exceeds a limit.
     public init(
         parsing text: String, references: [ResolvedReference] = [], isNew: Bool = true
     ) throws(SchemaError) {
@@ -69,8 +74,10 @@ public struct AvroSchema: ParsedSchema {
 
     // MARK: Text
 
+    /// The text that the registry stores.
     public var canonicalText: String { AvroSchemaPrinter(types: types).text(of: root).text }
 
+    /// The canonical text with sorted attributes.
     public var normalizedText: String {
         AvroSchemaPrinter(types: types, sortsAttributes: true).text(of: root).text
     }
@@ -97,11 +104,15 @@ public struct AvroSchema: ParsedSchema {
     }
 
     /// Appends the binary encoding of `value`. After an error, `output` ends with an incomplete value.
+    ///
+    /// - Throws: ``PayloadError`` if the value does not match the schema.
     public func append(_ value: AvroValue, to output: inout [UInt8]) throws(PayloadError) {
         try AvroBinaryEncoder(types: types).write(value, as: root, to: &output)
     }
 
-    /// Returns `prefix` followed by the payload for `value`. Throws if the value does not match the schema.
+    /// Returns `prefix` followed by the payload for `value`.
+    ///
+    /// - Throws: ``PayloadError`` if the value does not match the schema.
     public func payload(for value: AvroValue, prefix: [UInt8] = []) throws(PayloadError) -> [UInt8]
     {
         if hasRawPayloads, case .bytes(let bytes) = value { return prefix + bytes }
@@ -111,6 +122,8 @@ public struct AvroSchema: ParsedSchema {
     }
 
     /// Decodes a payload that was written with this schema.
+    ///
+    /// - Throws: ``PayloadError`` if the payload is malformed, has trailing bytes or exceeds a limit.
     public func value(fromPayload payload: ArraySlice<UInt8>) throws(PayloadError) -> AvroValue {
         if hasRawPayloads { return .bytes(Array(payload)) }
         var decoder = AvroBinaryDecoder(types: types, bytes: payload)
@@ -121,6 +134,8 @@ public struct AvroSchema: ParsedSchema {
 
     /// Decodes a payload that was written with `writer`, and converts it to this schema by the rules of the
     /// specification's "Schema Resolution".
+    ///
+    /// - Throws: ``PayloadError`` if the payload does not match `writer`, or if its value cannot be converted.
     public func value(fromPayload payload: ArraySlice<UInt8>, writer: AvroSchema)
         throws(PayloadError) -> AvroValue
     {
@@ -138,6 +153,8 @@ public struct AvroSchema: ParsedSchema {
     }
 
     /// Returns Avro's JSON encoding of `value`.
+    ///
+    /// - Throws: ``PayloadError`` if the value does not match the schema.
     public func json(for value: AvroValue) throws(PayloadError) -> JSONValue {
         var encoder = AvroJSONEncoder(types: types)
         return try encoder.encodeValue(value, as: root)
@@ -151,6 +168,8 @@ public struct AvroSchema: ParsedSchema {
     }
 
     /// Decodes Avro's JSON encoding. A missing field takes its default, and an unknown field is an error.
+    ///
+    /// - Throws: ``PayloadError`` if the JSON does not match the schema.
     public func value(fromJSON json: JSONValue) throws(PayloadError) -> AvroValue {
         var decoder = AvroJSONDecoder(
             types: types, readsDefaults: false,
@@ -160,20 +179,29 @@ public struct AvroSchema: ParsedSchema {
 
     // MARK: ParsedSchema
 
+    /// Returns Avro's JSON encoding of a payload that was written with this schema.
+    ///
+    /// - Throws: ``PayloadError`` if the payload is malformed, has trailing bytes or exceeds a limit.
     public func decode(payload: ArraySlice<UInt8>) throws(PayloadError) -> JSONValue {
         try json(for: try value(fromPayload: payload))
     }
 
+    /// Returns the payload for a value in Avro's JSON encoding.
+    ///
+    /// - Throws: ``PayloadError`` if the value does not match the schema.
     public func encode(_ value: JSONValue) throws(PayloadError) -> [UInt8] {
         try payload(for: try self.value(fromJSON: value))
     }
 
-    /// Throws if resolution fails, if a value's decimal scale or time unit differs between the schemas, or if bytes
-    /// that are not UTF-8 would be read as a string.
+    /// Checks that this schema can read a payload that was written with `writer`.
+    ///
+    /// - Throws: ``PayloadError`` if resolution fails, if a value's decimal scale or time unit differs between the
+    ///   schemas, or if bytes that are not UTF-8 would be read as a string.
     public func checkReadable(payload: ArraySlice<UInt8>, writer: AvroSchema) throws(PayloadError) {
         _ = try decodeAndResolve(payload, writer: writer, rejectsMisreading: true)
     }
 
+    /// Returns the differences that prevent this schema from reading data that was written with `writer`, and warnings.
     public func incompatibilities(
         reading writer: AvroSchema, policy: CompatibilityPolicy = .strict
     ) -> [Incompatibility] {

@@ -2,10 +2,12 @@ public import TextFormats
 
 /// The name of a record, an enum or a fixed type.
 public struct AvroName: Hashable, Sendable {
+    /// The name without its namespace.
     public let name: String
     /// The namespace, or nil for the null namespace.
     public let namespace: String?
 
+    /// The namespace and the name, joined by a dot.
     public var fullName: String { namespace.map { $0 + "." + name } ?? name }
 
     /// Creates a name. If `text` contains a dot, it is a full name and `namespace` is ignored.
@@ -28,23 +30,33 @@ public struct AvroTypeID: Hashable, Sendable {
 
 /// One type within an `AvroSchema`.
 public struct AvroType: Sendable {
+    /// The structure of a type.
     public enum Kind: Sendable {
+        /// A primitive type.
         case null, boolean, int, long, float, double, bytes, string
+        /// An array, with the type of its elements.
         case array(items: AvroTypeID)
+        /// A map with string keys, with the type of its values.
         case map(values: AvroTypeID)
+        /// A union, with the types of its branches.
         case union([AvroTypeID])
+        /// A record, with its fields in the order of their encoding.
         case record([AvroField])
+        /// An enum, with its symbols in the order of their numbers.
         case enumeration(symbols: [String])
         /// A byte sequence of a constant length.
         case fixed(size: Int)
     }
 
+    /// The structure of the type.
     public internal(set) var kind: Kind
     /// The name of a record, an enum or a fixed type. Nil for other types.
     public let name: AvroName?
     /// The name that identifies the type in a union: the full name of a named type, and the keyword of any other type.
     public let label: String
+    /// The documentation, from the attribute `doc`.
     public internal(set) var doc: String?
+    /// The other names under which a writer's schema may declare this type.
     public internal(set) var aliases: [AvroName] = []
     /// The attributes that the specification does not define, such as `logicalType` and `connect.name`.
     public internal(set) var properties: [JSONValue.Member] = []
@@ -110,11 +122,15 @@ extension AvroType.Kind {
 
 /// A field of a record.
 public struct AvroField: Sendable {
+    /// The name of the field.
     public let name: String
+    /// The type of the field's values.
     public let type: AvroTypeID
+    /// The documentation, from the attribute `doc`.
     public internal(set) var doc: String?
     /// The default, or nil if the field has none. An invalid default in a stored schema is also nil.
     public internal(set) var defaultValue: AvroValue?
+    /// The other names under which a writer's schema may declare this field.
     public internal(set) var aliases: [String] = []
     /// The attributes that the specification does not define.
     public internal(set) var properties: [JSONValue.Member] = []

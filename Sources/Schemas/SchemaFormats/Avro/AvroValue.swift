@@ -1,15 +1,24 @@
 /// A value of an Avro type. The value contains no names, so only its schema gives it a meaning.
 public enum AvroValue: Hashable, Sendable {
+    /// The only value of the type `null`.
     case null
+    /// A Boolean.
     case boolean(Bool)
+    /// A 32-bit integer.
     case int(Int32)
+    /// A 64-bit integer.
     case long(Int64)
+    /// A 32-bit floating-point number.
     case float(Float)
+    /// A 64-bit floating-point number.
     case double(Double)
     /// A value of the type `bytes` or of a fixed type.
     case bytes([UInt8])
+    /// A string.
     case string(String)
+    /// The elements of an array.
     case array([AvroValue])
+    /// The entries of a map, in the order of their encoding.
     case map([Entry])
     /// The values of all fields, in the order of the schema.
     case record([AvroValue])
@@ -18,10 +27,14 @@ public enum AvroValue: Hashable, Sendable {
     /// The position of a branch, and a value of that branch.
     indirect case union(Int, AvroValue)
 
+    /// A key and its value in a map.
     public struct Entry: Hashable, Sendable {
+        /// The key of the entry.
         public var key: String
+        /// The value of the entry.
         public var value: AvroValue
 
+        /// Creates an entry.
         public init(key: String, value: AvroValue) {
             self.key = key
             self.value = value

@@ -4,6 +4,7 @@ public import TextFormats
 ///
 /// A payload is JSON text in UTF-8.
 public struct JSONSchema: ParsedSchema {
+    /// The format, which is JSON Schema.
     public static let type = SchemaType.json
 
     /// The schema as it was written.
@@ -13,6 +14,8 @@ public struct JSONSchema: ParsedSchema {
     private let graph: SchemaGraph
 
     /// Parses a schema. A `$ref` must point into the schema or into one of `references`. Nothing is ever fetched.
+    ///
+    /// - Throws: ``SchemaError`` if the text or a reference is invalid, or exceeds a limit.
     public init(parsing text: String, references: [ResolvedReference] = [], isNew: Bool = true)
         throws(SchemaError)
     {
@@ -23,15 +26,21 @@ public struct JSONSchema: ParsedSchema {
         graph = try compiler.linkReferences(root: root)
     }
 
+    /// The document as compact JSON, which the registry stores.
     public var canonicalText: String { document.text() }
 
+    /// The canonical text with sorted members.
     public var normalizedText: String { Self.sortingMembers(of: document).text() }
 
+    /// The schema's `title`, if it has a title.
     public var fullName: String? { document["title"]?.string }
 
+    /// Returns nil, because a JSON Schema has no other formats.
     public func text(format: String) -> String? { nil }
 
-    /// Throws if the schema rejects `value`, or if the validation exceeds its step limit.
+    /// Checks that `value` conforms to the schema.
+    ///
+    /// - Throws: ``PayloadError`` if the schema rejects the value, or if the validation exceeds its step limit.
     public func validate(_ value: JSONValue) throws(PayloadError) {
         var validator = JSONSchemaValidator(graph)
         guard let violation = try validator.validate(value, against: graph.root) else { return }
@@ -44,6 +53,8 @@ public struct JSONSchema: ParsedSchema {
         )
     }
 
+    /// Returns the differences that prevent this schema from accepting the documents that `writer` accepts, and
+    /// warnings.
     public func incompatibilities(reading writer: Self, policy: CompatibilityPolicy)
         -> [Incompatibility]
     {
@@ -79,6 +90,8 @@ public struct JSONSchema: ParsedSchema {
     }
 
     /// Parses a payload. Like Confluent's deserializer with its default settings, it does not validate the value.
+    ///
+    /// - Throws: ``PayloadError`` if the payload is not JSON in UTF-8.
     public func decode(payload: ArraySlice<UInt8>) throws(PayloadError) -> JSONValue {
         guard let text = String(validating: payload, as: UTF8.self) else {
             throw PayloadError("The payload is not valid UTF-8.")
@@ -91,11 +104,16 @@ public struct JSONSchema: ParsedSchema {
     }
 
     /// Validates `value` and returns its text.
+    ///
+    /// - Throws: ``PayloadError`` if the schema rejects the value, or if the validation exceeds its step limit.
     public func encode(_ value: JSONValue) throws(PayloadError) -> [UInt8] {
         try validate(value)
         return Array(value.text().utf8)
     }
 
+    /// Validates a payload against this schema. The writer's schema has no influence on the result.
+    ///
+    /// - Throws: ``PayloadError`` if the payload is not JSON, or if the schema rejects the payload.
     public func checkReadable(payload: ArraySlice<UInt8>, writer: Self) throws(PayloadError) {
         try validate(try decode(payload: payload))
     }

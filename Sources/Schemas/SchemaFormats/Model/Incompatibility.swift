@@ -18,8 +18,10 @@ public struct Incompatibility: Hashable, Sendable {
     public var example: String?
     /// A sentence that describes a compatible way to make the change.
     public var suggestion: String
+    /// Whether the difference makes the schemas incompatible, or is only a warning.
     public var severity: Severity
 
+    /// Creates the description of a difference.
     public init(
         kind: String, path: String, description: String, example: String? = nil,
         suggestion: String, severity: Severity = .error
@@ -35,6 +37,7 @@ public struct Incompatibility: Hashable, Sendable {
 
 /// The registry's `compatibilityPolicy`. Only JSON Schema distinguishes the two policies.
 public enum CompatibilityPolicy: String, Hashable, Sendable {
+    /// The default policy, whose rules are the strictest.
     case strict = "STRICT"
     /// A policy that also permits adding optional properties to an open content model, removing properties, and closing
     /// the content model.

@@ -8,6 +8,7 @@ public import TextFormats
 /// A *payload* is the part of a record's key or value that follows the schema ID (see `SchemaFraming`). A Protobuf
 /// payload starts with the message indexes.
 public protocol ParsedSchema: Sendable {
+    /// The format of the conforming type's schemas.
     static var type: SchemaType { get }
 
     /// Parses `text`.
@@ -16,6 +17,7 @@ public protocol ParsedSchema: Sendable {
     ///   - references: All direct and indirect dependencies. Each dependency comes after its own dependencies.
     ///   - isNew: True for a schema that is being registered. Stored schemas are exempt from the checks that older
     ///     registries did not make, such as the validation of Avro defaults.
+    /// - Throws: ``SchemaError`` if the text or a reference is invalid, or exceeds a limit.
     init(parsing text: String, references: [ResolvedReference], isNew: Bool) throws(SchemaError)
 
     /// The text that the registry stores. Two schemas with equal canonical text and references have the same ID.
@@ -39,16 +41,23 @@ public protocol ParsedSchema: Sendable {
     func incompatibilities(reading writer: Self, policy: CompatibilityPolicy) -> [Incompatibility]
 
     /// Returns the JSON form of a payload that was written with this schema, as the console consumers print it.
+    ///
+    /// - Throws: ``PayloadError`` if the payload does not match the schema.
     func decode(payload: ArraySlice<UInt8>) throws(PayloadError) -> JSONValue
 
     /// Returns the payload for a value in the form that `decode(payload:)` returns.
+    ///
+    /// - Throws: ``PayloadError`` if the value does not match the schema.
     func encode(_ value: JSONValue) throws(PayloadError) -> [UInt8]
 
-    /// Throws if this schema would reject or misread `payload`, which was written with `writer`.
+    /// Checks that this schema can read a payload that was written with `writer`.
+    ///
+    /// - Throws: ``PayloadError`` if this schema would reject or misread the payload.
     func checkReadable(payload: ArraySlice<UInt8>, writer: Self) throws(PayloadError)
 }
 
 extension ParsedSchema {
+    /// The default implementation returns the normalized text or the canonical text.
     public func comparisonText(isNormalized: Bool) -> String {
         isNormalized ? normalizedText : canonicalText
     }

@@ -34,7 +34,9 @@ public enum SchemaCancellation {
         remaining / stepsPerCheck != (remaining - steps) / stepsPerCheck && isCancelled
     }
 
-    /// Throws if the current operation is cancelled.
+    /// Checks whether the current operation must stop.
+    ///
+    /// - Throws: ``SchemaError`` if the operation is cancelled.
     public static func throwIfCancelled() throws(SchemaError) {
         if isCancelled { throw SchemaError(message) }
     }

@@ -3,6 +3,7 @@ public struct SchemaError: Error, Hashable, Sendable, CustomStringConvertible {
     /// The cause, with its position in the schema if the position is known.
     public var description: String
 
+    /// Creates an error with the reason why a schema was rejected.
     public init(_ description: String) { self.description = description }
 }
 
@@ -12,6 +13,7 @@ public struct PayloadError: Error, Hashable, Sendable, CustomStringConvertible {
     /// The names of the enclosing fields, from the innermost outward.
     private var fields: [String] = []
 
+    /// Creates an error with the reason why a value or a payload was rejected.
     public init(_ reason: String) { self.reason = reason }
 
     /// The cause, preceded by the path of the field if the error concerns a field.

@@ -27,7 +27,9 @@ public enum SchemaIdentifier: Hashable, Sendable {
 /// The identifier is either the byte 0 and a big-endian ID, or the byte 1 and a GUID. The identifier is in front of the
 /// payload, or in the header `__key_schema_id` or `__value_schema_id`.
 public enum SchemaFraming {
+    /// The name of the record header that may identify the schema of the key.
     public static let keyHeader = "__key_schema_id"
+    /// The name of the record header that may identify the schema of the value.
     public static let valueHeader = "__value_schema_id"
 
     /// Returns the bytes that precede the payload.
@@ -42,6 +44,7 @@ public enum SchemaFraming {
     ///
     /// - Parameter header: The value of the record's schema header, which takes precedence. For Protobuf, it also
     ///   contains the message indexes, so its remaining bytes become the start of the payload.
+    /// - Throws: ``PayloadError`` if the data or the header does not start with a schema ID or a GUID.
     public static func split(
         _ data: [UInt8], header: [UInt8]? = nil
     ) throws(PayloadError) -> (identifier: SchemaIdentifier, payload: ArraySlice<UInt8>) {

@@ -6,6 +6,7 @@ public import TextFormats
 /// A payload starts with the *message indexes*, which select one of the file's messages. The binary encoding of that
 /// message follows.
 public struct ProtobufSchema: ParsedSchema {
+    /// The format, which is Protobuf.
     public static let type = SchemaType.protobuf
 
     /// The messages and enums of the file and of its imports.
@@ -14,6 +15,8 @@ public struct ProtobufSchema: ParsedSchema {
     private let descriptor: [UInt8]
 
     /// Parses .proto text in proto2 or proto3 syntax, or a `FileDescriptorProto` in Base64.
+    ///
+    /// - Throws: ``SchemaError`` if the text or a reference is invalid, or exceeds a limit.
     public init(parsing text: String, references: [ResolvedReference] = [], isNew: Bool = true)
         throws(SchemaError)
     {
@@ -28,12 +31,16 @@ public struct ProtobufSchema: ParsedSchema {
     /// The top-level messages in declaration order.
     public var messages: [ProtobufMessage] { file.messages }
 
+    /// The full name of the file's first message, or of its first enum if the file declares no message.
     public var fullName: String? { file.messages.first?.fullName ?? file.enums.first?.fullName }
 
+    /// The .proto text that the registry stores.
     public var canonicalText: String { printSchema(isNormalized: false, options: .canonical) }
 
+    /// The .proto text that the registry stores if normalization is enabled.
     public var normalizedText: String { printSchema(isNormalized: true, options: .normalized) }
 
+    /// Returns the text with which a look-up compares this schema to the versions of a subject.
     public func comparisonText(isNormalized: Bool) -> String {
         printSchema(isNormalized: isNormalized, options: .comparable)
     }
@@ -45,10 +52,12 @@ public struct ProtobufSchema: ParsedSchema {
             of: file)
     }
 
+    /// Returns the `FileDescriptorProto` in Base64 for the format `serialized`, and nil for any other format.
     public func text(format: String) -> String? {
         format == "serialized" ? SharedBytes(descriptor).base64 : nil
     }
 
+    /// Returns the differences that prevent this schema from reading data that was written with `writer`, and warnings.
     public func incompatibilities(reading writer: Self, policy: CompatibilityPolicy)
         -> [Incompatibility]
     {
@@ -59,6 +68,9 @@ public struct ProtobufSchema: ParsedSchema {
     // MARK: Payloads
 
     /// Returns the type of a payload's message, and the fields that have a value.
+    ///
+    /// - Throws: ``PayloadError`` if the payload is malformed, or if its message indexes select no message of this
+    ///   file.
     public func decodeMessage(
         payload: ArraySlice<UInt8>
     ) throws(PayloadError) -> (message: ProtobufMessage, fields: ProtobufValue.Fields) {
@@ -68,6 +80,8 @@ public struct ProtobufSchema: ParsedSchema {
     }
 
     /// Returns the payload for a message that this file declares.
+    ///
+    /// - Throws: ``PayloadError`` if the file does not declare the message, or if a value does not match its field.
     public func encode(_ fields: ProtobufValue.Fields, as message: ProtobufMessage)
         throws(PayloadError) -> [UInt8]
     {
@@ -83,6 +97,10 @@ public struct ProtobufSchema: ParsedSchema {
             + (try ProtobufCodec(types: types, payloadSize: 0).encode(fields, as: message))
     }
 
+    /// Returns Protobuf's JSON mapping of a payload that was written with this schema.
+    ///
+    /// - Throws: ``PayloadError`` if the payload is malformed, or if its message indexes select no message of this
+    ///   file.
     public func decode(payload: ArraySlice<UInt8>) throws(PayloadError) -> JSONValue {
         try decode(payload: payload, displaysDecimals: false)
     }
@@ -99,6 +117,8 @@ public struct ProtobufSchema: ParsedSchema {
     }
 
     /// Returns the payload for the JSON mapping of the file's first message.
+    ///
+    /// - Throws: ``PayloadError`` if the file declares no message, or if the JSON does not match the message.
     public func encode(_ value: JSONValue) throws(PayloadError) -> [UInt8] {
         guard let first = file.messages.first else {
             throw PayloadError("The Protobuf schema declares no message.")
@@ -107,12 +127,18 @@ public struct ProtobufSchema: ParsedSchema {
     }
 
     /// Returns the payload for the JSON mapping of a message that this file declares.
+    ///
+    /// - Throws: ``PayloadError`` if the file does not declare the message, or if a value does not match its field.
     public func encode(json: JSONValue, as message: ProtobufMessage) throws(PayloadError) -> [UInt8]
     {
         let parser = ProtobufJSONParser(codec: ProtobufCodec(types: types, payloadSize: 0))
         return try encode(try parser.parseMessage(json, as: message), as: message)
     }
 
+    /// Checks that this schema can read a payload that was written with `writer`.
+    ///
+    /// - Throws: ``PayloadError`` if this schema does not declare the payload's message, or would reject or misread the
+    ///   payload.
     public func checkReadable(payload: ArraySlice<UInt8>, writer: Self) throws(PayloadError) {
         let (written, bytes) = try writer.splitMessageIndexes(payload)
         guard let message = types.message(named: written.fullName) else {

@@ -2,9 +2,12 @@
 public struct ProtobufField: Sendable {
     /// The type of a field. The raw values are the same as in `FieldDescriptorProto.Type`.
     public enum Kind: Int32, Sendable {
+        /// The scalar type `double`.
         case double = 1
+        /// A scalar type under its name in a .proto file, a group or a message.
         case float, int64, uint64, int32, fixed64, fixed32, bool, string, group, message, bytes,
             uint32
+        /// An enum, or a signed integer type under its name in a .proto file.
         case enumeration, sfixed32, sfixed64, sint32, sint64
 
         /// Whether a repeated field of this kind may use the packed encoding.
@@ -15,14 +18,19 @@ public struct ProtobufField: Sendable {
     public enum Label: String, Sendable {
         /// No label, as for a plain proto3 field or a field in a oneof.
         case none = ""
+        /// A label, under its keyword.
         case optional, required, repeated
     }
 
+    /// The name of the field in the .proto file.
     public let name: String
     /// The name in the JSON encoding: the `json_name` option, or `name` in lower camel case.
     public let jsonName: String
+    /// The number that identifies the field in the binary encoding.
     public let number: Int32
+    /// The keyword in front of the field's type.
     public let label: Label
+    /// The type of the field.
     public let kind: Kind
     /// The index of the field's oneof in `ProtobufMessage.oneofs`, or nil if it is not in one.
     public let oneof: Int?

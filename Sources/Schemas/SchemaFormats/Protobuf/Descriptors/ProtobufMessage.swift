@@ -2,24 +2,30 @@
 public final class ProtobufMessage: Sendable {
     /// A set of fields of which at most one has a value.
     public struct Oneof: Sendable {
+        /// The name of the oneof.
         public let name: String
+        /// The options of the oneof.
         public let options: [ProtobufOption]
         /// The members in declaration order.
         public let fields: [ProtobufField]
     }
 
+    /// The name of the message, without its package and its enclosing messages.
     public let name: String
     /// The name with the package and the enclosing messages.
     public let fullName: String
     /// All fields in declaration order, including the fields of oneofs.
     public let fields: [ProtobufField]
+    /// The oneofs that the message declares.
     public let oneofs: [Oneof]
+    /// The options of the message.
     public let options: [ProtobufOption]
     /// Whether this message is the entry of a map field. In such an entry, the key is field 1, and the value is field
     /// 2.
     public let isMapEntry: Bool
     /// The nested messages, including the entries of maps.
     public let messages: [ProtobufMessage]
+    /// The enums that are nested in the message.
     public let enums: [ProtobufEnum]
 
     /// The name with the enclosing messages, but without the package.
@@ -87,16 +93,21 @@ public final class ProtobufMessage: Sendable {
 public final class ProtobufEnum: Sendable {
     /// A named value of an enum.
     public struct Constant: Sendable {
+        /// The name of the constant.
         public let name: String
+        /// The number that represents the constant in the binary encoding.
         public let number: Int32
+        /// The options of the constant.
         public let options: [ProtobufOption]
     }
 
+    /// The name of the enum, without its package and its enclosing messages.
     public let name: String
     /// The name with the package and the enclosing messages.
     public let fullName: String
     /// The constants in declaration order. The list is never empty.
     public let constants: [Constant]
+    /// The options of the enum.
     public let options: [ProtobufOption]
     let reserved: ReservedFields
     private let names: [Int32: String]

@@ -2,10 +2,13 @@ internal import Bytes
 
 /// An option of a file, message, field or other element, as it was written.
 public struct ProtobufOption: Hashable, Sendable {
+    /// The value of an option.
     public enum Value: Hashable, Sendable {
         /// A number, `true`, `false` or the name of an enum constant.
         case token(String)
+        /// The bytes of a string literal.
         case string([UInt8])
+        /// A list of values in brackets.
         case list([Value])
         /// A message in Protobuf's text format. A repeated field may occur several times.
         case message([ProtobufOption])
@@ -34,6 +37,7 @@ public struct ProtobufOption: Hashable, Sendable {
 
     /// The name, such as `deprecated`, `(confluent.field_meta)` or `(confluent.field_meta).doc`.
     public let name: String
+    /// The value of the option.
     public let value: Value
 }
 

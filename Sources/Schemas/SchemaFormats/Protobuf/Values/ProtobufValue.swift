@@ -5,15 +5,21 @@ public enum ProtobufValue: Hashable, Sendable {
     /// The fields of a message that have a value, by field number.
     public typealias Fields = [Int32: ProtobufValue]
 
+    /// A value of `bool`.
     case bool(Bool)
     /// A value of a signed integer type, or the number of an enum constant.
     case int(Int64)
     /// A value of `uint32`, `uint64`, `fixed32` or `fixed64`.
     case uint(UInt64)
+    /// A value of `float`.
     case float(Float)
+    /// A value of `double`.
     case double(Double)
+    /// A value of `string`.
     case string(String)
+    /// A value of `bytes`.
     case bytes([UInt8])
+    /// The fields of a message or a group.
     case message(Fields)
     /// The values of a repeated field. A map is a list of entry messages.
     case list([ProtobufValue])
