@@ -80,6 +80,11 @@ class Instance:
         self.process.stdin.flush()
         return self.responses.get(timeout=TIMEOUT)
 
+    def pause(self):
+        """Suspends the processing of an instance that has one thread. The instance continues to fetch its input."""
+        self.ask("pause")
+        self.ask("remove-thread")  # The response shows that the control loop has handled the pause.
+
     def wait_response(self, command, expected):
         wait_for(lambda: self.ask(command) == expected, lambda: f"{command}: {self.ask(command)}\n{self.output}")
 

@@ -99,8 +99,7 @@ class Applications(Scenarios, SingleNodeCase):
         self.create("in", "out", partitions=1)
         instance = self.start("numbers", input_buffer_max_bytes=10_000, max_partition_fetch_bytes=10_000)
         instance.wait_tasks(1)
-        instance.ask("pause")
-        instance.ask("remove-thread")  # The response shows that the control loop has handled the pause.
+        instance.pause()
         for _ in range(100):
             self.send(*["1".rjust(1000, "0")] * 5)
         wait_for(

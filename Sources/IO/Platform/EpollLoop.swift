@@ -160,6 +160,25 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
         processPendingWakeups()
     }
 
+    /// Runs one iteration of the calling thread's event loop from within a timer callback of that loop. The iteration
+    /// first waits at most `limit` for an event, a posted task or a timer.
+    ///
+    /// This method lets synchronous code wait for I/O that its own loop performs. Any callback of the loop can run
+    /// during the call, so only the sole user of a loop may call this method (decision 0237).
+    public static func runNestedIteration(waitingAtMost limit: Duration) {
+        guard let loop = current, loop.tasks.isEmpty, loop.endOfIterationRound.isEmpty else {
+            preconditionFailure("only a timer callback may run a nested event loop iteration")
+        }
+        // The caller may be waiting for the response to a request that these tasks send.
+        loop.runEndOfIterationTasks()
+        let timeout = loop.pollTimeout(at: loop.clock)
+        let longest = max(limit.inNanoseconds, 0)
+        var arrived = EpollEventBuffer()
+        arrived.wait(on: loop.epoll, nanoseconds: timeout < 0 ? longest : min(timeout, longest))
+        loop.readClocks()
+        loop.runIteration(arrived)
+    }
+
     private func readClocks() {
         now = SystemClock.monotonic()
         wallTime = SystemClock.wall()

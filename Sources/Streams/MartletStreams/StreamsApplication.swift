@@ -57,10 +57,12 @@ public final class StreamsApplication: Sendable {
         controlThread = try ClientThread(name: "streams-control", instrumentation: instrumentation)
         control = LoopBound(Control(), on: controlThread.runtime.loop)
         let threads = ProcessingThreads()
-        environment = InstanceEnvironment(
+        var environment = InstanceEnvironment(
             control: controlThread.runtime,
             processingLoop: { try threads.clientRuntime(at: $0, instrumentation: instrumentation) },
             fileSystem: LinuxFileSystem(), backends: backends, hostName: HostProcess.hostName)
+        environment.runNestedIteration = { EpollLoop.runNestedIteration(waitingAtMost: $0) }
+        self.environment = environment
     }
 
     /// Runs the application until ``shutDown(_:)`` is called, the calling task is cancelled or an error stops it.

@@ -42,13 +42,16 @@ extension StreamsInstance {
         }
         let completion = LoopBound(finish, on: loop)
         handle.cell.post { cell in
-            let result = Result {
-                guard let thread = cell.thread else {
-                    throw QueryError(.notRunning, "The thread that has store \(name) has stopped.")
-                }
-                return try thread.query(name, task: task, options: options, read: read)
+            guard let thread = cell.thread else {
+                let error = QueryError(.notRunning, "The thread that has store \(name) has stopped.")
+                return completion.post { $0(.failure(error)) }
             }
-            completion.post { $0(result) }
+            thread.betweenIterations {
+                let result = Result {
+                    try thread.query(name, task: task, options: options, read: read)
+                }
+                completion.post { $0(result) }
+            }
         }
     }
 }

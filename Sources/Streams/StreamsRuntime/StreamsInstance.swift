@@ -38,7 +38,10 @@ package final class StreamsInstance {
         }
 
         func post(_ command: @escaping @Sendable (StreamThread) -> Void) {
-            cell.post { $0.thread.map(command) }
+            cell.post { holder in
+                guard let thread = holder.thread else { return }
+                thread.betweenIterations { command(thread) }
+            }
         }
     }
 

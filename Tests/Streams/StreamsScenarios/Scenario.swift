@@ -14,6 +14,8 @@ enum Scenario {
         "source-table": sourceTable,
         "sliding": sliding,
         "combined-count": combinedCount,
+        "fan-out": fanOut,
+        "foreign-key-join": foreignKeyJoin,
         "filter": Workload.scenario { $0.filter() },
         "word-count": Workload.scenario { $0.wordCount() },
         "windowed-count": Workload.scenario { $0.windowedCount() },

@@ -59,6 +59,7 @@ package struct OutputOrigin: Sendable {
 /// The destination of the records that a task produces. The collector must keep the order of the records within each
 /// partition.
 package protocol RecordCollector: AnyObject {
-    /// Accepts a record without blocking. An error stops the task.
+    /// Accepts a record. This method can wait until the brokers have acknowledged earlier records. An error stops the
+    /// task.
     func send(_ record: consuming OutputRecord) throws
 }

@@ -8,8 +8,9 @@ internal import StreamsCore
 
 /// The producer that all tasks of one thread share (Kafka's `StreamsProducer` and `RecordCollectorImpl`).
 ///
-/// `send` never blocks. A record that cannot be buffered yet waits in `backlog`, and the thread stops processing until
-/// the backlog is empty. Callbacks only store results and call `wake`.
+/// A record that cannot be buffered yet waits in `backlog`, and the thread starts no further slice of records until the
+/// backlog is empty. If the current slice fills the backlog, `send` calls `onBacklogFull`, which waits for the brokers.
+/// Callbacks only store results and call `wake`.
 final class ThreadProducer {
     /// An output record and the task that produced it. This type is a class because a copy of the record would retain
     /// seven references.
@@ -21,10 +22,19 @@ final class ThreadProducer {
             self.task = task
             self.record = record
         }
+
+        /// The estimated memory of the record in bytes.
+        var byteCount: Int {
+            record.headers.reduce(256 + (record.key?.count ?? 0) + (record.value?.count ?? 0)) {
+                $0 + $1.key.utf8.count + ($1.value?.count ?? 0)
+            }
+        }
     }
 
     /// The maximum number of unacknowledged records. `buffer.memory` alone would admit millions of small records.
     private static let inFlightMax = 1 << 17
+    /// The memory in bytes of the backlog and the rejected records at which `send` calls `onBacklogFull`.
+    private static let backlogBytesMax = 1 << 20
 
     let client: LoopProducer
     /// False until InitProducerId has fenced the thread's previous producer and ended its transaction.
@@ -32,6 +42,10 @@ final class ThreadProducer {
     private(set) var hasOpenTransaction = false
     /// The first error that requires the thread to abandon its tasks.
     private(set) var failure: (any Error)?
+    /// The estimated memory of the backlog in bytes.
+    private(set) var backlogBytes = 0
+    /// The function that empties the backlog and handles the rejected records before it returns.
+    var onBacklogFull: (ThreadProducer) throws -> Void = { _ in }
 
     private let configuration: ProducerConfiguration
     private let partitionCounts: PartitionCountCache
@@ -41,6 +55,7 @@ final class ThreadProducer {
     private var inFlight: [Output?] = []
     private var freeTokens: [Int] = []
     private var rejections: [(output: Output, cause: any Error)] = []
+    private var rejectedBytes = 0
     /// For each partition, the offset after the last record that was acknowledged since the last commit.
     private var endOffsets: [TopicPartition: Int64] = [:]
 
@@ -79,14 +94,35 @@ final class ThreadProducer {
 
     // MARK: Sending
 
-    func send(_ output: Output) {
-        if !backlog.isEmpty || !append(output) { backlog.append(output) }
+    /// Buffers a record or adds it to the backlog.
+    /// - Throws: The error of `onBacklogFull`, which also becomes the producer's `failure`.
+    func send(_ output: Output) throws {
+        if !backlog.isEmpty || !append(output) {
+            backlog.append(output)
+            backlogBytes += output.byteCount
+        }
+        guard backlogBytes + rejectedBytes >= Self.backlogBytesMax else { return }
+        do {
+            try onBacklogFull(self)
+        } catch {
+            // The failure prevents the commit even if a processor catches the error.
+            failure = failure ?? error
+            throw error
+        }
     }
 
     /// Moves as much of the backlog as possible to the producer's buffer.
     func drainBacklog() {
         guard !backlog.isEmpty else { return }
-        backlog.removeFirst(backlog.firstIndex { !append($0) } ?? backlog.count)
+        var count = 0
+        while count < backlog.count {
+            // The size must be read first, because `append` releases the bytes of a changelog record.
+            let size = backlog[count].byteCount
+            guard append(backlog[count]) else { break }
+            backlogBytes -= size
+            count += 1
+        }
+        backlog.removeFirst(count)
     }
 
     /// Returns false if the record must wait for buffer space or for its topic's partition count.
@@ -143,8 +179,7 @@ final class ThreadProducer {
             // record.
             let error = ClientError.recordTooLarge(
                 size: record.sizeMax, limit: configuration.requestBytesMax)
-            rejections.append(
-                (output, ApplicationError(.broker, "Topic \(record.topic): \(error)")))
+            addRejection(output, ApplicationError(.broker, "Topic \(record.topic): \(error)"))
             return true
         }
         let token = freeTokens.last ?? inFlight.count
@@ -186,7 +221,7 @@ final class ThreadProducer {
 
     private func rejectOutput(_ output: Output, because cause: any Error) {
         guard failure == nil else { return }
-        guard let error = cause as? ClientError else { return rejections.append((output, cause)) }
+        guard let error = cause as? ClientError else { return addRejection(output, cause) }
         let origin = output.record.origin
         let reason = ApplicationError(.broker, "Topic \(output.record.topic): \(error.rootCause)")
         let located = StreamsError(
@@ -199,13 +234,18 @@ final class ThreadProducer {
             // The transaction cannot commit any more, so the handler cannot skip the record.
             failure = located
         } else {
-            rejections.append((output, reason))
+            addRejection(output, reason)
         }
+    }
+
+    private func addRejection(_ output: Output, _ cause: any Error) {
+        rejections.append((output, cause))
+        rejectedBytes += output.byteCount
     }
 
     /// Removes and returns the records that the production error handler must decide on.
     func takeRejections() -> [(output: Output, cause: any Error)] {
-        defer { rejections = [] }
+        defer { (rejections, rejectedBytes) = ([], 0) }
         return rejections
     }
 
@@ -257,7 +297,9 @@ final class TaskCollector: RecordCollector {
         self.producer = producer
     }
 
-    func send(_ record: consuming OutputRecord) { producer.send(.init(task: task, record: record)) }
+    func send(_ record: consuming OutputRecord) throws {
+        try producer.send(.init(task: task, record: record))
+    }
 }
 
 extension ProducerRecord {

@@ -52,7 +52,7 @@ extension StreamThread {
         apply: @escaping (StreamThread, Value) -> Duration
     ) -> (Result<Value, ClientError>) -> Void {
         lookups.notBefore[kind] = .distantFuture
-        return { [weak self] result in
+        let complete = { [weak self] (result: Result<Value, ClientError>) in
             guard let self, phase != .stopped else { return }
             var delay = retryBackoff
             switch result {
@@ -67,6 +67,7 @@ extension StreamThread {
             lookups.notBefore[kind] = now + delay
             wake()
         }
+        return { [weak self] result in self?.betweenIterations { complete(result) } }
     }
 
     var groupID: Identifier { Identifier(context.settings.applicationID) }

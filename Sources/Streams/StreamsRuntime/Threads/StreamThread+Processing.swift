@@ -10,6 +10,8 @@ extension StreamThread {
     private static let turnTimeMax = Duration.milliseconds(10)
     private static let turnSlicesMax = 256
     private static let sliceSizeMax = 512
+    /// The longest time between two attempts to buffer the backlog while a processor waits for the producer.
+    private static let backlogCheckInterval = Duration.milliseconds(100)
 
     /// Passes each input's position and lag to its task, which uses the lag to decide whether to wait (KIP-695).
     func refreshInputs() throws {
@@ -92,6 +94,36 @@ extension StreamThread {
             wake()
         }
         if let failure = producer.failure { throw failure }
+    }
+
+    /// Runs the event loop from within a processor until the producer has buffered its backlog (decision 0237). The
+    /// memory for output therefore does not depend on how much a record, a punctuation or a cache flush produces.
+    /// - Throws: `RecoverableError` if the backlog does not shrink for `max.block.ms`, or the producer's failure.
+    func waitForBacklog(of producer: ThreadProducer) throws {
+        // The production error handler can send dead letters during the wait. They only join the backlog.
+        guard let runNestedIteration = context.environment.runNestedIteration, isInIteration,
+            !isWaitingForProducer
+        else { return }
+        isWaitingForProducer = true
+        defer {
+            isWaitingForProducer = false
+            wake()
+        }
+        let limit = context.settings.producer.blockMax
+        var progress = (backlogBytes: Int.max, time: Instant.zero)
+        while true {
+            try handleProducerResults(producer)
+            guard producer.hasBacklog else { return }
+            let clock = runtime.loop.clock
+            if producer.backlogBytes < progress.backlogBytes {
+                progress = (producer.backlogBytes, clock)
+            } else if clock - progress.time >= limit {
+                throw RecoverableError(
+                    "The producer's buffer has been full for max.block.ms (\(limit.inMilliseconds) ms). Check that "
+                        + "the brokers are reachable and that the output partitions have leaders.")
+            }
+            runNestedIteration(min(progress.time + limit - clock, Self.backlogCheckInterval))
+        }
     }
 
     // MARK: Committing

@@ -19,8 +19,9 @@ enum ThreadReport: Sendable {
 
 /// A processing thread, which runs the tasks of one group member on its own event loop (Kafka's `StreamThread`).
 ///
-/// All work happens in `runLoopIteration`. Network callbacks only store their results and call `wake`, so a callback
-/// never sees a task in the middle of a record or a commit.
+/// All work happens in `runLoopIteration`. Network callbacks only store their results and call `wake`. The event loop
+/// also runs while a processor waits for the producer, so every callback and command that accesses a task must use
+/// `betweenIterations`. Such code then never sees a task in the middle of a record or a commit.
 final class StreamThread {
     /// The phase can change between `running` and `failed`. From either phase, it moves to `stopping`, then `stopped`.
     enum Phase { case running, failed, stopping, stopped }
@@ -72,6 +73,13 @@ final class StreamThread {
     /// The number of threads that share the instance's memory limits.
     var threadCount = 1 { didSet { cacheBudget.limit = options.cacheBytes / threadCount } }
 
+    /// True while a call of `ThreadProducer.send` runs the event loop.
+    var isWaitingForProducer = false
+    /// True during a call of `runLoopIteration`.
+    private(set) var isInIteration = false
+
+    /// The commands and callbacks that arrived during the current call of `runLoopIteration`.
+    private var deferredWork: [() -> Void] = []
     private var timer: (id: TimerID, deadline: Instant)?
     private var resumeTime = Instant.zero
     private var nextTick = Instant.zero
@@ -146,8 +154,19 @@ final class StreamThread {
         )
     }
 
+    /// Runs `work` now, or at the end of the current call of `runLoopIteration`.
+    func betweenIterations(_ work: @escaping () -> Void) {
+        if isInIteration { deferredWork.append(work) } else { work() }
+    }
+
     private func runLoopIteration() {
         timer = nil
+        guard !isInIteration else { return }
+        isInIteration = true
+        defer {
+            isInIteration = false
+            for work in exchange(&deferredWork, with: []) { work() }
+        }
         let isTick = now >= nextTick
         if isTick { nextTick = now + Self.tickInterval }
         do {
@@ -156,7 +175,8 @@ final class StreamThread {
                 try advanceTasks(isTick: isTick)
             }
         } catch {
-            handleThreadError(error)
+            // A task wraps the errors of its collector.
+            handleThreadError(((error as? StreamsError)?.cause as? RecoverableError) ?? error)
         }
         if isTick { cleanUpTaskStates() }
         if now >= nextReport || metrics.isRunning != isRunning {
@@ -191,6 +211,7 @@ final class StreamThread {
             cluster: cluster, loop: runtime.loop, settings: context.settings, wake: waker)
         let new = ThreadProducer(
             thread: index, context: context, runtime: runtime, partitionCounts: counts, wake: waker)
+        new.onBacklogFull = { [weak self] in try self?.waitForBacklog(of: $0) }
         producer = new
         return new
     }

@@ -122,6 +122,9 @@ package struct InstanceEnvironment: Sendable {
     /// The factory for persistent backends, or nil to keep all stores in memory.
     package let backends: (any StateBackendFactory)?
     package let hostName: String
+    /// Runs one iteration of the calling processing thread's event loop, and waits at most the given time for an event.
+    /// The function is nil in the simulator, whose only thread must never wait.
+    package var runNestedIteration: (@Sendable (Duration) -> Void)?
 
     package init(
         control: ClientRuntime, processingLoop: @escaping @Sendable (Int) throws -> ClientRuntime,
