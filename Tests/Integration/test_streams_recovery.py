@@ -1,9 +1,11 @@
 """Tests MartletStreams applications with stale state, orphaned topics and quiet inputs, and their queries."""
 
+import base64
 import signal
 import struct
 import time
 
+import kafka
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from cluster import run
@@ -16,10 +18,10 @@ class RecoveryCase(ApplicationCase, SingleNodeCase):
         run("topics", "--bootstrap-server", self.cluster.bootstrap, "--delete", "--topic", f"{self.name}-{suffix}")
         wait_for(lambda: f"{self.name}-{suffix}" not in self.producer.list_topics(timeout=TIMEOUT).topics)
 
-    def commit_offset(self, group, offset):
+    def commit_offset(self, group, offset, metadata=""):
         consumer = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": group, "log_level": 0})
         try:
-            consumer.commit(offsets=[TopicPartition(f"{self.name}-in", 0, offset)], asynchronous=False)
+            consumer.commit(offsets=[TopicPartition(f"{self.name}-in", 0, offset, metadata)], asynchronous=False)
         finally:
             consumer.close()
 
@@ -36,20 +38,102 @@ class RecoveryCase(ApplicationCase, SingleNodeCase):
 
 
 class RecreatedInput(RecoveryCase):
-    def test_a_recreated_source_topic_is_read_from_its_start_even_if_it_is_longer_than_before(self):
-        self.create("in", "out", partitions=1)
-        self.send(*["old"] * 50)
-        instance = self.start("count")
-        instance.wait_response("get counts old", "ok 50")
+    """Each recreated topic is longer than the deleted topic, so the old offsets are not out of range."""
+
+    def recreate(self, values, topic="in", **record):
+        self.delete_topic(topic)
+        self.create(topic, partitions=1)
+        self.send(*values, topic=topic, **record)
+
+    def recreate_during_sigstop(self, instance, values, **more):
         instance.process.send_signal(signal.SIGSTOP)
         try:
-            self.delete_topic("in")
-            self.create("in", partitions=1)
-            self.send(*["new"] * 80)
+            self.recreate(values, **more)
         finally:
             instance.process.send_signal(signal.SIGCONT)
-        instance.wait_response("get counts new", "ok 80")
+
+    def committed(self):
+        # confluent-kafka is not used here, because it returns stray bytes after the metadata.
+        consumer = kafka.KafkaConsumer(
+            bootstrap_servers=self.cluster.bootstrap, group_id=self.name, enable_auto_commit=False
+        )
+        try:
+            offset = consumer.committed(kafka.TopicPartition(f"{self.name}-in", 0), metadata=True)
+            return offset or kafka.OffsetAndMetadata(-1, "", -1)
+        finally:
+            consumer.close()
+
+    def start_and_count_old_records(self, **properties):
+        self.create("in", "out", partitions=1)
+        self.send(*["old"] * 50)
+        instance = self.start("count", **properties)
+        instance.wait_response("get counts old", "ok 50")
+        return instance
+
+    def test_a_source_topic_that_is_recreated_while_the_process_is_stopped_is_read_from_its_start(self):
+        instance = self.start_and_count_old_records(processing_guarantee="exactly_once_v2")
+        self.recreate_during_sigstop(instance, ["new"] * 80)
+        self.assert_exact_counts({"old": 50, "new": 80})
         instance.wait_line("was deleted and created again")
+        wait_for(lambda: self.committed().offset == 80)
+
+    def test_a_running_instance_reads_a_recreated_topic_from_its_start_although_the_reset_policy_is_latest(self):
+        self.create("in", "out", partitions=1)
+        self.commit_offset(self.name, 0)
+        self.send(*["old"] * 50)
+        instance = self.start("count", auto_offset_reset="latest", missing_topic_timeout_ms=TIMEOUT * 1000)
+        instance.wait_response("get counts old", "ok 50")
+        wait_for(lambda: self.committed().offset == 50)
+        self.delete_topic("in")
+        # The coordinator revokes the tasks while the topic is missing.
+        instance.wait_line("The application is waiting for the topics to be created")
+        instance.process.send_signal(signal.SIGSTOP)
+        self.create("in", partitions=1)
+        self.send(*["new"] * 80)
+        instance.process.send_signal(signal.SIGCONT)
+        instance.wait_response("get counts new", "ok 80")
+
+    def test_buffered_records_of_a_deleted_topic_do_not_move_the_position_in_the_recreated_topic(self):
+        instance = self.start_and_count_old_records(processing_guarantee="exactly_once_v2")
+        instance.pause()
+        self.send(*["buffered"] * 10)
+        wait_for(lambda: sum(instance.metric("input_buffer_bytes")) > 0)
+        self.recreate_during_sigstop(instance, ["new"] * 80)
+        instance.wait_line("was deleted and created again")
+        instance.ask("resume")
+        self.assert_exact_counts({"old": 50, "new": 80})
+
+    def test_an_offset_of_the_deleted_topic_that_is_committed_to_the_recreated_topic_is_not_used(self):
+        instance = self.start_and_count_old_records()
+        instance.stop()
+        stale = self.committed()
+        self.recreate(["new"] * 80)
+        # A commit that was in flight during the recreation has the same effect, because commits name their topic.
+        self.commit_offset(self.name, stale.offset, stale.metadata)
+        instance.start(auto_offset_reset="none")
+        self.assert_fails(instance, "was deleted and created again", "Reset the application's offsets")
+        instance.start(auto_offset_reset="latest")
+        self.assert_exact_counts({"old": 50, "new": 80})
+
+    def test_stream_time_does_not_go_back_when_the_source_topic_is_recreated(self):
+        self.create("in", "out", partitions=1)
+        self.send("old", timestamp=9000)
+        instance = self.start("count")
+        wait_for(lambda: self.committed().offset == 1)
+        self.recreate_during_sigstop(instance, ["new"] * 2, timestamp=1000)
+        wait_for(lambda: self.committed().offset == 2)
+        self.assertEqual(struct.unpack_from(">bq", base64.b64decode(self.committed().metadata)), (2, 9000))
+
+    def test_a_running_instance_rebuilds_a_global_store_whose_topic_is_recreated(self):
+        self.create("in", "other", "out", "global", partitions=1)
+        self.send("Ada", topic="global", key="deleted")
+        instance = self.start("merge")
+        instance.wait_tasks(1)
+        self.recreate_during_sigstop(instance, ["Grace"] * 2, topic="global")
+        instance.wait_line("has been deleted and created again")
+        self.send("1", key="deleted")
+        self.send("2")
+        self.assertEqual(self.values(2, partitions=1), ["1 ?", "2 Grace"])
 
 
 class StaleState(RecoveryCase):

@@ -43,7 +43,8 @@ extension StreamsInstance {
         let completion = LoopBound(finish, on: loop)
         handle.cell.post { cell in
             guard let thread = cell.thread else {
-                let error = QueryError(.notRunning, "The thread that has store \(name) has stopped.")
+                let error = QueryError(
+                    .notRunning, "The thread that has store \(name) has stopped.")
                 return completion.post { $0(.failure(error)) }
             }
             thread.betweenIterations {

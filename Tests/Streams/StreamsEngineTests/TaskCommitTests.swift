@@ -96,6 +96,21 @@ struct TaskCommitTests {
         #expect(malformed.compactMap(CommitMetadata.init(encoded:)).isEmpty)
     }
 
+    @Test func `a committed offset refers to a deleted topic only if the topic has another ID now`()
+        throws
+    {
+        let fixture = try TaskFixture()
+        fixture.process(["1"], timestamp: 7)
+        let withoutID = try #require(try fixture.task.prepareCommit().first)
+        fixture.task.inputTopicIDs = ["in": "old"]
+        let withID = try #require(try fixture.task.prepareCommit().first)
+        #expect(
+            CommitMetadata(encoded: withID.metadata)
+                == CommitMetadata(partitionTime: 7, topicID: "old"))
+        #expect(["old", "new", nil].map(withID.refersToDeletedTopic) == [false, true, false])
+        #expect(!withoutID.refersToDeletedTopic(currentID: "new"))
+    }
+
     @Test func `a task waits max.task.idle.ms for records in an empty input partition`() throws {
         let fixture = try TaskFixture { $0.maxTaskIdle = .milliseconds(100) }
         try fixture.add([], toInput: 1)

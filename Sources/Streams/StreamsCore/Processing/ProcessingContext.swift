@@ -148,7 +148,7 @@ public final class ProcessorContext<Key, Value>: ProcessingContext {
     private var children: [ProcessorNode<Key, Value>] = []
 
     /// Forwards a record to all child nodes in the order in which they were added, and returns when they have processed
-    /// the record.
+    /// the record. While the producer's buffer is full, this method waits for the brokers.
     /// - Throws: ``ProcessorError`` or ``StreamsError``. The calling processor must not catch these errors.
     public func forward(_ record: StreamRecord<Key, Value>) throws {
         let previous = try enterRecordContext(timestamp: record.timestamp, headers: record.headers)

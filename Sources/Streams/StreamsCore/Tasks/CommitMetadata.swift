@@ -5,10 +5,16 @@ package struct CommitMetadata: Hashable, Sendable {
     /// The largest timestamp that was processed in the partition, or -1 before the first record.
     package var partitionTime: Int64
     package var processorMetadata: [String: Int64]
+    /// The ID of the topic to which the offset refers, or nil if it is unknown. The ID is encoded after Kafka's fields,
+    /// where Kafka Streams ignores it (decision 0238).
+    package var topicID: String?
 
-    package init(partitionTime: Int64, processorMetadata: [String: Int64] = [:]) {
+    package init(
+        partitionTime: Int64, processorMetadata: [String: Int64] = [:], topicID: String? = nil
+    ) {
         self.partitionTime = partitionTime
         self.processorMetadata = processorMetadata
+        self.topicID = topicID
     }
 
     /// Decodes commit metadata of version 1 or 2. Returns nil for other text, such as the empty string after a reset.
@@ -24,18 +30,22 @@ package struct CommitMetadata: Hashable, Sendable {
             else { return nil }
             processorMetadata[String(decoding: name, as: UTF8.self)] = value
         }
+        if case let id?? = reader.readLengthPrefixedBytes() {
+            topicID = String(decoding: id, as: UTF8.self)
+        }
     }
 
     package var encoded: String {
         var bytes: [UInt8] = [2]
         bytes.append(int64: partitionTime)
-        if !processorMetadata.isEmpty {
+        if !processorMetadata.isEmpty || topicID != nil {
             bytes.append(int32: Int32(clamping: processorMetadata.count))
         }
         for (name, value) in processorMetadata.sorted(by: { $0.key < $1.key }) {
             bytes.append(sized: Array(name.utf8))
             bytes.append(int64: value)
         }
+        if let topicID { bytes.append(sized: Array(topicID.utf8)) }
         return SharedBytes(bytes).base64
     }
 }
@@ -51,5 +61,14 @@ package struct InputOffset: Hashable, Sendable {
         self.topic = topic
         self.offset = offset
         self.metadata = metadata
+    }
+
+    /// Returns true if the offset refers to a deleted topic, whose successor with the same name has the ID `currentID`.
+    /// Returns false if either ID is unknown.
+    package func refersToDeletedTopic(currentID: String?) -> Bool {
+        guard let currentID, let id = CommitMetadata(encoded: metadata)?.topicID else {
+            return false
+        }
+        return id != currentID
     }
 }

@@ -14,6 +14,8 @@ package final class StreamTask {
     /// The latest wall-clock time at which the task is known to have received all records of its inputs. The wall clock
     /// advances stream time only up to this time.
     package var inputCompleteTime = Int64.max
+    /// The IDs of the input topics by name, which the task commits with its offsets.
+    package var inputTopicIDs: [String: String] = [:]
     /// The largest amount by which a record's timestamp has been behind stream time, in milliseconds.
     package private(set) var maxLateness: Int64 = 0
 
@@ -243,7 +245,7 @@ package final class StreamTask {
         preparedOffsets = group.queues.compactMap { queue in
             let metadata = CommitMetadata(
                 partitionTime: max(queue.partitionTime, quietStreamTime),
-                processorMetadata: context.processorMetadata)
+                processorMetadata: context.processorMetadata, topicID: inputTopicIDs[queue.topic])
             return queue.nextOffset.map {
                 InputOffset(topic: queue.topic, offset: $0, metadata: metadata.encoded)
             }

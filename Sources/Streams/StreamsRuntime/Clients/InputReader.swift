@@ -10,7 +10,13 @@ package import StreamsCore
 /// task needs them, so that compressed input does not expand in memory.
 final class InputBuffer {
     let partition: TopicPartition
+    /// The ID of the topic to which all offsets of this buffer refer, or zero if the brokers report no topic IDs.
+    let topicID: TopicID
     let reset: SourceOffsetReset
+    /// The offset at which reading starts.
+    fileprivate let start: StartPosition
+    /// True if the topic was deleted and created again. The buffer then receives no more batches.
+    fileprivate(set) var isTopicRecreated = false
     /// The offset after the last batch that the task has received, or nil if it is unknown.
     fileprivate(set) var position: Int64?
     /// The end of the readable records according to the last fetch response.
@@ -21,10 +27,19 @@ final class InputBuffer {
     fileprivate var byteCount = 0
     fileprivate var isPaused = false
 
-    init(_ partition: TopicPartition, committed: Int64?, reset: SourceOffsetReset) {
+    /// Creates a buffer that starts at the `committed` offset. Without such an offset, the buffer starts at the
+    /// beginning of a recreated topic, and otherwise applies `reset`.
+    init(
+        _ partition: TopicPartition, topicID: TopicID, committed: Int64?, isAfterRecreation: Bool,
+        reset: SourceOffsetReset
+    ) {
         self.partition = partition
+        self.topicID = topicID
         self.reset = reset
         position = committed
+        start =
+            committed.map { .offsetInTopic(Offset($0), topicID) }
+            ?? .reset(isAfterRecreation ? .earliest : reset.policy)
     }
 
     var isEmpty: Bool { chunks.isEmpty }
@@ -87,63 +102,59 @@ final class InputReader {
 
     var bufferedBytes: Int { buffers.reduce(0) { $0 + $1.byteCount } }
 
-    /// Replaces the assigned partitions. A new partition starts at its buffer's position, or uses its reset policy.
-    func assign(_ new: [InputBuffer]) {
+    /// Replaces the assigned partitions. A new partition starts at the start position of its buffer.
+    func assign(_ all: [InputBuffer]) {
+        let new = all.filter { !$0.isTopicRecreated }
         consumer.assign(
-            new.map { buffer in
-                if buffersByPartition[buffer.partition] === buffer {
-                    return (buffer.partition, .current)
-                }
-                return (
-                    buffer.partition,
-                    buffer.position.map { .offset(Offset($0)) } ?? .reset(buffer.reset.policy)
-                )
-            })
+            new.map {
+                ($0.partition, buffersByPartition[$0.partition] === $0 ? .current : $0.start)
+            }
+        )
         buffers = new
         buffersByPartition = Dictionary(new.map { ($0.partition, $0) }) { first, _ in first }
     }
 
-    /// Moves the fetched batches to their buffers.
-    func poll() throws {
+    /// Moves the fetched batches to their buffers. Returns the partitions whose topic was deleted and created again,
+    /// which this reader then no longer fetches.
+    func poll() throws -> [TopicPartition] {
+        var recreated: [TopicPartition] = []
         do throws(ClientError) {
             for chunk in try consumer.take() {
                 guard let buffer = buffersByPartition[chunk.partition] else { continue }
+                guard
+                    chunk.topicID == buffer.topicID || chunk.topicID == .zero
+                        || buffer.topicID == .zero
+                else {
+                    recreated.append(chunk.partition)
+                    continue
+                }
                 buffer.position = buffer.position ?? chunk.firstOffset.rawValue
                 buffer.chunks.append(chunk)
                 buffer.byteCount += chunk.size
                 buffer.endOffset = consumer.endOffset(of: chunk.partition)?.rawValue
             }
         } catch .offsetOutOfRange(let partition, let offset) {
-            let missing =
-                offset == .none ? "committed offset." : "offset \(offset.rawValue) any more."
-            try resetPosition(
-                partition,
-                after:
-                    "Topic \(partition.topic), partition \(partition.partition) has no \(missing)")
+            try resetPosition(partition, missingOffset: offset)
         } catch .topicRecreated(let partition) {
-            let problem =
-                "Topic \(partition.topic), partition \(partition.partition) was deleted and created again."
-            try resetPosition(partition, after: problem, to: .earliest)
+            recreated.append(partition)
         } catch {
             throw error.threadError(failingTo: "read the input")
         }
+        for partition in recreated { buffersByPartition[partition]?.isTopicRecreated = true }
+        if !recreated.isEmpty { assign(buffers) }
+        return recreated
     }
 
-    /// Continues reading at `start`, or else according to the source's reset policy. Throws if that policy is `fail`.
-    private func resetPosition(
-        _ partition: TopicPartition, after problem: String, to start: SourceOffsetReset? = nil
-    )
+    /// Continues reading according to the source's reset policy. Throws if that policy is `fail`.
+    private func resetPosition(_ partition: TopicPartition, missingOffset offset: Offset)
         throws(ApplicationError)
     {
         guard let buffer = buffersByPartition[partition] else { return }
-        guard buffer.reset != .fail else {
-            throw ApplicationError(
-                .invalidOffset,
-                "\(problem) Reset the application's offsets, or set auto.offset.reset.")
-        }
-        let start = start ?? buffer.reset
-        log.write(.warning, "\(problem) Reading continues at the \(start) offset.")
-        consumer.seek(partition, to: .reset(start.policy))
+        let missing = offset == .none ? "committed offset." : "offset \(offset.rawValue) any more."
+        let problem = "Topic \(partition.topic), partition \(partition.partition) has no \(missing)"
+        guard buffer.reset != .fail else { throw ApplicationError(invalidOffset: problem) }
+        log.write(.warning, "\(problem) Reading continues at the \(buffer.reset) offset.")
+        consumer.seek(partition, to: .reset(buffer.reset.policy))
     }
 
     /// Updates the positions and end offsets of the partitions whose fetch responses had no records.
@@ -173,6 +184,14 @@ final class InputReader {
     }
 
     func close() { consumer.close() }
+}
+
+extension ApplicationError {
+    /// Creates the error for an input partition that has no valid offset and whose reset policy is `fail`.
+    init(invalidOffset problem: String) {
+        self.init(
+            .invalidOffset, "\(problem) Reset the application's offsets, or set auto.offset.reset.")
+    }
 }
 
 extension SourceOffsetReset {

@@ -25,7 +25,11 @@ final class ManagedTask {
     /// The task's position in each changelog. The list is empty once the task is running.
     var cursors: [ChangelogCursor]
     var partitions: [TopicPartition] = []
+    /// The IDs that the application's topics had when the task determined its partitions.
+    var topicIDs: [String: TopicID] = [:]
     var committed: [InputOffset] = []
+    /// The input topics that were deleted and created again after the task's last commit.
+    private(set) var recreatedTopics: Set<String> = []
     /// The task that runs the processors, or nil until restoration has finished.
     var active: StreamTask?
     var buffers: [InputBuffer] = []
@@ -70,16 +74,27 @@ final class ManagedTask {
         role == .active && phase == .restoring && cursors.allSatisfy(\.isCaughtUp)
     }
 
-    /// Limits the restoration from source topics to the group's committed offsets.
-    func setCommitted(_ offsets: [TopicPartition: CommittedOffset]) {
+    /// Sets the task's start offsets, and limits the restoration from source topics to these offsets. An offset of a
+    /// deleted topic becomes zero but keeps its metadata, so that stream time does not go back.
+    ///
+    /// - Parameter lastKnown: Earlier offsets, which reveal a recreated topic if the group has no committed offset.
+    func setCommitted(
+        _ offsets: [TopicPartition: CommittedOffset], lastKnown: [TopicPartition: InputOffset] = [:]
+    ) {
         committed = partitions.compactMap { partition in
-            offsets[partition].map {
-                InputOffset(
-                    topic: partition.topic.text, offset: $0.offset.rawValue, metadata: $0.metadata)
+            let topic = partition.topic.text
+            let current = offsets[partition].map {
+                InputOffset(topic: topic, offset: $0.offset.rawValue, metadata: $0.metadata)
             }
+            guard let last = current ?? lastKnown[partition],
+                last.refersToDeletedTopic(currentID: topicIDs[topic]?.description)
+            else { return current }
+            recreatedTopics.insert(topic)
+            return InputOffset(topic: topic, offset: 0, metadata: last.metadata)
         }
         for cursor in cursors where cursor.isBounded {
-            cursor.endOffset = offsets[cursor.partition]?.offset.rawValue ?? 0
+            let isRecreated = recreatedTopics.contains(cursor.partition.topic.text)
+            cursor.endOffset = isRecreated ? 0 : offsets[cursor.partition]?.offset.rawValue ?? 0
         }
     }
 

@@ -121,15 +121,9 @@ extension StreamThread {
         }
         context.status.update { $0.partitionCounts.merge(counts) { $1 } }
         for task in tasks where task.role == .active && task.hasCheckedTopicIDs {
-            let topics = context.inputTopics[task.id.subtopology] ?? []
-            guard topics.allSatisfy({ counts[$0] != nil }) else { continue }
-            let partitions = topics.filter { counts[$0] ?? 0 > task.id.partition }
-                .map { TopicPartition(Identifier($0), task.id.partition) }
-            if task.phase != .awaitingMetadata {
-                if partitions.count > task.partitions.count { task.needsReopening = true }
-            } else if !partitions.isEmpty {
-                (task.partitions, task.phase) = (partitions, .awaitingCommittedOffsets)
-            }
+            updateInputPartitions(
+                of: task, inputTopics: context.inputTopics[task.id.subtopology] ?? [],
+                metadata: topics)
         }
         global?.addPartitions(counts, id: states.globalID, uncommittedBytesMax: restoreBatchBytes) {
             [runtime] in
@@ -151,7 +145,7 @@ extension StreamThread {
         ) {
             (thread, offsets: [TopicPartition: CommittedOffset]) in
             for task in waiting {
-                task.setCommitted(offsets)
+                task.setCommitted(offsets, lastKnown: thread.lastInputOffsets)
                 task.phase = task.cursors.isEmpty ? .restoring : .awaitingEndOffsets
             }
             thread.assignChangelogs()

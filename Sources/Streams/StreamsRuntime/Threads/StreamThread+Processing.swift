@@ -243,12 +243,16 @@ extension StreamThread {
             }
             try task.active?.completeCommit(changelogOffsets: changelogOffsets)
             task.committed = offsets
-            for input in offsets
-            where task.subtopology.repartitionSourceTopics.contains(where: {
-                $0.name == input.topic
-            }) {
-                lookups.purgeableOffsets[
-                    TopicPartition(Identifier(input.topic), task.id.partition)] = input.offset
+            for input in offsets {
+                let partition = TopicPartition(Identifier(input.topic), task.id.partition)
+                lastInputOffsets[partition] = input
+                // The offsets of a task that must be reopened can refer to a deleted topic.
+                guard !task.needsReopening,
+                    task.subtopology.repartitionSourceTopics.contains(where: {
+                        $0.name == input.topic
+                    })
+                else { continue }
+                lookups.purgeableOffsets[partition] = input.offset
             }
         }
         metrics.commits += 1

@@ -158,19 +158,14 @@ extension StreamThread {
         for task in tasks where task.isRestored && !isRevoked(task) {
             try task.restorer.commit()
             emitChangelogEvents(StreamsEvent.restoreCompleted, for: task.cursors)
-            task.buffers = try task.partitions.map { partition in
-                InputBuffer(
-                    partition,
-                    committed: task.committed.first { $0.topic == partition.topic.text }?.offset,
-                    reset: try context.plan.offsetReset(for: partition.topic.text)
-                        ?? options.offsetReset)
-            }
+            task.buffers = try makeInputBuffers(for: task)
             let active = StreamTask(
                 id: task.id, subtopology: task.subtopology, state: task.state,
                 options: context.settings.processing,
                 collector: TaskCollector(task: task.id, producer: producer))
             active.onDrop = makeDroppedRecordLogger(in: task.id.description)
             active.inputCompleteTime = 0
+            active.inputTopicIDs = task.topicIDs.mapValues(\.description)
             (task.active, task.phase, task.cursors) = (active, .running, [])
             try active.start(
                 inputTopics: task.partitions.map(\.topic.text), committed: task.committed,

@@ -62,6 +62,9 @@ final class StreamThread {
     var commitResult: Result<Void, ClientError>?
     var recovery: RecoveryPolicy
     var lookups = RequestSchedule()
+    /// The last known offset of each partition that this thread has read. The brokers delete a topic's committed
+    /// offsets with the topic, so only this copy shows the topic ID and the stream time before a deletion.
+    var lastInputOffsets: [TopicPartition: InputOffset] = [:]
     var metrics: ThreadMetrics
     /// The summed record and byte counts of the tasks that this thread has closed.
     var closedTaskTotals = ProcessingTotals()
@@ -192,7 +195,7 @@ final class StreamThread {
         let producer = producer ?? makeProducer()
         try handleProducerResults(producer)
         try restoreChangelogs(isTick: isTick)
-        try inputs.poll()
+        try pollInputs()
         try advanceCommit(producer)
         if commit.step == nil {
             try reconcileAssignment(producer)
