@@ -46,13 +46,20 @@ struct SourceConventionTests {
     @Test func `server modules do not use Swift concurrency or Dispatch`() {
         // The first character excludes type names such as `CompactionTask`.
         let tasks = [" Task {", "(Task {", "[Task {", ".Task {"]
+        let files = tree.sources.filter {
+            ModuleLayers.synchronousModules.contains(Module(name: $0.module, layer: $0.layer))
+                || $0.belongs(to: ["ClientRuntime/CompactedTopics"])
+        }
+        let reason = "server modules must use event loops"
+        expectNone(of: tasks + ["Task.detached", "Task.sleep", "DispatchQueue"], in: files, reason)
+        // These files wrap the application's asynchronous functions, but they start no task (decision 0239).
+        let declarations = [
+            "AsyncProcessing.swift", "Topology+AsyncProcessors.swift",
+            "KStream+AsyncOperators.swift",
+        ]
         expectNone(
-            of: tasks + ["Task.detached", "Task.sleep", " async ", "await ", "DispatchQueue"],
-            in: tree.sources.filter {
-                ModuleLayers.synchronousModules.contains(Module(name: $0.module, layer: $0.layer))
-                    || $0.belongs(to: ["ClientRuntime/CompactedTopics"])
-            },
-            "server modules must use event loops")
+            of: [" async ", "await "], in: files, reason, except: { declarations.contains($0.name) }
+        )
     }
 
     @Test func `libraries with generic record paths have no package imports`() {

@@ -62,6 +62,10 @@ public final class StreamsApplication: Sendable {
             processingLoop: { try threads.clientRuntime(at: $0, instrumentation: instrumentation) },
             fileSystem: LinuxFileSystem(), backends: backends, hostName: HostProcess.hostName)
         environment.runNestedIteration = { EpollLoop.runNestedIteration(waitingAtMost: $0) }
+        environment.startOperation = { operation, then in
+            let task = Task.detached { then(await operation()) }
+            return { task.cancel() }
+        }
         self.environment = environment
     }
 

@@ -11,6 +11,7 @@ public import StreamsCore
 /// As in Kafka's driver, every topic has one partition, a single task runs all sub-topologies, and the task commits
 /// after each record. A call returns when the record and everything that it wrote to input topics have been processed.
 /// All stores are in memory. After a ``StreamsError``, the driver throws the same error for all further input.
+/// Asynchronous processors run only during ``completeAsyncCalls()``.
 public final class TopologyTestDriver {
     /// The simulated system time, in milliseconds since the Unix epoch.
     public private(set) var wallClockTime: Int64
@@ -18,12 +19,12 @@ public final class TopologyTestDriver {
     /// The maximum number of records that one call may process. The limit stops a topology whose records cycle forever.
     public var recordLimit = 1_000_000
 
-    private let task: StreamTask
+    let task: StreamTask
     private let global: GlobalTask?
     private let collector = OutputCollector()
     private var nextOffsets: [String: Int64] = [:]
     private var unread: [String: [StreamRecord<[UInt8], [UInt8]>]] = [:]
-    private var failure: (any Error)?
+    var failure: (any Error)?
 
     /// Starts the topology. A `cacheBytes` of zero disables the record caches. As in Kafka's driver, closed windows are
     /// emitted at once. With `throttlesWindows`, closed windows wait for `options.windowEmitInterval` instead.
@@ -147,7 +148,7 @@ public final class TopologyTestDriver {
     }
 
     /// Runs `step`, and then processes records until no more records are ready.
-    private func runAndCommit(_ step: () throws -> Void) throws {
+    func runAndCommit(_ step: () throws -> Void) throws {
         if let failure { throw failure }
         do {
             try step()
@@ -174,7 +175,9 @@ public final class TopologyTestDriver {
         }
     }
 
-    private func commitTasks() throws {
+    /// Commits the task, unless the task has pending asynchronous calls.
+    func commitTasks() throws {
+        guard try task.drainForCommit() else { return }
         _ = try task.prepareCommit()
         try task.completeCommit(changelogOffsets: [:])
     }

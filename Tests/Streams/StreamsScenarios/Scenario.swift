@@ -14,6 +14,7 @@ enum Scenario {
         "source-table": sourceTable,
         "sliding": sliding,
         "combined-count": combinedCount,
+        "async-enrichment": asyncEnrichment,
         "fan-out": fanOut,
         "foreign-key-join": foreignKeyJoin,
         "filter": Workload.scenario { $0.filter() },

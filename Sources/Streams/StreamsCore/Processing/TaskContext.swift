@@ -37,6 +37,8 @@ final class TaskContext: ChangelogWriter {
     var commitHooks: [ProcessorTimeCallback] = []
     var outputFlushHooks: [ProcessorTimeCallback] = []
     var sharedObjects: [String: AnyObject] = [:]
+    /// The queues of the asynchronous processors, in topology order.
+    var asyncQueues: [AsyncCallQueue] = []
 
     init(
         id: StreamTaskID, options: ProcessingOptions, state: TaskState,
@@ -53,6 +55,12 @@ final class TaskContext: ChangelogWriter {
         guard let topic = stores.record.topic else { return nil }
         return InputPosition(
             topic: topic, partition: stores.record.partition, offset: stores.record.offset)
+    }
+
+    /// The serialized input record that the record context describes. The value is nil while a cache or a buffer emits
+    /// the result of an earlier input record, whose bytes are no longer available.
+    var currentInput: InputRecord? {
+        stores.record.topic == inputTopic && input?.offset == stores.record.offset ? input : nil
     }
 
     /// Sets the record context to an input record that the task is about to deserialize or process.
@@ -74,6 +82,7 @@ final class TaskContext: ChangelogWriter {
         commitHooks = []
         outputFlushHooks = []
         sharedObjects = [:]
+        asyncQueues = []
     }
 
     // MARK: Output
@@ -126,9 +135,7 @@ final class TaskContext: ChangelogWriter {
     {
         let located = failure(kind, error, in: processor)
         if error is StreamsError || located.kind == .state { throw located }
-        // A cache or buffer can emit the result of an earlier input record, whose bytes are no longer available.
-        let raw =
-            stores.record.topic == inputTopic && input?.offset == stores.record.offset ? input : nil
+        let raw = currentInput
         try handle(
             located,
             record: FailedRecord(

@@ -32,6 +32,8 @@ package final class StreamTask {
     private var quietStreamTime: Int64 = -1
     /// The input offsets of the commit in progress.
     private var preparedOffsets: [InputOffset] = []
+    /// The kinds of punctuations that are due but wait for asynchronous calls. The task takes no input meanwhile.
+    private var deferredPunctuations = (streamTime: false, wallClock: false)
 
     /// Creates an active task that uses the stores in `state`. `state` must contain all of `subtopology.stores`.
     package init(
@@ -133,18 +135,22 @@ package final class StreamTask {
     // MARK: Processing
 
     /// Processes up to `limit` records and runs the stream-time punctuations that become due. This method stops early
-    /// if the task must wait for an input or if a processor requests a commit. Returns the number of processed records.
+    /// if the task must wait for an input or for asynchronous calls, or if a processor requests a commit. Returns the
+    /// number of processed records.
     package func process(limit: Int, now: Int64) throws(StreamsError) -> Int {
         context.wallClockTime = now
         var count = 0
-        while count < limit, group.isReady(now: now, maxIdle: maxIdle) {
+        let isSynchronous = context.asyncQueues.isEmpty
+        while count < limit, isSynchronous || !isBlockedByAsyncCalls,
+            group.isReady(now: now, maxIdle: maxIdle)
+        {
             if group.hasEmptyQueue { context.totals.enforcedProcessing += 1 }
             guard let (timestamp, input) = group.poll() else { break }
             needsCommit = true
             try processHeadRecord(of: group.queues[input], timestamp: timestamp)
             group.offer(input)
             if context.streamTime >= context.streamTimePunctuations.nextDueTime {
-                try punctuate(context.streamTimePunctuations, at: context.streamTime)
+                try punctuateStreamTime()
             }
             count += 1
             if context.isCommitRequested { break }
@@ -174,14 +180,16 @@ package final class StreamTask {
     /// Runs the wall-clock punctuations that are due. Also advances stream time if `quietInputTimeout` has expired.
     package func advanceWallClock(to now: Int64) throws(StreamsError) {
         context.wallClockTime = now
-        if now >= context.wallClockPunctuations.nextDueTime {
+        let isDue = now >= context.wallClockPunctuations.nextDueTime
+        deferredPunctuations.wallClock = isDue && context.asyncQueues.contains(where: \.isFull)
+        if isDue, !deferredPunctuations.wallClock {
             try punctuate(context.wallClockPunctuations, at: now)
         }
         guard let quietInputTimeout, now >= nextQuietAdvance else { return }
         nextQuietAdvance = now.saturatingAdd(min(quietInputTimeout, 1000))
         let quietTime = min(now, inputCompleteTime).saturatingSubtract(lastActivity.wallClock)
         guard quietTime >= quietInputTimeout, lastActivity.streamTime >= 0, !group.hasRecords,
-            group.queues.allSatisfy({ $0.lag == 0 })
+            !hasPendingAsyncCalls, group.queues.allSatisfy({ $0.lag == 0 })
         else { return }
         let time = lastActivity.streamTime.saturatingAdd(quietTime)
         guard time > context.streamTime else { return }
@@ -191,7 +199,7 @@ package final class StreamTask {
             // Flush the caches, so that downstream operators receive these results before they close their own windows.
             try flushCaches()
         }
-        try punctuate(context.streamTimePunctuations, at: time)
+        try punctuateStreamTime()
     }
 
     /// The wall-clock time at which the stream thread must call `advanceWallClock` and `process` even if no records
@@ -199,7 +207,8 @@ package final class StreamTask {
     package var nextDeadline: Int64? {
         let idle = group.hasRecords ? group.queues.compactMap(\.idleDeadline) : []
         let deadline = min(
-            context.wallClockPunctuations.nextDueTime, nextQuietAdvance,
+            deferredPunctuations.wallClock ? .max : context.wallClockPunctuations.nextDueTime,
+            nextQuietAdvance,
             idle.filter { $0 > context.wallClockTime }.min() ?? .max)
         return deadline == .max ? nil : deadline
     }
@@ -207,6 +216,13 @@ package final class StreamTask {
     private func recordActivity(now: Int64) {
         lastActivity = (now, context.streamTime)
         nextQuietAdvance = quietInputTimeout.map(now.saturatingAdd) ?? .max
+    }
+
+    /// Runs the stream-time punctuations that are due, unless the results of earlier records are still missing.
+    private func punctuateStreamTime() throws(StreamsError) {
+        deferredPunctuations.streamTime = hasPendingAsyncCalls
+        guard !deferredPunctuations.streamTime else { return }
+        try punctuate(context.streamTimePunctuations, at: context.streamTime)
     }
 
     private func punctuate(_ queue: PunctuationQueue, at time: Int64) throws(StreamsError) {
@@ -229,19 +245,55 @@ package final class StreamTask {
         }
     }
 
+    // MARK: Asynchronous processors
+
+    /// True if an asynchronous processor has received a record whose result has not been forwarded yet.
+    package var hasPendingAsyncCalls: Bool { context.asyncQueues.contains { !$0.isEmpty } }
+
+    private var isBlockedByAsyncCalls: Bool {
+        deferredPunctuations.streamTime || deferredPunctuations.wallClock
+            || context.asyncQueues.contains(where: \.isFull)
+    }
+
+    /// Returns the calls that the caller must start now. The caller must cancel the running calls when the task closes.
+    package func takeStartableAsyncCalls() -> [AsyncCall] {
+        context.asyncQueues.flatMap { $0.takeStartableCalls() }
+    }
+
+    /// Forwards the results of finished calls in input order. Returns true if the task has made progress.
+    package func forwardAsyncResults(now: Int64) throws(StreamsError) -> Bool {
+        context.wallClockTime = now
+        var hasForwarded = false
+        for queue in context.asyncQueues {
+            if try queue.forwardResults(task: context) { hasForwarded = true }
+        }
+        if deferredPunctuations.streamTime { try punctuateStreamTime() }
+        return hasForwarded
+    }
+
+    /// Returns true if the caller may call `prepareCommit`. Otherwise, the caller must finish the pending asynchronous
+    /// calls and try again. This method flushes the record caches, because a flush can cause further calls.
+    package func drainForCommit() throws(StreamsError) -> Bool {
+        guard !context.asyncQueues.isEmpty else { return true }
+        if !hasPendingAsyncCalls { try flushCaches() }
+        return !hasPendingAsyncCalls
+    }
+
     // MARK: Committing
 
     /// True if a processor has requested a commit.
     package var isCommitRequested: Bool { context.isCommitRequested }
 
-    /// Flushes the record caches, which can produce records, and returns the input offsets to commit. The caller must
-    /// not process records or advance the wall clock until it has called `completeCommit`. The caller may still add
-    /// records.
+    /// Flushes the record caches, which can produce records, and returns the input offsets to commit.
+    /// `drainForCommit` must have returned true. The caller must not process records or advance the wall clock until it
+    /// has called `completeCommit`. The caller may still add records.
     package func prepareCommit() throws(StreamsError) -> [InputOffset] {
         try flushCaches()
         try runCommitHooks(context.commitHooks)
         if !context.commitHooks.isEmpty { try flushCaches() }
         try runCommitHooks(context.outputFlushHooks)
+        precondition(
+            !hasPendingAsyncCalls, "a commit must not cover a record whose result is missing")
         preparedOffsets = group.queues.compactMap { queue in
             let metadata = CommitMetadata(
                 partitionTime: max(queue.partitionTime, quietStreamTime),

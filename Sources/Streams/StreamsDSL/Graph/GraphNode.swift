@@ -115,17 +115,22 @@ extension Topology {
             @escaping @Sendable (ProcessorContext<NewKey, NewValue>) throws ->
             RecordHandler<Key, Value>
     ) throws {
-        for type in [NewKey.self, NewValue.self] as [Any.Type] where type is any OptionalType.Type {
-            throw TopologyError(
-                "The result of \(name) has an optional type, so a nil result would not be treated as null. Return a "
-                    + "single level of optional, for example with Optional.flatMap instead of Optional.map."
-            )
-        }
+        try Self.checkResultTypes([NewKey.self, NewValue.self], of: name)
         let parents = parents.map { TopologyNode<Key, Value>(named: $0) }
         try addProcessor(name, parents: parents, stores: stores) {
             ClosureProcessor<Key, Value>(try make($0))
         }
         try connect(processor: name, toStores: reading)
+    }
+
+    /// Throws a `TopologyError` if the key type or the value type of an operator's result is optional.
+    static func checkResultTypes(_ types: [Any.Type], of name: String) throws {
+        for type in types where type is any OptionalType.Type {
+            throw TopologyError(
+                "The result of \(name) has an optional type, so a nil result would not be treated as null. Return a "
+                    + "single level of optional, for example with Optional.flatMap instead of Optional.map."
+            )
+        }
     }
 
     mutating func addPassThrough<Key, Value>(

@@ -1,14 +1,16 @@
 package import ClientRuntime
 package import Model
 
-/// The sans-I/O state machine that orders the steps of a thread's commit. No task processes records during a commit.
+/// The sans-I/O state machine that orders the steps of a thread's commit. No task takes input during a commit.
 ///
-///     at least once:  flush → commitOffsets → commitStores
-///     exactly once:   flush → addOffsetsToTransaction → commitTransaction → commitStores
+///     at least once:  prepareTasks → flush → commitOffsets → commitStores
+///     exactly once:   prepareTasks → flush → addOffsetsToTransaction → commitTransaction → commitStores
 ///
 /// The stores commit last, so they never contain a write that the changelog lacks.
 package struct CommitStateMachine {
     package enum Step: Hashable {
+        /// Wait until the tasks have forwarded the results of all asynchronous calls, and take their offsets.
+        case prepareTasks
         /// Wait until the brokers have acknowledged all output and changelog records.
         case flush
         case commitOffsets, addOffsetsToTransaction, commitTransaction, commitStores
@@ -32,7 +34,7 @@ package struct CommitStateMachine {
 
     package mutating func begin(now: Instant) {
         precondition(step == nil, "a commit cannot begin while another commit is in progress")
-        (step, startTime, notBefore) = (.flush, now, now)
+        (step, startTime, notBefore) = (.prepareTasks, now, now)
     }
 
     /// Returns the step to perform, or nil if no step is due. The caller reports the step's result to `stepSucceeded`
@@ -45,6 +47,7 @@ package struct CommitStateMachine {
 
     package mutating func stepSucceeded(now: Instant) {
         switch step {
+        case .prepareTasks: step = .flush
         case .flush:
             step = options.guarantee == .exactlyOnce ? .addOffsetsToTransaction : .commitOffsets
         case .addOffsetsToTransaction: step = .commitTransaction

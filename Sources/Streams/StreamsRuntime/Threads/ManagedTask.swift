@@ -33,6 +33,8 @@ final class ManagedTask {
     /// The task that runs the processors, or nil until restoration has finished.
     var active: StreamTask?
     var buffers: [InputBuffer] = []
+    /// The running calls of the task's asynchronous processors, or nil before the first call.
+    var asyncCalls: AsyncCallRunner?
     /// The input offsets of the commit in progress.
     var prepared: [InputOffset]?
     /// True if the task's input partitions have changed, so that the thread must commit, close and reopen the task.

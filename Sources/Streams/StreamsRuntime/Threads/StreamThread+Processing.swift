@@ -126,6 +126,35 @@ extension StreamThread {
         }
     }
 
+    // MARK: Asynchronous processors
+
+    /// Forwards the results of finished calls. This also happens while the thread is paused, because commits continue.
+    func forwardAsyncResults() throws {
+        for task in tasks where task.asyncCalls != nil {
+            if try task.active?.forwardAsyncResults(now: wallTime) == true { wake() }
+        }
+    }
+
+    func startAsyncCalls() throws(ApplicationError) {
+        for task in tasks {
+            guard let calls = task.active?.takeStartableAsyncCalls(), !calls.isEmpty else {
+                continue
+            }
+            guard let startOperation = context.environment.startOperation else {
+                throw ApplicationError(
+                    .invalidConfiguration,
+                    "A simulation cannot run the asynchronous processors of task \(task.id), because Swift "
+                        + "concurrency is not deterministic. Simulate the topology with synchronous processors."
+                )
+            }
+            let runner =
+                task.asyncCalls
+                ?? AsyncCallRunner(loop: runtime.loop, startOperation: startOperation, wake: waker)
+            task.asyncCalls = runner
+            for call in calls { runner.start(call) }
+        }
+    }
+
     // MARK: Committing
 
     func hasUncommittedWork(_ producer: ThreadProducer) -> Bool {
@@ -151,9 +180,16 @@ extension StreamThread {
         guard hasUncommittedWork(producer) || isRequested else {
             return commit.restartInterval(now: now)
         }
-        for task in running { task.prepared = try task.active?.prepareCommit() }
         commit.begin(now: now)
         try advanceCommit(producer)
+    }
+
+    /// Takes the offsets of all running tasks. Returns false if a task must first finish its asynchronous calls.
+    private func prepareTasks() throws -> Bool {
+        let draining = try tasks.filter { try $0.active?.drainForCommit() == false }
+        guard draining.isEmpty else { return false }
+        for task in tasks { task.prepared = try task.active?.prepareCommit() }
+        return true
     }
 
     /// Applies the result of the current commit step, and starts the next step if it is due.
@@ -173,11 +209,13 @@ extension StreamThread {
         if let step = commit.step, now - commit.startTime >= RequestSchedule.warningDelay {
             log.warn(
                 about: "commit",
-                "A commit is waiting for the brokers in the step \(step), and processing is suspended."
+                "A commit is waiting in the step \(step), and processing is suspended."
             )
         }
+        if commit.step == .prepareTasks, try prepareTasks() { commit.stepSucceeded(now: now) }
         if commit.step == .flush, producer.isFlushed { commit.stepSucceeded(now: now) }
         switch commit.takeDueStep(now: now) {
+        case .prepareTasks: break
         case .flush:
             producer.client.flush()
             wake()

@@ -44,7 +44,7 @@ extension StreamThread {
         guard let active = task.active else { return [] }
         return active.inputTopics.enumerated().compactMap { input, topic in
             let next =
-                context.settings.isExactlyOnce
+                context.settings.isExactlyOnce || active.hasPendingAsyncCalls
                 ? task.committed.first { $0.topic == topic }?.offset
                 : active.nextOffset(ofInput: input)
             guard let next, next > 0 else { return nil }

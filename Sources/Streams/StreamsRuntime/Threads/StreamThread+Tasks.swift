@@ -85,6 +85,7 @@ extension StreamThread {
 
     /// Closes a task and discards its uncommitted writes. The caller removes it from `tasks`.
     func closeTask(_ task: ManagedTask) throws {
+        task.asyncCalls?.cancelAll()
         closedTaskTotals.add(task.totals)
         if task.phase == .restoring {
             emitChangelogEvents(

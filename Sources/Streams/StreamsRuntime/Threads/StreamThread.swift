@@ -196,6 +196,7 @@ final class StreamThread {
         try handleProducerResults(producer)
         try restoreChangelogs(isTick: isTick)
         try pollInputs()
+        try forwardAsyncResults()
         try advanceCommit(producer)
         if commit.step == nil {
             try reconcileAssignment(producer)
@@ -205,6 +206,7 @@ final class StreamThread {
             try handleProducerResults(producer)
             try beginCommitIfDue(producer)
         }
+        try startAsyncCalls()
         try startLookups(producer)
         inputs.applyBackPressure(budget: options.inputBufferBytes / threadCount)
     }

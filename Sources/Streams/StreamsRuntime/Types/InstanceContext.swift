@@ -114,6 +114,13 @@ package struct InstanceSettings: Sendable {
 
 /// The event loops, file system and store backends of an instance. The simulator supplies simulated versions.
 package struct InstanceEnvironment: Sendable {
+    /// A function that starts an operation on another thread, and returns a function that cancels the operation.
+    package typealias OperationStarter =
+        @Sendable (
+            _ operation: @escaping AsyncCall.Operation,
+            _ then: @escaping @Sendable (AsyncCall.Outcome) -> Void
+        ) -> @Sendable () -> Void
+
     /// The event loop for heartbeats and for the instance's life cycle. This event loop never runs processors.
     package let control: ClientRuntime
     /// Returns the event loop of the processing thread with this index. The loop must outlive the instance.
@@ -125,6 +132,8 @@ package struct InstanceEnvironment: Sendable {
     /// Runs one iteration of the calling processing thread's event loop, and waits at most the given time for an event.
     /// The function is nil in the simulator, whose only thread must never wait.
     package var runNestedIteration: (@Sendable (Duration) -> Void)?
+    /// The function that starts the calls of asynchronous processors. The function is nil in the simulator.
+    package var startOperation: OperationStarter?
 
     package init(
         control: ClientRuntime, processingLoop: @escaping @Sendable (Int) throws -> ClientRuntime,
