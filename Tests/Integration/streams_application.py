@@ -15,6 +15,7 @@ import time
 import zlib
 
 from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient
 
 from swift_client import program
 
@@ -283,6 +284,33 @@ class Scenarios(ApplicationCase):
         self.start("count", processing_guarantee="exactly_once_v2", transaction_timeout_ms=60_000).wait_response(
             "get counts a", "ok 140000"
         )
+
+    def test_a_source_pattern_follows_topics_that_are_created_while_the_application_runs(self):
+        self.create("in1", "out")
+        properties = {
+            "test_pattern": f"{self.name}-in.*",
+            "metadata_max_age_ms": 1000,
+            "processing_guarantee": "exactly_once_v2",
+        }
+        first = self.start("count", **properties)
+        first.wait_tasks(4)
+        self.create("in2")
+        self.create("in3", partitions=3)
+        for partition in 0, 1:
+            self.send("a", topic="in2", partition=partition)
+        self.assert_exact_counts({"a": 2})
+        first.wait_line(f"Topic {self.name}-in3 matches a source pattern but is not read, because it has 3 partitions")
+        # An instance that joins later continues at the committed offsets of the new topic.
+        second = self.start("count", **properties)
+        second.wait_tasks(2)
+        first.stop()
+        for partition in 0, 1:
+            self.send("a", topic="in2", partition=partition)
+        self.assert_exact_counts({"a": 4})
+        admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
+        admin.delete_topics([f"{self.name}-in2"])[f"{self.name}-in2"].result(TIMEOUT)
+        self.send("b", topic="in1")
+        self.assert_exact_counts({"a": 4, "b": 1})
 
     def test_missing_source_topics_stop_the_instance(self):
         self.assert_fails(self.start("count", missing_topic_timeout_ms=1000), f"{self.name}-in", "Create the topics")

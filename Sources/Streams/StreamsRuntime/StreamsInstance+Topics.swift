@@ -3,72 +3,91 @@ internal import Model
 internal import Ports
 internal import StreamsCore
 
-/// The resolution of source topic patterns to topic names. Brokers support neither patterns nor topology updates in a
-/// running streams group, so a pattern stands for the topics that match when the instance starts.
+/// The methods that list the cluster's topics and pass the matches of the source patterns to the threads.
 extension StreamsInstance {
-    /// Passes the input topics of each sub-topology to `then`, once every sub-topology has at least one input topic.
-    func resolveInputTopics(then: @escaping ([Int: [String]]) -> Void) {
+    typealias Topics = SourceTopicResolver.Topics
+
+    /// The longest time between two listings of the cluster's topics.
+    private static let patternRefreshIntervalMax = Duration.seconds(30)
+
+    /// Passes the topics that the members declare to `then`, once every sub-topology has at least one input topic. If
+    /// the topology has patterns, the instance then updates its input topics periodically.
+    func resolveInputTopics(then: @escaping (_ declared: Topics) -> Void) {
         guard plan.subtopologies.contains(where: { !$0.sourcePatterns.isEmpty }) else {
-            return then(
-                Dictionary(uniqueKeysWithValues: plan.subtopologies.map { ($0.id, $0.inputTopics) })
-            )
+            let topics = Dictionary(
+                uniqueKeysWithValues: plan.subtopologies.map { ($0.id, $0.inputTopics) })
+            status.update { $0.inputTopics = topics }
+            return then(topics)
         }
         matchPatterns(since: loop.now, then: then)
     }
 
-    private func matchPatterns(since start: Instant, then: @escaping ([Int: [String]]) -> Void) {
+    private func matchPatterns(since start: Instant, then: @escaping (Topics) -> Void) {
         guard isActive else { return }
-        cluster.fetchTopics(nil) { [weak self] result in
+        fetchGroupAndTopics { [weak self] result in
             guard let self, isActive else { return }
             do {
-                let topics = try inputTopics(among: result.get().keys.sorted())
-                try handleMatchedTopics(topics, waited: loop.now - start, then: then)
+                let (group, counts) = try result.get()
+                let resolver = try SourceTopicResolver(plan: plan, partitionCounts: counts)
+                if let context {
+                    try updateInputTopics(resolver, declared: context.declaredTopics)
+                } else if try hasInputTopics(resolver.matchingTopics, waited: loop.now - start) {
+                    let declared = try resolver.declaredTopics(
+                        groupTopics: group.sourceTopics, groupHasMembers: group.hasMembers)
+                    try updateInputTopics(resolver, declared: declared)
+                    then(declared)
+                }
             } catch let error as ClientError where error.isTransient {
-                log.warn(
-                    about: "patterns",
-                    "The request to list the cluster's topics failed and will be retried: \(error)")
+                // A few failed requests are normal while the group coordinator loads its state.
+                if loop.now - start >= .seconds(5) {
+                    log.warn(
+                        about: "patterns",
+                        "The request to resolve the source patterns failed and will be retried: \(error)"
+                    )
+                }
             } catch {
                 return fail(
                     (error as? ClientError).map { ApplicationError(.broker, $0.description) }
                         ?? error)
             }
-            let delay =
-                context == nil ? .seconds(1) : max(settings.client.metadataMaxAge, .seconds(1))
+            let interval = min(settings.client.metadataMaxAge, Self.patternRefreshIntervalMax)
+            let delay = context == nil ? .seconds(1) : max(interval, .seconds(1))
             loop.scheduleTimer(at: loop.now + delay) { [weak self] in
                 self?.matchPatterns(since: start, then: then)
             }
         }
     }
 
-    private func inputTopics(among names: [String]) throws -> [Int: [String]] {
-        var taken = Set(
-            plan.merged.inputTopics + plan.merged.changelogTopics.map(\.name)
-                + (plan.global?.sourceTopics ?? []))
-        var topics: [Int: [String]] = [:]
-        for part in plan.subtopologies {
-            topics[part.id] =
-                (part.inputTopics
-                + (try part.topicsRead(among: names).filter { taken.insert($0).inserted })).sorted()
+    /// Fetches the partition counts of all topics. Before the threads start, this method also describes the group.
+    private func fetchGroupAndTopics(
+        then: @escaping LoopAdmin.Completion<(group: GroupSourceTopics, counts: [String: Int])>
+    ) {
+        let fetchTopics = { [cluster] (group: GroupSourceTopics) in
+            cluster.fetchTopics(nil) { then($0.map { (group, $0.mapValues(\.partitions.count)) }) }
         }
-        return topics
+        guard context == nil else { return fetchTopics(GroupSourceTopics()) }
+        cluster.fetchSourceTopics(of: settings.applicationID) { result in
+            switch result {
+            case .success(let group): fetchTopics(group)
+            case .failure(let error): then(.failure(error))
+            }
+        }
     }
 
-    private func handleMatchedTopics(
-        _ topics: [Int: [String]], waited: Duration, then: ([Int: [String]]) -> Void
-    )
-        throws(ApplicationError)
+    private func updateInputTopics(_ resolver: SourceTopicResolver, declared: Topics) throws {
+        let (topics, problems) = try resolver.inputTopics(declared: declared)
+        if !problems.isEmpty { log.warn(about: "partitions", problems.joined(separator: " ")) }
+        guard topics != status.update({ exchange(&$0.inputTopics, with: topics) }) else { return }
+        log.write(.info, "The input topics are \(topics.values.joined().sorted()).")
+        for index in threads.keys.sorted() { threads[index]?.post { $0.refreshMetadata() } }
+    }
+
+    /// Returns true if every sub-topology has an input topic.
+    /// - Throws: `ApplicationError` once the instance has waited for `missing.topic.timeout.ms`.
+    private func hasInputTopics(_ topics: Topics, waited: Duration) throws(ApplicationError) -> Bool
     {
-        if let context {
-            let new = Set(topics.values.joined()).subtracting(context.inputTopics.values.joined())
-            guard !new.isEmpty else { return }
-            return log.write(
-                .warning,
-                "Topics \(new.sorted()) now match a source pattern. To read these topics, stop all "
-                    + "instances, and start the application again."
-            )
-        }
         guard let empty = plan.subtopologies.first(where: { topics[$0.id]?.isEmpty != false })
-        else { return then(topics) }
+        else { return true }
         let problem = "No topic matches the patterns \(empty.sourcePatterns)."
         guard waited < settings.runtime.missingTopicTimeout else {
             throw ApplicationError(
@@ -76,5 +95,6 @@ extension StreamsInstance {
                 "\(problem) Create a matching topic, and start the application again.")
         }
         log.warn(about: "patterns", "\(problem) The application is waiting for a matching topic.")
+        return false
     }
 }

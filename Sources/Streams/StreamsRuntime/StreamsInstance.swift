@@ -122,11 +122,9 @@ package final class StreamsInstance {
         for index in threads.keys.sorted() { threads[index]?.member.start() }
     }
 
-    private func startThreads(_ inputTopics: [Int: [String]], directory: String, processID: String)
-    {
-        status.update { $0.inputTopics = inputTopics }
+    private func startThreads(_ declared: [Int: [String]], directory: String, processID: String) {
         context = InstanceContext(
-            plan: plan, inputTopics: inputTopics, settings: settings, environment: environment,
+            plan: plan, declaredTopics: declared, settings: settings, environment: environment,
             status: status,
             directory: directory, processID: processID)
         do {

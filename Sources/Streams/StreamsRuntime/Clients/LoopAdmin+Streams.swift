@@ -2,6 +2,12 @@ package import ClientRuntime
 package import Model
 internal import WireMessages
 
+/// The source topics in the topology of a streams group, by sub-topology ID.
+struct GroupSourceTopics {
+    var sourceTopics: [Int: [String]] = [:]
+    var hasMembers = false
+}
+
 /// The admin requests of a Streams application. Each method makes one attempt, and its caller retries.
 extension LoopAdmin {
     /// Creates an admin client with a short timeout per attempt, so that it retries soon after a broker failover.
@@ -61,16 +67,42 @@ extension LoopAdmin {
     /// Fetches the changelog and repartition topics of the topology that the group's members last sent. The result is
     /// nil if the cluster has no streams group with this ID.
     func fetchInternalTopics(of group: String, then: @escaping Completion<[String]?>) {
+        fetchStreamsGroup(group) { result in
+            then(
+                result.map { found in
+                    found?.topology?.subtopologies?.flatMap {
+                        $0.stateChangelogTopics + $0.repartitionSourceTopics
+                    }.map(\.name.text)
+                })
+        }
+    }
+
+    /// Fetches the source topics of the group's topology. The result is empty if the group does not exist.
+    func fetchSourceTopics(of group: String, then: @escaping Completion<GroupSourceTopics>) {
+        fetchStreamsGroup(group) { result in
+            then(
+                result.map { found in
+                    var topics = GroupSourceTopics(hasMembers: found?.members.isEmpty == false)
+                    for part in found?.topology?.subtopologies ?? [] {
+                        guard let id = Int(part.subtopologyID.text) else { continue }
+                        topics.sourceTopics[id] = part.sourceTopics.map(\.text)
+                    }
+                    return topics
+                })
+        }
+    }
+
+    /// Describes a streams group. The result is nil if the cluster has no streams group with this ID.
+    private func fetchStreamsGroup(
+        _ group: String, then: @escaping Completion<StreamsGroupDescribeResponse.DescribedGroup?>
+    ) {
         describeStreamsGroup(Identifier(group)) { result in
             then(
                 result.flatMap { response in
                     let found = response.groups.first
                     guard found?.errorCode != .groupIdNotFound else { return .success(nil) }
-                    let topics = found?.topology?.subtopologies?.flatMap {
-                        $0.stateChangelogTopics + $0.repartitionSourceTopics
-                    }
                     return (found?.errorCode ?? .unknownServerError).result(
-                        topics?.map(\.name.text), message: found?.errorMessage)
+                        found, message: found?.errorMessage)
                 })
         }
     }

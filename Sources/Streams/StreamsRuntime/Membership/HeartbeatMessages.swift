@@ -30,8 +30,8 @@ extension StreamsGroupHeartbeatRequest {
         -> Subtopology
     {
         let repartitions = part.repartitionSourceTopics.map(\.name)
-        // The brokers do not support patterns, so the request lists the topics that matched at the start.
-        let sources = (context.inputTopics[part.id] ?? []).filter { !repartitions.contains($0) }
+        // The brokers do not support patterns, so the request lists topic names.
+        let sources = (context.declaredTopics[part.id] ?? []).filter { !repartitions.contains($0) }
         func topicInfo(_ topic: StreamsCore.InternalTopic) -> TopicInfo {
             TopicInfo(
                 name: Identifier(topic.name), partitions: topic.partitions ?? 0,

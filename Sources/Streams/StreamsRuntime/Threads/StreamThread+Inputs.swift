@@ -8,6 +8,19 @@ internal import StreamsCore
 /// The input partitions and their topic IDs are fixed while a task is open. When they change, the thread commits the
 /// task and opens it again (decision 0238).
 extension StreamThread {
+    /// The longest time between two commits of a thread that reads topics which the group's topology lacks.
+    private static let offsetRenewalInterval = Duration.seconds(600)
+
+    /// True if an idle thread must commit its offsets again. The coordinator deletes the offsets of a topic that the
+    /// group's topology lacks after `offsets.retention.minutes`, even while the group has members.
+    var mustRenewOffsets: Bool {
+        now - commit.startTime >= Self.offsetRenewalInterval
+            && tasks.contains { task in
+                let declared = context.declaredTopics[task.id.subtopology] ?? []
+                return task.buffers.contains { !declared.contains($0.partition.topic.text) }
+            }
+    }
+
     /// Moves fetched batches to the tasks' buffers, and reopens the tasks whose input topic was recreated.
     func pollInputs() throws {
         let recreated = try inputs.poll()

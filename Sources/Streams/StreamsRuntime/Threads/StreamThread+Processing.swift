@@ -177,7 +177,7 @@ extension StreamThread {
         }
         for task in tasks where task.phase != .running { try task.restorer.commit() }
         try global?.task.commit()
-        guard hasUncommittedWork(producer) || isRequested else {
+        guard hasUncommittedWork(producer) || isRequested || mustRenewOffsets else {
             return commit.restartInterval(now: now)
         }
         commit.begin(now: now)

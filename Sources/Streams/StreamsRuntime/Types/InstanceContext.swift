@@ -184,13 +184,16 @@ package final class InstanceStatus: Sendable {
 /// The immutable data that all threads of a running instance share.
 struct InstanceContext: Sendable {
     let plan: TopologyPlan
-    /// The sorted input topics by sub-topology, with patterns resolved.
-    let inputTopics: [Int: [String]]
+    /// The sorted input topics by sub-topology that the members send to the group coordinator.
+    let declaredTopics: [Int: [String]]
     let settings: InstanceSettings
     let environment: InstanceEnvironment
     let status: InstanceStatus
     let directory: String
     let processID: String
+
+    /// The sorted input topics by sub-topology, including the topics that have matched a pattern since the start.
+    var inputTopics: [Int: [String]] { status.update { $0.inputTopics } }
 
     /// Returns the member ID of a thread. The ID is the same after a restart, so that the thread regains its tasks
     /// without waiting for the session timeout. The host name separates instances whose state directories were copied.
