@@ -417,6 +417,17 @@ struct ConsumerTests {
         #expect(again.topics[0].partitions[0].fetchOffset == 5)
     }
 
+    @Test func `a partition that is assigned again at the same offset gets a full fetch`() throws {
+        var harness = makeHarness()
+        harness.core.assign([(Self.t0, .offset(5))])
+        try harness.run()
+        harness.core.assign([(Self.t0, .offset(5))])
+        try harness.respondToFetch([], session: 77)
+        let next: FetchRequest = try harness.pendingRequests[0].request()
+        #expect(next.sessionEpoch == 0)
+        #expect(next.topics.flatMap(\.partitions).map(\.fetchOffset) == [5])
+    }
+
     @Test func `the consumer resumes fetching after a broken connection`() throws {
         var harness = makeHarness()
         harness.core.assign([(Self.t0, .offset(3))])

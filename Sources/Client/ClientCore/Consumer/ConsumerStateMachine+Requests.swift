@@ -206,7 +206,8 @@ extension ConsumerStateMachine {
                     currentEpoch: view?.leaderEpoch ?? .none, offset: cursor.fetchOffset,
                     // Send the epoch only to the leader. A lagging follower would wrongly report divergence.
                     lastEpoch: comparesEpochs && node == view?.leader ? cursor.fetchEpoch : .none,
-                    bytesMax: max(configuration.partitionMaxBytes, 1)))
+                    bytesMax: max(configuration.partitionMaxBytes, 1), assignment: cursor.assignment
+                ))
         }
         let plan = sessions[node, default: FetchSessionHandler()].next(wanted)
         fetches[node] = makeInFlightRequest(indices, now)

@@ -133,7 +133,7 @@ struct ConsumerStateMachine {
     mutating func withFreshGeneration(_ cursor: PartitionPosition) -> PartitionPosition {
         var cursor = cursor
         cursorCount += 1
-        cursor.generation = cursorCount << 32
+        (cursor.assignment, cursor.generation) = (cursorCount, cursorCount << 32)
         return cursor
     }
 

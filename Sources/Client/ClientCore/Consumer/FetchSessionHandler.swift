@@ -17,6 +17,8 @@ struct FetchSessionHandler: Sendable {
         /// The last fetched epoch, or `.none` if the broker should not check for divergence.
         let lastEpoch: LeaderEpoch
         let bytesMax: Int
+        /// A number that changes whenever the partition is assigned again.
+        let assignment: Int
     }
 
     /// The session fields and partitions of one Fetch request.
@@ -40,9 +42,12 @@ struct FetchSessionHandler: Sendable {
 
     /// Builds the next Fetch request for these partitions and updates the session's partition set.
     mutating func next(_ wanted: [Entry]) -> Request {
-        // A recreated topic has a new topic ID, which requires a new session.
+        // A recreated topic has a new topic ID, which requires a new session. So does a partition that was assigned
+        // again: an incremental response omits a partition without changes, so its end offset would stay unknown.
         let isChanged = wanted.contains { entry in
-            known[entry.partition].map { $0.topicID != entry.topicID } ?? false
+            known[entry.partition].map {
+                $0.topicID != entry.topicID || $0.assignment != entry.assignment
+            } ?? false
         }
         if isChanged { epoch = 0 }
         guard epoch != 0 else {

@@ -48,6 +48,8 @@ struct PartitionPosition: Sendable {
     var consumedEpoch = LeaderEpoch.none
     /// A counter that each seek increments, so that responses to earlier requests are ignored.
     var generation = 0
+    /// A number that differs for each assignment of the partition to this consumer.
+    var assignment = 0
     /// The end of the retry backoff. A leader change ends the backoff early.
     var notBefore = Instant.zero
     var triedEpoch = LeaderEpoch.none
