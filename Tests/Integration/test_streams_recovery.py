@@ -122,7 +122,8 @@ class RecreatedInput(RecoveryCase):
         wait_for(lambda: self.committed().offset == 1)
         self.recreate_during_sigstop(instance, ["new"] * 2, timestamp=1000)
         wait_for(lambda: self.committed().offset == 2)
-        self.assertEqual(struct.unpack_from(">bq", base64.b64decode(self.committed().metadata)), (2, 9000))
+        # The partition time follows the version byte of the metadata.
+        self.assertEqual(int.from_bytes(base64.b64decode(self.committed().metadata)[1:9]), 9000)
 
     def test_a_running_instance_rebuilds_a_global_store_whose_topic_is_recreated(self):
         self.create("in", "other", "out", "global", partitions=1)

@@ -1,7 +1,7 @@
 internal import StreamsCore
 
 extension TopologyTestDriver {
-    /// Runs the calls of the topology's asynchronous processors, and returns when all their results have been processed.
+    /// Runs the calls of the topology's asynchronous processors, and returns after processing all their results.
     ///
     ///     try orders.pipe(key: "a", value: order)
     ///     try await driver.completeAsyncCalls()

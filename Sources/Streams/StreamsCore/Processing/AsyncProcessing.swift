@@ -6,8 +6,8 @@ public struct AsyncOptions: Hashable, Sendable {
     /// 1 to 10,000. The task takes no further input while the processor holds this many records.
     public var maxConcurrency: Int
 
-    /// The time within which each call must return, from 1 ms to 1 hour. After this time, the call is cancelled, and the
-    /// processing error handler receives an ``AsyncTimeoutError``.
+    /// The time within which each call must return, from 1 ms to 1 hour. After this time, the call is cancelled, and
+    /// the processing error handler receives an ``AsyncTimeoutError``.
     ///
     /// A commit waits for all calls, and up to four calls with the same key run one after another. Under exactly-once,
     /// `transaction.timeout.ms` should therefore exceed four times this timeout.

@@ -32,9 +32,9 @@ package struct SourceTopicResolver {
 
     /// Returns the topics that a starting instance declares when it joins the group.
     ///
-    /// The coordinator rejects a member that declares other topics than the group has, so the instance keeps the group's
-    /// topics if they still match. If the group is empty and its tasks do not fit a new topic, the instance declares all
-    /// matching topics instead.
+    /// The coordinator rejects a member that declares other topics than the group has, so the instance keeps the
+    /// group's topics if they still match. If the group is empty and its tasks do not fit a new topic, the instance
+    /// declares all matching topics instead.
     ///
     /// - Parameter groupTopics: The source topics of the group's topology, which is empty for a new group.
     package func declaredTopics(groupTopics: Topics, groupHasMembers: Bool) throws -> Topics {
