@@ -15,10 +15,7 @@ struct SettingUsageTests {
         "Sources/Console/",
     ]
     /// The settings that are listed as having no effect although startup validates them against other settings.
-    private static let onlyValidated: Set = [
-        "remote.log.storage.system.enable", "group.streams.max.warmup.replicas",
-        "group.streams.num.warmup.replicas",
-    ]
+    private static let onlyValidated: Set = ["remote.log.storage.system.enable"]
     /// The prefixes to which the sources append the rest of a name.
     private static let prefixes = [
         "sasl.login.", "sasl.oauthbearer.", "sasl.oauthbearer.jwks.endpoint.",

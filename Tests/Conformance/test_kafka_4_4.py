@@ -12,7 +12,8 @@ from raw_client import RawClient, until  # noqa: E402
 NONE, ILLEGAL_GENERATION, TOPIC_DENIED, UNSUPPORTED_VERSION, INVALID_CONFIG, INVALID_REQUEST = 0, 22, 29, 35, 40, 42
 GROUP_NOT_FOUND, UNKNOWN_TOPIC_ID, STALE_MEMBER_EPOCH, REBOOTSTRAP_REQUIRED = 69, 100, 113, 129
 COORDINATOR_RETRIABLE = (14, 15, 16)
-MISSING_CLIENT_TAGS, DESCRIPTION_NOT_STORED = 6, 1
+UNKNOWN_MEMBER_ID, GROUP_DENIED, DESCRIPTION_UPDATE_FAILED = 25, 30, 135
+MISSING_CLIENT_TAGS, DESCRIPTION_NOT_STORED, DESCRIPTION_AVAILABLE = 6, 1, 3
 
 
 class SingleNode(unittest.TestCase):
@@ -181,6 +182,45 @@ class SingleNode(unittest.TestCase):
             self.assertEqual((group["AssignorName"], group["TopologyDescriptionStatus"]), ("sticky", status))
         (member,) = group["Members"]
         self.assertEqual((member["TaskOffsets"], member["TaskEndOffsets"]), ([known], [end]))
+
+    def send_description(self, *nodes, member="one"):
+        return self.client.call(
+            "StreamsGroupTopologyDescriptionUpdate",
+            0,
+            GroupId=self.name,
+            MemberId=member,
+            TopologyDescription={"Subtopologies": [{"SubtopologyId": "0", "Nodes": list(nodes)}], "GlobalStores": []},
+        )["ErrorCode"]
+
+    def describe_streams(self, includes_description=True):
+        return self.client.call(
+            "StreamsGroupDescribe", 1, GroupIds=[self.name], IncludeTopologyDescription=includes_description
+        )["Groups"][0]
+
+    def test_a_topology_description_is_stored_only_if_it_is_valid_and_within_the_size_limit(self):
+        self.client.create_topic(self.name)
+        self.assertTrue(self.join_streams(1)["TopologyDescriptionRequired"])
+        node = {"Name": "n" * 1000, "NodeType": 2, "Stores": ["store"]}
+        self.assertEqual(self.send_description(node, member="other"), UNKNOWN_MEMBER_ID)
+        self.assertEqual(self.send_description({**node, "NodeType": 4}), INVALID_REQUEST)
+        self.assertEqual(self.send_description(*[node] * 530), DESCRIPTION_UPDATE_FAILED)
+        self.assertEqual(self.send_description(*[node] * 510), NONE)
+        group = self.describe_streams()
+        self.assertEqual(group["TopologyDescriptionStatus"], DESCRIPTION_AVAILABLE)
+        nodes = group["TopologyDescription"]["Subtopologies"][0]["Nodes"]
+        self.assertEqual([found["Stores"] for found in nodes], [["store"]] * 510)
+
+    def test_a_topology_description_needs_read_on_the_group_and_describe_on_its_topics(self):
+        self.client.create_topic(self.name)
+        self.join_streams(1)
+        sink = {"Name": "sink", "NodeType": 3, "SinkTopic": "hidden-output"}
+        self.assertEqual(self.send_description(sink), NONE)
+        deny = "acls", "--add", "--deny-principal", "User:ANONYMOUS"
+        self.tool(*deny, "--topic", "hidden-output")
+        until(lambda: self.describe_streams()["ErrorCode"] == TOPIC_DENIED, "the topic's ACL applies")
+        self.assertEqual(self.describe_streams(includes_description=False)["ErrorCode"], NONE)
+        self.tool(*deny, "--group", self.name, "--operation", "Read")
+        until(lambda: self.send_description(sink) == GROUP_DENIED, "the group's ACL applies")
 
     def test_new_cluster_stays_at_a_metadata_version_that_kafka_4_3_supports(self):
         self.assertRegex(

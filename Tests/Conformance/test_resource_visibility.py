@@ -29,6 +29,7 @@ CHANGING = """StreamsGroupHeartbeat ConsumerGroupHeartbeat ShareGroupHeartbeat S
     CreateDelegationToken RenewDelegationToken ExpireDelegationToken ElectLeaders AlterPartitionReassignments
     OffsetDelete AlterClientQuotas AlterUserScramCredentials UpdateFeatures UnregisterBroker AddRaftVoter
     RemoveRaftVoter UpdateRaftVoter InitializeShareGroupState WriteShareGroupState DeleteShareGroupState
+    StreamsGroupTopologyDescriptionUpdate
     AlterShareGroupOffsets DeleteShareGroupOffsets DeleteGroups Vote BeginQuorumEpoch EndQuorumEpoch AlterPartition
     Envelope BrokerRegistration BrokerHeartbeat AllocateProducerIds ControllerRegistration
     UnregisterController AssignReplicasToDirs""".split()

@@ -237,7 +237,18 @@ def streams_group(s):
             **{**idle, "ActiveTasks": [dict(SubtopologyId="0", Partitions=s.rng.choice([[], [0], [0, 1]]))]},
         )
     commit_offsets(s, group, node, topic, members[0].id, members[0].epoch, since=9)
-    s.call("StreamsGroupDescribe", node=node, GroupIds=[group])
+    source = dict(Name="source", NodeType=1, SourceTopics=[topic.name], Successors=["update"])
+    s.call(
+        "StreamsGroupTopologyDescriptionUpdate",
+        node=node,
+        GroupId=group,
+        MemberId=members[0].id,
+        TopologyDescription=dict(
+            Subtopologies=[dict(SubtopologyId="0", Nodes=[source])],
+            GlobalStores=[dict(Source=source, Processor=dict(Name="update", NodeType=2, Stores=["store"]))],
+        ),
+    )
+    s.call("StreamsGroupDescribe", node=node, GroupIds=[group], IncludeTopologyDescription=True)
     for member in members[: s.rng.choice([1, 2])]:
         member.heartbeat(MemberEpoch=-1, ShutdownApplication=s.rng.random() < 0.3)
     close_group(s, group, node, topic)

@@ -178,6 +178,7 @@ package final class GroupCoordinator: Coordinator {
             case .computeTarget(let group): scheduleTargetAssignment(group)
             case .changeShareState(let task): changeShareState(task)
             case .rebalanced(let group, let rebalance): report(group, rebalance)
+            case .warmupIsSlow(let group, let warmup): report(group, warmup)
             }
         }
         runtime.arm(at: stateMachine.nextDeadline) { [weak self] in
@@ -240,6 +241,16 @@ package final class GroupCoordinator: Coordinator {
                 "members": rebalance.members, "cause": rebalance.cause.text,
                 "member": rebalance.member, "took": rebalance.duration,
                 "waitedFor": rebalance.waitedFor, "timedOut": rebalance.hasTimedOut,
+            ])
+    }
+
+    private func report(_ group: Identifier, _ warmup: SlowWarmup) {
+        context.node.log.write(
+            .warn, "warmupTaskNotCaughtUp",
+            [
+                "group": group, "member": warmup.member,
+                "task": "\(warmup.task.subtopology)_\(warmup.task.partition)",
+                "lag": warmup.lag.map { "\($0)" } ?? "unknown",
             ])
     }
 

@@ -149,6 +149,9 @@ extension APITable {
             APIEntry(
                 .streamsGroupDescribe, 0...1, on: broker, StreamsGroupDescribeHandler.handle),
             APIEntry(
+                .streamsGroupTopologyDescriptionUpdate, 0...0, on: broker,
+                StreamsTopologyDescriptionHandler.handle),
+            APIEntry(
                 .describeShareGroupOffsets, 0...1, on: broker,
                 DescribeShareGroupOffsetsHandler.handle),
             APIEntry(

@@ -23,7 +23,7 @@ extension RequestScope {
     private func mayAddState() throws(DecodeError) -> Bool {
         switch context.header.apiKey {
         case .createTopics, .createPartitions, .createAcls, .joinGroup, .syncGroup, .offsetCommit,
-            .txnOffsetCommit, .initProducerId:
+            .txnOffsetCommit, .initProducerId, .streamsGroupTopologyDescriptionUpdate:
             true
         // Only a member that joins its group sends epoch 0.
         case .consumerGroupHeartbeat:

@@ -28,6 +28,7 @@ extension GroupCoordinatorShard {
         _ request: StreamsHeartbeat, _ ticket: RequestTicket, _ context: inout GroupEventContext
     ) throws(GroupRequestError) {
         let id = request.groupID
+        let isInherited = streams.isInherited(request.memberID, in: id)
         streams.endpointEpochReceived(request.endpointEpoch, from: request.memberID, in: id)
         var draft = try streamsDraft(for: request)
         let isFirst = draft.group.members.isEmpty
@@ -49,13 +50,18 @@ extension GroupCoordinatorShard {
         var member = before ?? StreamsMember(id: request.memberID)
         member.update(request)
         if isFirst { delayFirstTarget(of: id, &context) }
+        streams.updateProgress(from: request, in: draft.group, plan)
         let next = updateAndReconcile(
             member, request, plan, isReplaced: isReplaced, hasTopology: hasTopology, &draft,
             &context)
         updateTimeouts(of: next, inStreams: id, &context)
-        streams.updateProgress(from: request, in: draft.group, plan)
+        reportSlowWarmups(of: next, in: id, &context)
         if request.requestsShutdown { streams.requestShutdown(id, by: next.id) }
-        let reply = reply(to: request, before, next, draft.group, plan, context)
+        var reply = reply(to: request, before, next, draft.group, plan, context)
+        // A joining member can have new processors although its topics and its topology epoch are unchanged.
+        reply.requestsTopologyDescription =
+            next.topologyEpoch == plan.topologyEpoch
+            && (request.isJoining || (isInherited && topologyDescription(ofStreams: id) == nil))
         context.reply(ticket, .streams(reply), afterWriting: draft.records)
     }
 
@@ -83,6 +89,9 @@ extension GroupCoordinatorShard {
             streams.open.rebalanceStarted(id, cause, member.id, context)
         } else if isReplaced {
             streams.open.rebalanceStarted(id, .memberReplaced, member.id, context)
+        } else if hasFinishedWarmup(member, in: draft.group, assignmentConfig) {
+            draft.bumpEpoch(plan, image, assignmentConfig)
+            streams.open.rebalanceStarted(id, .warmupFinished, member.id, context)
         }
         updateTargetAssignmentIfDue(&draft, plan, &context)
         // A joining member owns no tasks.
@@ -163,7 +172,8 @@ extension GroupCoordinatorShard {
         } else {
             let assignmentConfig = StreamsAssignmentConfig(
                 of: group.id, image, context.settings.streams)
-            draft.applyTarget(group.target(plan, assignmentConfig), context)
+            let progress = streams.progress[group.id] ?? [:]
+            draft.applyTarget(group.target(plan, assignmentConfig, progress: progress), context)
         }
     }
 

@@ -12,16 +12,15 @@ extension GroupCoordinatorShard {
         reply.epoch = member.epoch
         reply.interval = interval(of: group, member, plan, context)
         let settings = context.settings.streams
-        func override(_ name: String) -> Int64? {
-            image.canonicalConfig(name, of: ConfigResource(.group, group.id)).flatMap { Int64($0) }
-        }
+        let ownInterval = image.canonicalConfig(
+            "streams.task.offset.interval.ms", of: ConfigResource(.group, group.id))
         reply.offsetInterval =
-            override("streams.task.offset.interval.ms").map { .milliseconds($0) }
-            ?? settings.offsetInterval
-        reply.acceptableLag = override("streams.acceptable.recovery.lag") ?? settings.acceptableLag
+            ownInterval.flatMap { Int64($0) }.map { .milliseconds($0) } ?? settings.offsetInterval
+        let assignmentConfig = StreamsAssignmentConfig(of: group.id, image, settings)
+        reply.acceptableLag = assignmentConfig.acceptableLag
         reply.statuses = statuses(of: group, member, plan, context)
         if request.supportsMissingTagsStatus,
-            let status = missingTagsStatus(of: member, in: group, settings)
+            let status = missingTagsStatus(of: member, required: assignmentConfig.tags)
         {
             reply.statuses.append(status)
         }
@@ -39,10 +38,9 @@ extension GroupCoordinatorShard {
     }
 
     /// Returns a status that lists the tags for rack-aware assignment that the member lacks, or nil if it has all.
-    private func missingTagsStatus(
-        of member: StreamsMember, in group: StreamsGroup, _ settings: StreamsGroupSettings
-    ) -> StreamsStatus? {
-        let required = StreamsAssignmentConfig(of: group.id, image, settings).tags
+    private func missingTagsStatus(of member: StreamsMember, required: [Identifier])
+        -> StreamsStatus?
+    {
         let missing = required.filter { member.tags[$0] == nil }
         guard !missing.isEmpty else { return nil }
         return StreamsStatus(

@@ -20,7 +20,8 @@ extension GroupCoordinatorShard {
         else { return nil }
         let plan = streams.cachedTopology(of: id) ?? ConfiguredTopology(topology, image)
         let assignmentConfig = StreamsAssignmentConfig(of: id, image, settings.streams)
-        return TargetAssignmentTask(group, plan, assignmentConfig, number: number)
+        return TargetAssignmentTask(
+            group, plan, assignmentConfig, progress: streams.progress[id] ?? [:], number: number)
     }
 
     /// Cancels a background target assignment computation that could not start for lack of capacity. The next heartbeat

@@ -5,7 +5,9 @@ public import Model
 public struct TargetAssignmentTask: Sendable {
     private enum Input {
         case partitions(ConsumerGroup, MetadataImage, ConsumerAssignor)
-        case tasks(StreamsGroup, ConfiguredTopology, StreamsAssignmentConfig)
+        case tasks(
+            StreamsGroup, ConfiguredTopology, StreamsAssignmentConfig,
+            [Identifier: StreamsTaskProgress])
     }
 
     public let group: Identifier
@@ -22,11 +24,12 @@ public struct TargetAssignmentTask: Sendable {
 
     init(
         _ group: StreamsGroup, _ plan: ConfiguredTopology,
-        _ assignmentConfig: StreamsAssignmentConfig, number: UInt64
+        _ assignmentConfig: StreamsAssignmentConfig, progress: [Identifier: StreamsTaskProgress],
+        number: UInt64
     ) {
         self.group = group.id
         self.number = number
-        input = .tasks(group, plan, assignmentConfig)
+        input = .tasks(group, plan, assignmentConfig, progress)
     }
 
     /// Computes the target assignment. The result is deterministic.
@@ -34,8 +37,8 @@ public struct TargetAssignmentTask: Sendable {
         switch input {
         case .partitions(let group, let image, let assignor):
             .partitions(group.target(image, assignor, number))
-        case .tasks(let group, let plan, let assignmentConfig):
-            .tasks(group.target(plan, assignmentConfig, number))
+        case .tasks(let group, let plan, let assignmentConfig, let progress):
+            .tasks(group.target(plan, assignmentConfig, progress: progress, number))
         }
     }
 }

@@ -46,7 +46,8 @@ extension StreamsApplication {
 
 /// The handle for reading the local partitions of one store. The handle stays valid across rebalances.
 ///
-/// A query runs on the thread of its task, between two records. Under exactly-once, a query sees only committed state.
+/// A query runs on the thread of its task, between two records. A standby or restoring task runs its queries on the
+/// state updater thread. Under exactly-once, a query sees only committed state.
 public struct StoreQuery<Store: QueryableStore>: Sendable {
     let application: StreamsApplication
     let name: String

@@ -41,12 +41,18 @@ public final class StreamsApplication: Sendable {
 
     /// Validates the topology and the configuration. The application does not connect before ``run()``.
     ///
-    /// - Throws: `TopologyError`, or `ApplicationError` of the kind `invalidConfiguration`.
+    /// - Throws: `TopologyError`, `ApplicationError` of the kind `invalidConfiguration`, or `ClientSetupError` if the
+    ///   application's control thread cannot start.
     public init(_ topology: Topology, configuration: StreamsConfiguration) throws {
         let backends: RocksDBBackendFactory
         let instrumentation: Instrumentation
         do {
-            (settings, instrumentation) = try configuration.resolve()
+            var resolved: InstanceSettings
+            (resolved, instrumentation) = try configuration.resolve()
+            if resolved.runtime.sendsTopologyDescription {
+                resolved.topologyDescription = topology.describe()
+            }
+            settings = resolved
             backends = try RocksDBBackendFactory(memoryBytes: settings.runtime.storeMemoryBytes)
         } catch {
             throw ApplicationError(.invalidConfiguration, "\(error)")
@@ -59,7 +65,12 @@ public final class StreamsApplication: Sendable {
         let threads = ProcessingThreads()
         var environment = InstanceEnvironment(
             control: controlThread.runtime,
-            processingLoop: { try threads.clientRuntime(at: $0, instrumentation: instrumentation) },
+            processingLoop: {
+                try threads.clientRuntime(named: "streams-\($0)", instrumentation: instrumentation)
+            },
+            stateUpdaterLoop: {
+                try threads.clientRuntime(named: "updater-\($0)", instrumentation: instrumentation)
+            },
             fileSystem: LinuxFileSystem(), backends: backends, hostName: HostProcess.hostName)
         environment.runNestedIteration = { EpollLoop.runNestedIteration(waitingAtMost: $0) }
         environment.startOperation = { operation, then in
@@ -162,7 +173,8 @@ public final class StreamsApplication: Sendable {
 
     /// Starts another processing thread, and returns its index (KIP-663).
     ///
-    /// - Throws: `ApplicationError` of the kind `invalidState` if the application is not running.
+    /// - Throws: `ApplicationError` of the kind `invalidState` if the application is not running or has 1,000 threads,
+    ///   `ClientSetupError` if the thread cannot start, or `CancellationError`.
     @discardableResult
     public func addThread() async throws -> Int {
         try await onControlLoop { control, done in
@@ -172,7 +184,8 @@ public final class StreamsApplication: Sendable {
 
     /// Stops the processing thread with the highest index, and returns that index once its tasks are released.
     ///
-    /// - Throws: `ApplicationError` of the kind `invalidState` if the application is not running or has one thread.
+    /// - Throws: `ApplicationError` of the kind `invalidState` if the application is not running or has one thread,
+    ///   `ApplicationError` of the kind `timedOut` if a shutdown ends before the thread stops, or `CancellationError`.
     @discardableResult
     public func removeThread() async throws -> Int {
         try await onControlLoop { control, done in
@@ -223,18 +236,18 @@ public final class StreamsApplication: Sendable {
     }
 }
 
-/// The event loops of the processing threads. A removed thread's loop stays idle until another thread reuses it.
+/// The event loops of the processing threads and their state updaters. A removed thread's loops stay idle until another
+/// thread reuses them.
 private final class ProcessingThreads: Sendable {
-    private let threads = Mutex<[Int: ClientThread]>([:])
+    private let threads = Mutex<[String: ClientThread]>([:])
 
-    func clientRuntime(at index: Int, instrumentation: Instrumentation) throws
+    func clientRuntime(named name: String, instrumentation: Instrumentation) throws
         -> ClientRuntime
     {
         try threads.withLock { threads in
             let thread =
-                try threads[index]
-                ?? ClientThread(name: "streams-\(index)", instrumentation: instrumentation)
-            threads[index] = thread
+                try threads[name] ?? ClientThread(name: name, instrumentation: instrumentation)
+            threads[name] = thread
             return thread.runtime
         }
     }

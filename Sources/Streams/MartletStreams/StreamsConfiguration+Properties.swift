@@ -112,6 +112,7 @@ extension StreamsConfiguration {
         .init(\.uncommittedBytes, byteCountKey("statestore.uncommitted.max.bytes")),
         .init(\.storeMemoryBytes, byteCountKey("statestore.memory.max.bytes")),
         .init(\.applicationServer, applicationServer),
+        .init(\.sendsTopologyDescription, .boolean("topology.description.push.enabled")),
         .init(\.taskTimeout, .timeout("task.timeout.ms")),
         .init(\.maxPollInterval, maxPollInterval),
         .init(\.missingTopicTimeout, .timeout("missing.topic.timeout.ms")),

@@ -60,6 +60,9 @@ final class ApplicationRun: @unchecked Sendable {
         try wait("The application did not process and commit all its input.") {
             client.isFlushed && client.isConsumed(inputs)
         }
+        try wait("A warm-up task never became active.") {
+            !instances.contains(where: \.hasWarmupTasks)
+        }
         var ends: [TopicPartition: Int64]?
         try wait("The simulation could not fetch the end offsets of the output topics.") {
             ends = topics.isEmpty ? [:] : client.endOffsets(of: topics)
@@ -109,6 +112,7 @@ final class ApplicationRun: @unchecked Sendable {
                 [unowned self] event in appendToTrace("\(name): \(event.level): \(event.message)")
             }
             settings.runtime.stateDirectory = "/state"
+            settings.topologyDescription = simulation.topology.describe()
             settings.producer.transactionTimeout =
                 settings.runtime.effectiveCommitInterval + .seconds(3)
             settings.consumer.maxWait = .milliseconds(500)

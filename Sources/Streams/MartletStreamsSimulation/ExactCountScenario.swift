@@ -13,7 +13,8 @@ package struct ExactCountScenario {
     package private(set) var log: [String] = []
 
     /// Runs the scenario. The seed also determines the number of standbys and whether the store is persistent.
-    package init(seed: UInt64) {
+    /// `configure` can change the simulation's settings before it runs.
+    package init(seed: UInt64, configure: (inout TopologySimulation) -> Void = { _ in }) {
         do {
             var simulation = TopologySimulation(
                 try Self.makeWordCountTopology(isInMemory: seed % 4 == 0), applicationID: "counter")
@@ -22,6 +23,7 @@ package struct ExactCountScenario {
             simulation.faultInterval = .milliseconds(600)
             simulation.faults += [.instanceCrash, .instanceCrash, .instanceCrash]
             simulation.runtime.repartitionPurgeInterval = .seconds(2)
+            configure(&simulation)
             let input = (0..<Self.words.count * Int(Self.occurrences)).map {
                 StreamRecord(
                     key: String($0), value: Self.words[$0 % Self.words.count], timestamp: Int64($0))

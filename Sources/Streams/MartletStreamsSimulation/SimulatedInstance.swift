@@ -45,6 +45,9 @@ final class SimulatedInstance: @unchecked Sendable {
 
     var isAlive: Bool { process?.isAlive == true }
     var state: ApplicationState? { isAlive ? status?.current.metrics.state : nil }
+    var hasWarmupTasks: Bool {
+        isAlive && status?.current.metrics.tasks.contains { $0.role == .warmup } == true
+    }
     /// True if the instance is running, and is not suspended, stopping or scheduled to crash.
     var isHealthy: Bool {
         (state == .running || state == .rebalancing) && process?.isPaused == false
@@ -61,6 +64,7 @@ final class SimulatedInstance: @unchecked Sendable {
         )
         let environment = InstanceEnvironment(
             control: control, processingLoop: { [unowned self] _ in makeRuntime(process) },
+            stateUpdaterLoop: { [unowned self] _ in makeRuntime(process) },
             fileSystem: SimulatedFileSystem(disk, process), backends: backends, hostName: host)
         control.loop.post { [self] in
             instance = StreamsInstance(

@@ -41,18 +41,16 @@ extension StreamsInstance {
                 ))
         }
         let completion = LoopBound(finish, on: loop)
+        let query = PendingQuery(store: name, task: task, options: options, read: read) { result in
+            completion.post { $0(result) }
+        }
         handle.cell.post { cell in
             guard let thread = cell.thread else {
                 let error = QueryError(
                     .notRunning, "The thread that has store \(name) has stopped.")
-                return completion.post { $0(.failure(error)) }
+                return query.complete(.failure(error))
             }
-            thread.betweenIterations {
-                let result = Result {
-                    try thread.query(name, task: task, options: options, read: read)
-                }
-                completion.post { $0(result) }
-            }
+            thread.run(query)
         }
     }
 }

@@ -74,7 +74,7 @@ extension StreamsInstance {
         case .tasksAbandoned: handle.member.notify { $0.handleTasksAbandoned() }
         case .needsHeartbeat: handle.member.notify { $0.requestImmediateHeartbeat() }
         case .progress(let metrics, let offsets):
-            handle.member.notify { $0.taskOffsets = offsets }
+            handle.member.notify { $0.updateTaskOffsets(offsets) }
             publishThreadMetrics(metrics, ofThread: index)
         case .failed(let error): handleUncaughtError(error, in: handle, index: index)
         case .stopped:
@@ -100,6 +100,7 @@ extension StreamsInstance {
         switch effect {
         case .update(let update): handle.post { $0.update(update) }
         case .abandonTasks: handle.post { $0.handleMembershipLost() }
+        case .sendTopologyDescription: handle.member.sendTopologyDescription()
         case .hostsChanged(let hosts): status.update { $0.hosts = hosts }
         case .warn(let message): log.warn(about: String(message.prefix(16)), message)
         case .fail(let error): if isActive { fail(error) }

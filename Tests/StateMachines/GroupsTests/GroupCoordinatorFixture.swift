@@ -29,6 +29,7 @@ final class GroupCoordinatorFixture {
     var shareCoordinator = FakeShareCoordinator()
     private(set) var replies: [RequestTicket: GroupReply] = [:]
     private(set) var rebalances: [RebalanceSummary] = []
+    private(set) var slowWarmups: [SlowWarmup] = []
     /// The writes that are appended but not committed yet.
     private(set) var uncommitted: [GroupWriteCompletion] = []
     var holdsCommits = false
@@ -133,6 +134,7 @@ final class GroupCoordinatorFixture {
                 if !shareCoordinator.isPaused { changeStates() }
             case .rebalanced(_, let rebalance):
                 rebalances.append(rebalance)
+            case .warmupIsSlow(_, let warmup): slowWarmups.append(warmup)
             }
         }
     }

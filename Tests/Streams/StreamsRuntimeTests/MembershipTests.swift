@@ -1,9 +1,10 @@
 import ClientRuntime
 import Model
 import StreamsCore
-import StreamsRuntime
 import Testing
 import WireMessages
+
+@testable import StreamsRuntime
 
 /// A test fixture for one group member. Tests supply the coordinator's responses and the thread's events.
 private struct MemberFixture {
@@ -35,15 +36,31 @@ private struct MemberFixture {
     @discardableResult
     mutating func respond(
         active: [Int32]? = nil, warmup: [Int32] = [], error: ErrorCode = .none, version: Int16 = 0,
-        status: Int8? = nil
+        status: Int8? = nil, requestsDescription: Bool = false
     ) -> [MembershipStateMachine.Effect] {
         var response = StreamsGroupHeartbeatResponse()
         (response.errorCode, response.memberEpoch) = (error, 1)
         (response.heartbeatIntervalMs, response.taskOffsetIntervalMs) = (5000, 60_000)
+        (response.acceptableRecoveryLag, response.topologyDescriptionRequired) = (
+            10, requestsDescription
+        )
         response.activeTasks = active.map { [.init(subtopologyID: "0", partitions: $0)] }
         response.warmupTasks = active.map { _ in [.init(subtopologyID: "0", partitions: warmup)] }
         response.status = status.map { [.init(statusCode: $0, statusDetail: "Detail.")] }
         return machine.handleHeartbeatResponse(response, version: version, isRetry: false, now: now)
+    }
+
+    /// Assigns warm-up task 0_1 to the member, which reports the task as owned.
+    mutating func startWarmup() throws {
+        _ = try heartbeat()
+        respond(active: [0], warmup: [1], version: 1)
+        _ = try heartbeat()
+        respond(version: 1)
+    }
+
+    mutating func setWarmupLag(_ lag: Int64) {
+        let task = StreamTaskID(subtopology: 0, partition: 1)
+        machine.updateTaskOffsets([TaskOffsets(task: task, offset: 100 - lag, endOffset: 100)])
     }
 }
 
@@ -112,6 +129,59 @@ struct MembershipTests {
         #expect(try (member.heartbeat().taskOffsets != nil) == (version == 1))
         member.respond(version: version)
         #expect(try member.heartbeat().taskOffsets == nil)
+    }
+
+    @Test func `a member reports at once that its warm-up task has caught up`() throws {
+        var member = try MemberFixture()
+        try member.startWarmup()
+        member.setWarmupLag(11)
+        #expect(member.machine.nextDeadline > member.now)
+        #expect(try member.heartbeat().taskOffsets?.map(\.offset) == [89])
+        member.respond(version: 1)
+        member.setWarmupLag(10)
+        #expect(member.machine.nextDeadline <= member.now)
+        #expect(try member.heartbeat().taskOffsets?.map(\.offset) == [90])
+        member.respond(version: 1)
+        member.setWarmupLag(0)
+        #expect(member.machine.nextDeadline > member.now)
+    }
+
+    @Test func `a member sends its task offsets again after a coordinator failover`() throws {
+        var member = try MemberFixture()
+        for _ in 0..<2 {
+            _ = try member.heartbeat()
+            member.respond(version: 1)
+        }
+        #expect(try member.heartbeat().taskOffsets == nil)
+        member.respond(error: .notCoordinator, version: 1)
+        #expect(try member.heartbeat().taskOffsets != nil)
+    }
+
+    @Test func `a member omits offsets and warm-up tasks after its coordinator has rejected them`()
+        throws
+    {
+        var member = try MemberFixture()
+        try member.startWarmup()
+        _ = try member.heartbeat()
+        #expect(member.respond(error: .invalidRequest).isEmpty)
+        let retry = try member.heartbeat()
+        #expect(retry.taskOffsets == nil && retry.warmupTasks?.isEmpty == true)
+        #expect(member.respond(error: .invalidRequest).failure == .broker)
+    }
+
+    @Test func `a member retries its topology description only after a transient failure`() throws {
+        let cases: [(ErrorCode, isRetried: Bool)] = [
+            (.notCoordinator, true), (.streamsTopologyDescriptionUpdateFailed, false),
+        ]
+        for (code, isRetried) in cases {
+            var member = try MemberFixture()
+            _ = try member.heartbeat()
+            #expect(member.respond(requestsDescription: true).contains(.sendTopologyDescription))
+            let warnings = member.machine.handleDescriptionFailure(.rejected(code, message: nil))
+            #expect(warnings.isEmpty == isRetried)
+            _ = try member.heartbeat()
+            #expect(member.respond().contains(.sendTopologyDescription) == isRetried)
+        }
     }
 
     @Test func `a closing member leaves its group only if the close options request a leave`()

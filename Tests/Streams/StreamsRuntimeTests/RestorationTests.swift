@@ -48,6 +48,30 @@ struct RestorationTests {
         }
     }
 
+    @Test func `only a task that must read its changelog is handed to the state updater`() throws {
+        let cases: [(TaskRole, end: Int64?, hasCheckedTopicIDs: Bool, needsUpdater: Bool)] = [
+            (.active, 6, true, true), (.active, 5, true, false), (.standby, 5, true, true),
+            (.warmup, nil, true, true), (.warmup, nil, false, false),
+        ]
+        for (role, end, hasCheckedTopicIDs, needsUpdater) in cases {
+            let task = try makeRestoringTask(role, at: 5)
+            (task.cursors[0].endOffset, task.hasCheckedTopicIDs) = (end, hasCheckedTopicIDs)
+            #expect(task.needsUpdater == needsUpdater, "\((role, end, hasCheckedTopicIDs))")
+        }
+    }
+
+    @Test func `a restored task starts only after the state updater has returned its stores`()
+        throws
+    {
+        let task = try makeRestoringTask(at: 5)
+        let restoration = task.handOverRestoration()
+        restoration.cursors[0].endOffset = 5
+        #expect(restoration.isComplete && !task.isRestored)
+        #expect(task.metrics.changelogs.map(\.endOffset) == [nil])
+        task.takeBack(restoration)
+        #expect(task.isRestored)
+    }
+
     @Test
     func `local state is invalid if it does not match the current changelog topic`()
         throws
@@ -75,5 +99,16 @@ struct RestorationTests {
                 task.cursors[0].endOffset == committed ?? 0
                     && task.cursors[0].isInvalid == isInvalid)
         }
+    }
+
+    @Test func `the committed offset of a deleted source topic invalidates the topic's store`()
+        throws
+    {
+        let task = try makeRestoringTask(at: 5, usesSourceTopic: true)
+        task.topicIDs = ["in": TopicID(UUID(high: 1, low: 2))]
+        let metadata = CommitMetadata(partitionTime: 1, topicID: "deleted").encoded
+        task.setCommitted([input: CommittedOffset(Offset(7), metadata: metadata)])
+        #expect(task.recreatedTopics == ["in"])
+        #expect(task.cursors[0].endOffset == 0 && task.cursors[0].isInvalid)
     }
 }

@@ -13,6 +13,24 @@ struct TopologySimulationTests {
         #expect(ExactCountScenario(seed: seed).violation == nil)
     }
 
+    /// The simulation also fails if a warm-up task remains after the faults have ended.
+    @Test(arguments: [1, 4] as [UInt64])
+    func `warm-up tasks become active while instances restart and coordinators fail`(seed: UInt64) {
+        let scenario = ExactCountScenario(seed: seed) {
+            ($0.instanceCount, $0.partitionCount) = (3, 3)
+            $0.faults = [.rebalance, .brokerCrash, .diskLoss]
+        }
+        #expect(scenario.violation == nil)
+        let promoted = (1...3).flatMap { instance in
+            let lines = scenario.log.filter { $0.contains("instance \(instance):") }
+            return (0..<3).filter { partition in
+                lines.drop { !$0.contains("1_\(partition) (warmup)") }
+                    .contains { $0.contains("1_\(partition) (active)") }
+            }
+        }
+        #expect(!promoted.isEmpty)
+    }
+
     /// Runs a topology from `users` to `counts`, and returns the last count of each region.
     private func simulateRegionCounts(_ builder: StreamsBuilder, _ guarantee: ProcessingGuarantee)
         throws

@@ -45,6 +45,7 @@ enum Command {
         case "cancel": break
         case "pause": application.pause()
         case "resume": application.resume()
+        case "release-updater": UpdaterGate.setClosed(false)
         case "stay": application.shutDown(CloseOptions(leavesGroup: false))
         case "add-thread": return String(try await application.addThread())
         case "remove-thread": return String(try await application.removeThread())

@@ -45,7 +45,9 @@ enum StreamsScenarios {
         configuration.runtime.onEvent = { [isVerbose = properties["test.events"] == "true"] event in
             report(event)
             if isVerbose { reportProgress(event) }
+            UpdaterGate.pass(event)
         }
+        UpdaterGate.setClosed(properties["test.hold.updater"] == "true")
         let responses: [String: UncaughtErrorResponse] = [
             "replace": .replaceThread, "application": .stopApplication,
         ]

@@ -10,20 +10,73 @@ extension Admin {
     public func describeStreamsGroup(
         _ id: Identifier
     ) async throws(ClientError) -> StreamsGroupDescription {
-        let request = StreamsGroupDescribeRequest(groupIDs: [id])
+        let (group, coordinator) = try await describe(streamsGroup: id, includesTopology: false)
+        return StreamsGroupDescription(group, coordinator: coordinator)
+    }
+
+    /// Returns the topology description that the members of a streams group have sent to the broker (KIP-1331), or nil
+    /// if the broker has no description. The caller needs DESCRIBE on the group and on all topics in the description.
+    ///
+    /// - Throws: `rejected(groupIdNotFound)` if the group does not exist, `unsupportedVersion` if the broker is older
+    ///   than Kafka 4.4, and `rejected(unknownServerError)` if the broker could not read the description.
+    public func describeStreamsTopology(
+        _ id: Identifier
+    ) async throws(ClientError) -> StreamsTopologyDescription? {
+        let group = try await describe(streamsGroup: id, includesTopology: true).group
+        guard TopologyDescriptionStatus(rawValue: group.topologyDescriptionStatus) != .error else {
+            throw .rejected(
+                .unknownServerError,
+                message:
+                    "The broker could not read the topology description of streams group \(id).")
+        }
+        return group.topologyDescription.map { StreamsTopologyDescription($0) }
+    }
+
+    private func describe(
+        streamsGroup id: Identifier, includesTopology: Bool
+    ) async throws(ClientError) -> (
+        group: StreamsGroupDescribeResponse.DescribedGroup, coordinator: NodeDescription
+    ) {
+        typealias Found = (
+            group: StreamsGroupDescribeResponse.DescribedGroup, coordinator: NodeDescription
+        )
+        let request = StreamsGroupDescribeRequest(
+            groupIDs: [id], includeTopologyDescription: includesTopology)
         do {
             return try await withCoordinator(of: id, "describing streams group \(id)") {
-                node, remaining throws(ClientError) -> StreamsGroupDescription in
+                node, remaining throws(ClientError) -> Found in
                 let response = try await send(
-                    request, to: .node(node.id), within: remaining
+                    request, to: .node(node.id), versions: (includesTopology ? 1 : 0)...1,
+                    within: remaining
                 ).message
                 let group = try Self.onlyGroup(in: response.groups)
                 try group.errorCode.check(group.errorMessage)
-                return StreamsGroupDescription(group, coordinator: node)
+                return (group, node)
             }
         } catch {
-            throw error.explainingDisabledStreamsGroups
+            throw includesTopology ? error : error.explainingDisabledStreamsGroups
         }
+    }
+}
+
+extension StreamsTopologyDescription {
+    fileprivate init(_ wire: StreamsGroupDescribeResponse.TopologyDescription) {
+        func node(_ wire: StreamsGroupDescribeResponse.TopologyDescriptionNode) -> Node {
+            let kind: Node.Kind =
+                switch TopologyNodeType(rawValue: wire.nodeType) {
+                case .source: .source(topics: wire.sourceTopics)
+                case .sink: .sink(topic: wire.sinkTopic)
+                case .processor, nil: .processor(stores: wire.stores)
+                }
+            return Node(name: wire.name, kind: kind, successors: wire.successors.map(\.text))
+        }
+        self.init(
+            subtopologies: wire.subtopologies.map {
+                Subtopology(id: $0.subtopologyID, nodes: $0.nodes.map(node))
+            },
+            globalStores: wire.globalStores.map {
+                GlobalStore(source: node($0.source), processor: node($0.processor))
+            })
     }
 }
 

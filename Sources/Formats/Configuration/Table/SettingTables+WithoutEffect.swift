@@ -95,16 +95,16 @@ extension SettingTables {
             [
                 "client.quota.callback.class", "group.share.assignors",
                 "group.share.dlq.manager.class.name", "group.share.persister.class.name",
-                "group.streams.assignors", "group.streams.topology.description.plugin.class",
-                "kafka.metrics.reporters", "metric.reporters",
+                "group.streams.assignors", "kafka.metrics.reporters", "metric.reporters",
             ]
         ),
         (
-            "Martlet computes share assignments on the event loop, and assigns no warm-up tasks",
-            [
-                "group.share.assignor.offload.enable", "group.streams.max.warmup.replicas",
-                "group.streams.num.warmup.replicas",
-            ]
+            "it names a Java class, and Martlet always stores topology descriptions with the group",
+            ["group.streams.topology.description.plugin.class"]
+        ),
+        (
+            "Martlet computes share assignments on the event loop",
+            ["group.share.assignor.offload.enable"]
         ),
         (
             "it enables parts of Kafka that are still in development",

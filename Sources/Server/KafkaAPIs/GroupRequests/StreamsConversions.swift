@@ -26,6 +26,7 @@ extension StreamsHeartbeat {
             Dictionary(tags.map { ($0.key, $0.value) }) { _, last in last }
         }
         supportsMissingTagsStatus = version >= 1
+        supportsTaskOffsets = version >= 1
         taskOffsets = wire.taskOffsets?.map(Self.offset)
         taskEndOffsets = wire.taskEndOffsets?.map(Self.offset)
         let kinds = [wire.activeTasks, wire.standbyTasks, wire.warmupTasks]

@@ -12,7 +12,7 @@ internal import WireMessages
 /// (KIP-1071). It requires `streams.version` 1 or later, and `streams` in `group.coordinator.rebalance.protocols`.
 ///
 /// - v1: widens the acceptable recovery lag to 64 bits and can return the MISSING_CLIENT_TAGS status. It can also
-///   request a topology description (KIP-1331), which only a Kafka broker with a plug-in does.
+///   request a topology description (KIP-1331). A member that uses v0 receives no warm-up tasks.
 enum StreamsGroupHeartbeatHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: StreamsGroupHeartbeatRequest = try scope.request()
@@ -47,7 +47,9 @@ enum StreamsGroupHeartbeatHandler {
             coordinator.handle(request.groupID) { [weak coordinator] reply in
                 let reply =
                     coordinator?.creatingMissingTopics(reply, of: request.groupID, access) ?? reply
-                context.respond(response(reply))
+                var response = Self.response(reply)
+                if context.version == 0 { response.topologyDescriptionRequired = false }
+                context.respond(response)
             } _: { stateMachine, ticket, now, time in
                 stateMachine.heartbeat(request, ticket, now: now, time: time)
             }
@@ -85,6 +87,7 @@ enum StreamsGroupHeartbeatHandler {
             response.activeTasks = result.tasks.map { .init($0.active) }
             response.standbyTasks = result.tasks.map { .init($0.standby) }
             response.warmupTasks = result.tasks.map { .init($0.warmup) }
+            response.topologyDescriptionRequired = result.requestsTopologyDescription
             response.endpointInformationEpoch = result.endpointEpoch
             response.partitionsByUserEndpoint = result.endpoints?.map { .init($0) }
         case .error(let error, let message):

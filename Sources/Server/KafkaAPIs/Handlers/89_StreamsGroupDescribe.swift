@@ -11,11 +11,8 @@ internal import WireMessages
 /// The handler for StreamsGroupDescribe (v0 and v1), which returns the topologies and members of streams groups
 /// (KIP-1071). A client can request the rebalance history with a Martlet-specific tagged field.
 ///
-/// - v1: adds the assignor's name (KIP-1357) and the topology description (KIP-1331). The description's status is
-///   NOT_STORED, as on a Kafka broker without a topology description plug-in.
+/// - v1: adds the assignor's name (KIP-1357) and the topology description (KIP-1331).
 enum StreamsGroupDescribeHandler {
-    private static let descriptionNotStored: Int8 = 1
-
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: StreamsGroupDescribeRequest = try scope.request()
         scope.describeGroups(
@@ -23,7 +20,8 @@ enum StreamsGroupDescribeHandler {
         ) { group, coordinator in
             group.populate(coordinator.stateMachine.describeStreams(group.groupID))
             if request.includeTopologyDescription, group.errorCode == .none {
-                group.topologyDescriptionStatus = descriptionNotStored
+                group.setTopologyDescription(
+                    coordinator.stateMachine.topologyDescription(ofStreams: group.groupID))
             }
         }
     }
@@ -33,9 +31,34 @@ extension StreamsGroupDescribeRequest: GroupDescribeRequest {}
 
 extension StreamsGroupDescribeResponse.DescribedGroup: GroupDescription {
     var topicNames: [Identifier] {
-        (topology?.subtopologies ?? []).flatMap { part in
+        let topics = (topology?.subtopologies ?? []).flatMap { part in
             part.sourceTopics + part.repartitionSinkTopics
                 + (part.repartitionSourceTopics + part.stateChangelogTopics).map(\.name)
+        }
+        guard let description = topologyDescription else { return topics }
+        // Only the description names the application's output topics and global topics.
+        let nodes =
+            description.subtopologies.flatMap(\.nodes)
+            + description.globalStores.flatMap { [$0.source, $0.processor] }
+        // The description names a repartition topic without the application's prefix.
+        let known = Set(topics)
+        let described = nodes.flatMap(\.sourceTopics) + nodes.compactMap(\.sinkTopic)
+        return topics + described.filter { !known.contains(Identifier("\(groupID)-\($0)")) }
+    }
+
+    /// Sets the description and its status. `stored` has the layout that `StreamsTopologyDescriptionHandler` encodes,
+    /// which is the same in both APIs.
+    fileprivate mutating func setTopologyDescription(_ stored: SharedBytes?) {
+        guard let stored else {
+            topologyDescriptionStatus = TopologyDescriptionStatus.notStored.rawValue
+            return
+        }
+        var reader = ByteReader(stored)
+        do {
+            topologyDescription = try .init(from: &reader, version: 1)
+            topologyDescriptionStatus = TopologyDescriptionStatus.available.rawValue
+        } catch {
+            topologyDescriptionStatus = TopologyDescriptionStatus.error.rawValue
         }
     }
 

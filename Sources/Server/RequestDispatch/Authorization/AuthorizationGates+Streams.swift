@@ -13,6 +13,8 @@ extension AuthorizationGate {
         .streamsGroupDescribe: .perGroup(
             StreamsGroupDescribeRequest.self, .describe, \.groupIDs, \.groups,
             else: { .init(errorCode: .groupAuthorizationFailed, groupID: $0) }),
+        .streamsGroupTopologyDescriptionUpdate: .group(
+            StreamsGroupTopologyDescriptionUpdateRequest.self, .read, \.groupID, \.errorCode),
     ]
 }
 

@@ -22,8 +22,7 @@ public struct StreamsTasks: Equatable, Sendable {
     public var active: Set<TaskID> = []
     /// The standby tasks, whose state stores the member replicates.
     public var standby: Set<TaskID> = []
-    /// The warm-up tasks, whose state stores the member restores before the tasks become active. Kafka 4.4 assigns
-    /// warm-up tasks; this coordinator does not.
+    /// The warm-up tasks, whose state stores the member restores before the tasks become active.
     public var warmup: Set<TaskID> = []
 
     public init() {}

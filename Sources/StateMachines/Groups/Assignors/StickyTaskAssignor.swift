@@ -7,6 +7,10 @@ struct AssignableStreamsMember: Equatable, Sendable {
     let tags: [Identifier: Identifier]
     /// The member's previous target assignment.
     let current: StreamsTasks
+    /// The tasks of which the member has a current copy of the state.
+    var caughtUp: Set<TaskID> = []
+    /// True if the member reports its task offsets, which a warm-up task requires.
+    var reportsOffsets = false
 }
 
 /// The `sticky` assignor of streams groups. It balances tasks evenly while moving as few as possible. Kafka's
@@ -17,6 +21,9 @@ struct AssignableStreamsMember: Equatable, Sendable {
 /// the least loaded member. Standby tasks are assigned in the same way, but never to a process that already has the
 /// task, because that would add no copy of the state. With `rack.aware.assignment.tags`, standbys go first to processes
 /// whose tag values differ from those of the processes that already have the task.
+///
+/// A member with a warm-up task counts as that task's previous owner, so that a move keeps its destination. The result
+/// contains no warm-up tasks; `AssignmentRefiner` adds them.
 struct StickyTaskAssignor {
     /// A Kafka Streams process, whose stream threads are members of the group.
     private struct Process {
@@ -36,7 +43,7 @@ struct StickyTaskAssignor {
     private var owners: [TaskID: Int] = [:]
     /// The processes that each task has been assigned to so far.
     private var taskProcesses: [TaskID: [Int]] = [:]
-    /// The members that previously had each task as a standby or warm-up task.
+    /// The members that previously had each task as a standby, or that run it until a warm-up task catches up.
     private var previousStandbys: [TaskID: [Int]] = [:]
 
     /// Creates an assignor for the members of a streams group.
@@ -56,8 +63,12 @@ struct StickyTaskAssignor {
             processes[process].members.append(index)
             processIndex.append(process)
             for task in member.current.active { owners[task] = index }
-            for task in member.current.standby.union(member.current.warmup) {
-                previousStandbys[task, default: []].append(index)
+            for task in member.current.standby { previousStandbys[task, default: []].append(index) }
+        }
+        for (index, member) in members.enumerated() {
+            for task in member.current.warmup {
+                guard let source = owners.updateValue(index, forKey: task) else { continue }
+                previousStandbys[task, default: []].append(source)
             }
         }
     }

@@ -22,6 +22,16 @@ public enum GroupEffect: Equatable, Sendable {
     case changeShareState(ShareStateTask)
     /// Reports a completed rebalance.
     case rebalanced(group: Identifier, RebalanceSummary)
+    /// Reports a warm-up task of a streams group that has not caught up for a long time.
+    case warmupIsSlow(group: Identifier, SlowWarmup)
+}
+
+/// A warm-up task that has not caught up for a long time. The group stays unbalanced until the task catches up.
+public struct SlowWarmup: Equatable, Sendable {
+    public let member: Identifier
+    public let task: TaskID
+    /// The number of changelog offsets that the member has not restored, or nil if the member has not reported them.
+    public let lag: Int64?
 }
 
 /// The action to take once a write has been committed.

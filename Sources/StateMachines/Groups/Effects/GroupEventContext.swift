@@ -52,6 +52,10 @@ struct GroupEventContext {
         effects.append(.rebalanced(group: group, rebalance))
     }
 
+    mutating func report(_ group: Identifier, _ warmup: SlowWarmup) {
+        effects.append(.warmupIsSlow(group: group, warmup))
+    }
+
     /// Schedules a group timer to fire at `due`.
     mutating func setTimer(_ subject: GroupTimer, at due: Instant) { timers.append((due, subject)) }
 

@@ -17,6 +17,7 @@ public struct RebalanceSummary: Equatable, Sendable {
         case topicsChanged
         case protocolChanged
         case partitionsNotRevoked
+        case warmupFinished
 
         /// A human-readable description of the cause.
         public var text: String {
@@ -34,6 +35,7 @@ public struct RebalanceSummary: Equatable, Sendable {
             case .topicsChanged: "the subscribed topics changed"
             case .protocolChanged: "the group changed its protocol"
             case .partitionsNotRevoked: "a member did not revoke its partitions in time"
+            case .warmupFinished: "a warm-up task finished"
             }
         }
     }

@@ -42,6 +42,8 @@ public struct StreamsHeartbeat: Equatable, Sendable {
     public var taskEndOffsets: [StreamsTaskOffset]?
     /// True if the request version can receive the MISSING_CLIENT_TAGS status. Older clients fail on it.
     public var supportsMissingTagsStatus = false
+    /// True if the request version is recent enough that its client can report task offsets.
+    public var supportsTaskOffsets = false
 
     public init(_ groupID: Identifier) { self.groupID = groupID }
 

@@ -64,6 +64,8 @@ public struct StreamsHeartbeatReply: Equatable, Sendable {
     public var statuses: [StreamsStatus] = []
     /// The member's assigned tasks, or nil if they are unchanged since the last response.
     public var tasks: StreamsTasks?
+    /// True if the member should send the description of its topology (KIP-1331).
+    public var requestsTopologyDescription = false
     public var endpointEpoch: Int32 = 0
     /// The partitions served at each endpoint, or nil if the member already has the current `endpointEpoch`.
     public var endpoints: [EndpointPartitions]?

@@ -130,6 +130,9 @@ public struct StreamsGroupSettings: Equatable, Sendable, GroupTimingSettings {
     /// The number of standby replicas for each stateful task.
     public var standbys = 0
     public var standbysMax = 2
+    /// The maximum number of warm-up tasks that a group has at a time.
+    public var warmups = 2
+    public var warmupsMax = 20
     /// The client tag keys across which standby replicas are spread.
     public var tags: [Identifier] = []
     /// The interval at which members report the changelog offsets of their tasks.
@@ -147,6 +150,8 @@ public struct StreamsGroupSettings: Equatable, Sendable, GroupTimingSettings {
         maxSize = settings.int("group.streams.max.size")
         standbys = settings.int("group.streams.num.standby.replicas")
         standbysMax = settings.int("group.streams.max.standby.replicas")
+        warmups = settings.int("group.streams.num.warmup.replicas")
+        warmupsMax = settings.int("group.streams.max.warmup.replicas")
         tags = settings.list("group.streams.rack.aware.assignment.tags").map(Identifier.init)
         offsetInterval = settings.duration("group.streams.task.offset.interval.ms")
         acceptableLag = Int64(settings.int("group.streams.acceptable.recovery.lag"))

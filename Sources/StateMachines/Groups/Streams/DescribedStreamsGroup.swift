@@ -20,7 +20,9 @@ public struct DescribedStreamsGroup: Equatable, Sendable {
 
         public static func == (a: Self, b: Self) -> Bool {
             a.id == b.id && a.epoch == b.epoch && a.client == b.client && a.assigned == b.assigned
-                && a.target == b.target && a.endpoint == b.endpoint && a.progress == b.progress
+                && a.target == b.target && a.endpoint == b.endpoint
+                && a.progress.offsets == b.progress.offsets
+                && a.progress.endOffsets == b.progress.endOffsets
                 && a.tags.elementsEqual(b.tags) { $0 == $1 }
         }
     }

@@ -30,7 +30,8 @@ extension StreamsGroup {
     private func reconcileStep(_ member: StreamsMember, _ owned: StreamsTasks?) -> StreamsMember {
         let targetAssignment = target[member.id] ?? StreamsTasks()
         let retained = member.assigned.intersection(targetAssignment)
-        let surplus = member.assigned.subtracting(targetAssignment)
+            .union(replicasAwaitingPromotion(of: member, to: targetAssignment))
+        let surplus = member.assigned.subtracting(retained)
         var next = member
         let stillHasSurplus = owned.map { !$0.isDisjoint(with: surplus) } ?? true
         if !surplus.isEmpty, stillHasSurplus {
@@ -54,6 +55,20 @@ extension StreamsGroup {
         next.assignmentEpochs = member.assignmentEpochs.filter { retained.active.contains($0.key) }
         for task in free.active { next.assignmentEpochs[task] = next.epoch }
         return next
+    }
+
+    /// Returns the member's standby and warm-up tasks that will become active, but are still active on another member.
+    /// The member keeps these tasks until that member has revoked them, so that their state stays current.
+    private func replicasAwaitingPromotion(
+        of member: StreamsMember, to targetAssignment: StreamsTasks
+    ) -> StreamsTasks {
+        func isAwaiting(_ task: TaskID) -> Bool {
+            targetAssignment.active.contains(task)
+                && holders[task]?.contains { $0.isActive && $0.member != member.id } == true
+        }
+        return StreamsTasks(
+            active: [], standby: member.assigned.standby.filter(isAwaiting),
+            warmup: member.assigned.warmup.filter(isAwaiting))
     }
 
     /// Returns true if the task can be assigned to the member now. No other thread of its process may have the task,

@@ -4,19 +4,28 @@ internal import Model
 /// Computation of a streams group's target assignment.
 extension StreamsGroup {
     /// Computes the target assignment for the current group epoch.
+    ///
+    /// - Parameter progress: The reported task offsets, by member. A member that has sent no heartbeat to this
+    ///   coordinator yet has no entry, and is assumed to report offsets.
     func target(
         _ plan: ConfiguredTopology, _ assignmentConfig: StreamsAssignmentConfig,
-        _ number: UInt64 = 0
+        progress: [Identifier: StreamsTaskProgress], _ number: UInt64 = 0
     ) -> TargetAssignment<StreamsTasks> {
         let members = sortedMembers
         let threads = members.map { member in
-            AssignableStreamsMember(
+            let reported = progress[member.id] ?? StreamsTaskProgress()
+            return AssignableStreamsMember(
                 id: member.id, processID: member.processID, tags: member.tags,
-                current: target[member.id] ?? StreamsTasks())
+                current: target[member.id] ?? StreamsTasks(),
+                caughtUp: reported.caughtUpTasks(
+                    among: member.assigned, acceptableLag: assignmentConfig.acceptableLag),
+                reportsOffsets: reported.reportsOffsets)
         }
-        let shares = StickyTaskAssignor(threads).result(
+        let balanced = StickyTaskAssignor(threads).result(
             plan.subtopologies, standbyCount: assignmentConfig.standbys, tags: assignmentConfig.tags
         )
+        let shares = AssignmentRefiner(threads).refine(
+            balanced, plan.subtopologies, warmupsMax: assignmentConfig.warmups)
         var result = TargetAssignment<StreamsTasks>(group: id, number: number, epoch: epoch)
         for member in members {
             result.setAssignment(

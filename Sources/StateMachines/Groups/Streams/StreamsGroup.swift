@@ -1,3 +1,4 @@
+internal import Bytes
 internal import InternalRecords
 internal import Metadata
 internal import Model
@@ -108,6 +109,8 @@ struct StreamsGroup: ReconcilingGroup {
         case .current(let key, let value): replayCurrent(key.memberID, value)
         case .topology(_, let value):
             topology = value
+            // Copy the description, so that it does not retain the buffer from which the log was loaded.
+            topology?.encodedDescription = value?.encodedDescription?.detached()
             topics = value?.topics ?? []
         }
     }

@@ -52,19 +52,29 @@ struct StreamsAssignmentConfig: Equatable {
     let standbys: Int
     /// The client tag keys across which standby replicas are spread.
     let tags: [Identifier]
+    /// The maximum number of warm-up tasks that the group has at a time.
+    let warmups: Int
+    /// The maximum lag, in offsets, at which a standby or warm-up task counts as caught up.
+    let acceptableLag: Int64
 
     init(of group: Identifier, _ image: MetadataImage, _ settings: StreamsGroupSettings) {
         let resource = ConfigResource(.group, group)
-        let own = image.canonicalConfig("streams.num.standby.replicas", of: resource).flatMap {
-            Int($0)
+        func override(_ name: String) -> Int? {
+            image.canonicalConfig(name, of: resource).flatMap { Int($0) }
         }
-        standbys = max(min(own ?? settings.standbys, settings.standbysMax), 0)
+        let ownStandbys = override("streams.num.standby.replicas")
+        standbys = max(min(ownStandbys ?? settings.standbys, settings.standbysMax), 0)
+        let ownWarmups = override("streams.num.warmup.replicas")
+        warmups = min(ownWarmups ?? settings.warmups, settings.warmupsMax)
+        acceptableLag =
+            override("streams.acceptable.recovery.lag").map { Int64($0) } ?? settings.acceptableLag
         tags =
             image.canonicalConfig("streams.rack.aware.assignment.tags", of: resource)
             .map { $0.split(separator: ",").map { Identifier(String($0)) } } ?? settings.tags
     }
 
-    /// The configuration as stored in the group metadata record, which lets the coordinator detect changes.
+    /// The configuration as stored in the group metadata record, which lets the coordinator detect changes. The
+    /// warm-up settings are omitted, because they do not change where a task belongs.
     var stored: [Identifier: Identifier] {
         var all: [Identifier: Identifier] = ["num.standby.replicas": "\(standbys)"]
         if !tags.isEmpty {

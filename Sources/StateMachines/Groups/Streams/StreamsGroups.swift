@@ -99,6 +99,11 @@ struct StreamsGroups: ModernGroupTable, Sendable {
         }
     }
 
+    /// Returns true if the member joined under a previous coordinator, and has sent no heartbeat to this coordinator.
+    func isInherited(_ member: Identifier, in group: Identifier) -> Bool {
+        inheritedMembers[group]?.contains(member) == true
+    }
+
     /// Handles the endpoint information epoch in a member's first heartbeat after a coordinator failover. Raises the
     /// group's endpoint epoch above the member's if necessary, so that the member receives the current endpoints.
     mutating func endpointEpochReceived(
@@ -117,25 +122,28 @@ struct StreamsGroups: ModernGroupTable, Sendable {
     mutating func updateProgress(
         from request: StreamsHeartbeat, in group: StreamsGroup, _ topology: ConfiguredTopology
     ) {
-        guard request.taskOffsets != nil || request.taskEndOffsets != nil else { return }
-        let counts = Dictionary(topology.subtopologies.map { ($0.id, $0.taskCount) }) { first, _ in
-            first
-        }
         func known(_ offsets: [StreamsTaskOffset]) -> [StreamsTaskOffset] {
-            offsets.filter {
+            let counts = Dictionary(topology.subtopologies.map { ($0.id, $0.taskCount) }) { $1 }
+            return offsets.filter {
                 $0.task.partition >= 0 && $0.task.partition < counts[$0.task.subtopology] ?? 0
             }.sorted { $0.task < $1.task }
         }
         var members = progress.removeValue(forKey: group.id) ?? [:]
-        var reported = members[request.memberID] ?? StreamsTaskProgress()
-        if let offsets = request.taskOffsets { reported.offsets = known(offsets) }
-        if let offsets = request.taskEndOffsets { reported.endOffsets = known(offsets) }
-        members[request.memberID] = reported
         // A member whose join could not be written has no tombstone that would remove its entry.
         if members.count > group.members.count {
             members = members.filter { group.members[$0.key] != nil }
         }
+        members[request.memberID, default: StreamsTaskProgress()].update(
+            from: request, known: known)
         progress[group.id] = members
+    }
+
+    /// Returns the member's warm-up tasks for which a warning is due, because they have not caught up for a long time.
+    mutating func takeOverdueWarmups(
+        of member: StreamsMember, in group: Identifier, now: Instant
+    ) -> [TaskID] {
+        progress[group]?[member.id]?.takeOverdueWarmups(among: member.assigned.warmup, now: now)
+            ?? []
     }
 
     // MARK: Offsets

@@ -47,6 +47,19 @@ final class ChangelogCursor {
         isOutOfRange || isTopicRecreated || (startOffset ?? 0) > (endOffset ?? .max)
     }
 
+    /// The warning that explains why the local state is invalid.
+    var mismatchDescription: String {
+        let topic = "topic \(partition.topic), partition \(partition.partition)"
+        let offset = position ?? 0
+        let problem =
+            if isTopicRecreated {
+                "was restored from \(topic), which has been deleted and created again"
+            } else if isBounded && !isOutOfRange {
+                "is at offset \(offset) of \(topic), beyond the group's committed offset"
+            } else { "is at offset \(offset), which \(topic) does not have" }
+        return "Store \(store) of task \(task) \(problem). The local state is deleted and restored."
+    }
+
     fileprivate var needsFetching: Bool { !isBounded || (endOffset != nil && !isCaughtUp) }
 
     var progress: ChangelogProgress {
@@ -58,7 +71,7 @@ final class ChangelogCursor {
 
 /// The consumer that restores active tasks and updates standby and global tasks (Kafka's `StoreChangelogReader`).
 final class ChangelogReader {
-    /// The maximum bytes that one call of `poll` applies. The limit leaves time for the thread's running tasks.
+    /// The maximum bytes that one call of `poll` applies. The limit leaves time for the loop's other work.
     private static let bytesPerPoll = 1 << 20
 
     private let consumer: LoopConsumer

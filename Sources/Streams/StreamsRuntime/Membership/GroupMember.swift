@@ -14,6 +14,7 @@ final class GroupMember {
     private var machine: MembershipStateMachine
     private let groupID: Identifier
     private let memberID: Identifier
+    private let descriptionRequest: StreamsGroupTopologyDescriptionUpdateRequest?
     private let cluster: LoopAdmin
     private let loop: any EventLoop
     private var timer: TimerID?
@@ -25,6 +26,7 @@ final class GroupMember {
             join: join, options: context.settings.runtime,
             seed: context.environment.control.entropy.next())
         (groupID, memberID) = (join.groupID, join.memberID)
+        descriptionRequest = context.settings.topologyDescription.map { .init($0, from: join) }
         self.cluster = cluster
         loop = context.environment.control.loop
     }
@@ -82,6 +84,22 @@ final class GroupMember {
                 case .failure(let error): machine.handleRequestFailure(error, now: now)
                 }
             }
+        }
+    }
+
+    /// Sends the topology description, unless the application has disabled it.
+    func sendTopologyDescription() {
+        guard let descriptionRequest else { return }
+        let errorCode = { (response: StreamsGroupTopologyDescriptionUpdateResponse) in
+            response.errorCode
+        }
+        cluster.sendToCoordinator(of: groupID, descriptionRequest, errorCode: errorCode) {
+            [weak self] result in
+            let stored = result.flatMap {
+                $0.message.errorCode.result((), message: $0.message.errorMessage)
+            }
+            guard let error = stored.error else { return }
+            self?.handle { machine, _ in machine.handleDescriptionFailure(error) }
         }
     }
 

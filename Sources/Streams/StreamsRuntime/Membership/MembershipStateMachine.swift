@@ -32,6 +32,8 @@ package struct MembershipStateMachine {
         case update(MembershipUpdate)
         /// The thread must close its tasks without a commit, and then call `handleTasksAbandoned`.
         case abandonTasks
+        /// The member must send its topology description, and call `handleDescriptionFailure` if that fails.
+        case sendTopologyDescription
         case hostsChanged([HostAssignment])
         case warn(String)
         case fail(ApplicationError)
@@ -40,6 +42,8 @@ package struct MembershipStateMachine {
 
     /// The number of requests after which a member stops trying to leave. The member's session then expires.
     private static let leaveAttemptsMax = 3
+    /// The number of failed requests after which a member stops trying to send its topology description.
+    private static let descriptionAttemptsMax = 10
 
     package private(set) var state = State.joining
     private let join: StreamsGroupHeartbeatRequest
@@ -60,10 +64,9 @@ package struct MembershipStateMachine {
     private var isDescribeDue = false
     private var isAwaitingThread = false
     private var requestsShutdown = false
-    package var taskOffsets: [TaskOffsets] = []
-    /// The time at which the task offsets are due. A Kafka 4.3 broker never requests task offsets, and rejects them.
-    private var nextOffsetReport = Instant.distantFuture
-    private var hasSentOffsets = false
+    private var offsetReporter = TaskOffsetReporter()
+    private var isDescriptionDue = false
+    private var descriptionFailures = 0
 
     /// Creates a member. `join` is its first heartbeat request, with the member's identity and topology.
     package init(join: StreamsGroupHeartbeatRequest, options: RuntimeOptions, seed: UInt64) {
@@ -91,10 +94,12 @@ package struct MembershipStateMachine {
         request.endpointInformationEpoch = endpointEpoch
         request.shutdownApplication = requestsShutdown
         guard state == .stable else { return .heartbeat(request) }
-        if reported != owned { request.setOwnedTasks(owned) }
+        if reported != owned {
+            request.setOwnedTasks(
+                owned.filter { $0.value != .warmup || !offsetReporter.isRejected })
+        }
         reported = owned
-        hasSentOffsets = now >= nextOffsetReport
-        if hasSentOffsets { request.setTaskOffsets(taskOffsets) }
+        offsetReporter.addOffsetsIfDue(to: &request, assignment: current.assignment, now: now)
         return .heartbeat(request)
     }
 
@@ -113,12 +118,7 @@ package struct MembershipStateMachine {
         if state == .joining { (state, reported) = (.stable, [:]) }
         failures = 0
         notBefore = now + .milliseconds(max(response.heartbeatIntervalMs, 10))
-        if version >= 1, response.taskOffsetIntervalMs > 0,
-            hasSentOffsets || nextOffsetReport == .distantFuture
-        {
-            nextOffsetReport =
-                hasSentOffsets ? now + .milliseconds(response.taskOffsetIntervalMs) : now
-        }
+        offsetReporter.configure(from: response, version: version)
         current.epoch = response.memberEpoch
         var effects: [Effect] = []
         if let status = response.status {
@@ -134,7 +134,16 @@ package struct MembershipStateMachine {
         mayHaveMissedAssignment = mayHaveMissedAssignment || isRetry
         if let assignment = response.assignment { setAssignment(assignment) }
         isDescribeDue = mayHaveMissedAssignment
-        if isDescribeDue || reported != owned { notBefore = now }
+        if isDescribeDue || reported != owned
+            || offsetReporter.hasUrgentReport(for: current.assignment)
+        {
+            notBefore = now
+        }
+        if response.topologyDescriptionRequired {
+            (isDescriptionDue, descriptionFailures) = (true, 0)
+        }
+        if isDescriptionDue { effects.append(.sendTopologyDescription) }
+        isDescriptionDue = false
         return effects + [.update(current)]
     }
 
@@ -175,6 +184,11 @@ package struct MembershipStateMachine {
             return isPersistent || error.isUnreachable
                 ? [.warn("A group heartbeat failed and will be retried: \(error)")] : []
         }
+        if state == .stable, case .rejected(.invalidRequest, _) = error,
+            offsetReporter.handleInvalidRequest()
+        {
+            return []
+        }
         if state == .stable, case .rejected(let code, _) = error,
             [.fencedMemberEpoch, .unknownMemberId, .groupIdNotFound].contains(code)
         {
@@ -188,7 +202,23 @@ package struct MembershipStateMachine {
         return [.fail(ApplicationError(rejectedHeartbeat: error, group: join.groupID))]
     }
 
+    /// Handles a failure to send the topology description. A transient failure is retried after the next heartbeat.
+    package mutating func handleDescriptionFailure(_ error: ClientError) -> [Effect] {
+        // The coordinator requests the description again when a member that has left the group rejoins.
+        if case .rejected(.unknownMemberId, _) = error { return [] }
+        descriptionFailures += 1
+        isDescriptionDue = error.isTransient && descriptionFailures < Self.descriptionAttemptsMax
+        guard !isDescriptionDue, state == .stable else { return [] }
+        return [.warn("The broker did not store the topology description: \(error)")]
+    }
+
     // MARK: Events from the thread
+
+    /// Stores the thread's task offsets. If a warm-up task has caught up, the next heartbeat does not wait.
+    package mutating func updateTaskOffsets(_ offsets: [TaskOffsets]) {
+        offsetReporter.offsets = offsets
+        if offsetReporter.hasUrgentReport(for: current.assignment) { requestImmediateHeartbeat() }
+    }
 
     /// Records that the thread runs only the tasks of the assignment with this version.
     package mutating func markReconciled(version: Int) {
@@ -229,7 +259,7 @@ package struct MembershipStateMachine {
         current = MembershipUpdate(
             epoch: 0, assignment: [:], version: current.version + 1, isGroupReady: false)
         (owned, endpointEpoch, isAwaitingThread) = ([:], 0, true)
-        (isDescribeDue, hasSentOffsets, nextOffsetReport) = (false, false, .distantFuture)
+        (isDescribeDue, offsetReporter) = (false, TaskOffsetReporter())
         return .abandonTasks
     }
 

@@ -143,9 +143,11 @@ final class TaskStateTable {
         }
     }
 
-    /// The sum of the changelog offsets of each open task that has a changelog.
-    var offsetSums: [(task: StreamTaskID, sum: Int64)] {
-        entries.filter { $0.key != globalID }.sorted { $0.key < $1.key }.compactMap { id, entry in
+    /// The sum of the changelog offsets of each open task that has a changelog. `excluded` must contain the tasks
+    /// whose stores the state updater has.
+    func offsetSums(excluding excluded: Set<StreamTaskID>) -> [(task: StreamTaskID, sum: Int64)] {
+        entries.compactMap { id, entry in
+            guard id != globalID, !excluded.contains(id) else { return nil }
             let logged = entry.state.stores.filter { $0.descriptor.changelogTopic != nil }
             let offsets = logged.map { $0.changelogOffset(partition: id.partition) ?? 0 }
             return logged.isEmpty ? nil : (id, offsets.reduce(0) { $0.saturatingAdd($1) })

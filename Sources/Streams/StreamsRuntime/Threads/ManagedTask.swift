@@ -18,12 +18,14 @@ final class ManagedTask {
     let id: StreamTaskID
     let role: TaskRole
     let subtopology: Subtopology
-    let state: TaskState
-    let restorer: StandbyTask
     let openTime: Instant
+    /// The input partitions that are also changelogs of the task's stores.
+    let sourceChangelogs: [TopicPartition]
     var phase: Phase
-    /// The task's position in each changelog. The list is empty once the task is running.
-    var cursors: [ChangelogCursor]
+    /// The task's stores and cursors, or nil while the state updater has them.
+    private var ownedRestoration: TaskRestoration?
+    /// The progress that the state updater last reported.
+    var reportedProgress = RestorationProgress()
     var partitions: [TopicPartition] = []
     /// The IDs that the application's topics had when the task determined its partitions.
     var topicIDs: [String: TopicID] = [:]
@@ -52,29 +54,51 @@ final class ManagedTask {
         self.id = id
         self.role = role
         self.subtopology = subtopology
-        self.state = state
         openTime = now
         phase = role == .active ? .awaitingMetadata : .restoring
-        let restorer = StandbyTask(id: id, state: state)
-        self.restorer = restorer
-        // Several stores can share a source topic. Reading starts at the earliest of their offsets.
-        var topics: Set<String> = []
-        cursors = restorer.changelogs.sorted { ($0.offset ?? -1) < ($1.offset ?? -1) }
-            .filter { topics.insert($0.topic).inserted }.map { changelog in
-                ChangelogCursor(
-                    task: id, store: changelog.store,
-                    partition: TopicPartition(Identifier(changelog.topic), id.partition),
-                    offset: changelog.offset, isBounded: changelog.isSourceTopic
-                ) { records, position in
-                    try restorer.restore(records, from: changelog.topic, position: position)
-                    if state.uncommittedBytes >= uncommittedBytesMax { try restorer.commit() }
-                }
-            }
+        let restoration = TaskRestoration(
+            id: id, role: role, subtopology: subtopology, state: state,
+            uncommittedBytesMax: uncommittedBytesMax)
+        ownedRestoration = restoration
+        sourceChangelogs = restoration.cursors.filter(\.isBounded).map(\.partition)
     }
 
-    var isRestored: Bool {
-        role == .active && phase == .restoring && cursors.allSatisfy(\.isCaughtUp)
+    // MARK: Ownership of the stores
+
+    /// True while the state updater has the task's stores. The thread must then not access `restoration`, `state` or
+    /// `cursors`. A running task is never with the updater.
+    var isWithUpdater: Bool { ownedRestoration == nil }
+
+    var restoration: TaskRestoration {
+        guard let ownedRestoration else {
+            preconditionFailure("the state updater has the stores of task \(id)")
+        }
+        return ownedRestoration
     }
+
+    var state: TaskState { restoration.state }
+    var cursors: [ChangelogCursor] { restoration.cursors }
+    var progress: RestorationProgress { ownedRestoration?.progress ?? reportedProgress }
+    /// The size of the task's uncommitted writes on this thread. The state updater limits its own writes.
+    var uncommittedBytes: Int { ownedRestoration?.state.uncommittedBytes ?? 0 }
+
+    /// True if the task is ready to read its changelogs, and has not caught up as an active task.
+    var needsUpdater: Bool {
+        phase == .restoring && hasCheckedTopicIDs && ownedRestoration?.isComplete == false
+    }
+
+    var isRestored: Bool { phase == .restoring && ownedRestoration?.isComplete == true }
+
+    /// Gives up the task's stores, which the caller must pass to the state updater.
+    func handOverRestoration() -> TaskRestoration {
+        reportedProgress = restoration.progress
+        defer { ownedRestoration = nil }
+        return restoration
+    }
+
+    func takeBack(_ restoration: TaskRestoration) { ownedRestoration = restoration }
+
+    // MARK: Inputs and metrics
 
     /// Sets the task's start offsets, and limits the restoration from source topics to these offsets. An offset of a
     /// deleted topic becomes zero but keeps its metadata, so that stream time does not go back.
@@ -94,10 +118,8 @@ final class ManagedTask {
             recreatedTopics.insert(topic)
             return InputOffset(topic: topic, offset: 0, metadata: last.metadata)
         }
-        for cursor in cursors where cursor.isBounded {
-            let isRecreated = recreatedTopics.contains(cursor.partition.topic.text)
-            cursor.endOffset = isRecreated ? 0 : offsets[cursor.partition]?.offset.rawValue ?? 0
-        }
+        restoration.limitSourceTopics(
+            to: offsets.filter { !recreatedTopics.contains($0.key.topic.text) })
     }
 
     /// Passes buffered batches to each of the task's empty input queues. Returns true if any batch was passed.
@@ -117,7 +139,7 @@ final class ManagedTask {
 
     var totals: ProcessingTotals {
         var totals = active?.totals ?? ProcessingTotals()
-        totals.restoredRecords = restorer.restoredRecords
+        totals.restoredRecords = progress.restoredRecords
         return totals
     }
 
@@ -131,7 +153,7 @@ final class ManagedTask {
         }
         return TaskMetrics(
             id: id, role: role, isRunning: phase == .running, totals: totals, inputLag: lags,
-            changelogs: cursors.map(\.progress), endToEndLatency: endToEndLatency,
+            changelogs: progress.changelogs, endToEndLatency: endToEndLatency,
             maxLateness: .milliseconds(active?.maxLateness ?? 0))
     }
 }
@@ -139,11 +161,14 @@ final class ManagedTask {
 /// A thread's copy of the global stores. No task of the thread starts before the global stores are loaded.
 final class ManagedGlobalTask {
     let task: GlobalTask
+    /// The consumer of the global topics. It runs on the processing thread, whose tasks read the global stores.
+    let reader: ChangelogReader
     let openTime: Instant
     var cursors: [ChangelogCursor] = []
     var isLoaded = false
 
-    init(_ task: GlobalTask, now: Instant) {
+    init(_ task: GlobalTask, reader: ChangelogReader, now: Instant) {
+        self.reader = reader
         self.task = task
         openTime = now
     }
@@ -174,5 +199,6 @@ final class ManagedGlobalTask {
                     })
             }
         }
+        reader.assign(cursors)
     }
 }

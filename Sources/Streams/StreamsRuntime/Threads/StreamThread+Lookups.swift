@@ -116,7 +116,12 @@ extension StreamThread {
 
     private func applyTopicMetadata(_ topics: [String: TopicDescription]) -> Duration {
         let counts = topics.mapValues(\.partitions.count)
-        for task in tasks where checkTopicIDs(of: task.state, cursors: task.cursors, in: topics) {
+        // The state updater's consumer detects the recreation of the changelogs that it reads.
+        // Any other recreation is detected here when the task is opened again, before it becomes active.
+        for task in tasks
+        where !task.isWithUpdater
+            && checkTopicIDs(of: task.state, cursors: task.cursors, in: topics)
+        {
             task.hasCheckedTopicIDs = true
         }
         context.status.update { $0.partitionCounts.merge(counts) { $1 } }
@@ -130,7 +135,6 @@ extension StreamThread {
             runtime.loop.wallTime.rawValue
         }
         if let global { checkTopicIDs(of: global.task.state, cursors: global.cursors, in: topics) }
-        assignChangelogs()
         let isComplete = context.inputTopics.values.joined().allSatisfy { counts[$0] != nil }
         let interval = min(Self.metadataRefreshInterval, context.settings.client.metadataMaxAge)
         lookups.nextMetadataRefresh = now + (isComplete ? interval : .seconds(1))
@@ -148,7 +152,6 @@ extension StreamThread {
                 task.setCommitted(offsets, lastKnown: thread.lastInputOffsets)
                 task.phase = task.cursors.isEmpty ? .restoring : .awaitingEndOffsets
             }
-            thread.assignChangelogs()
             return .zero
         }
         cluster.committedOffsets(
@@ -157,13 +160,12 @@ extension StreamThread {
 
     /// Fetches the committed offsets that limit how far standby tasks may restore stores from source topics.
     private func fetchStandbyLimits() {
-        let standbys = tasks.filter { $0.role != .active }
-        let partitions = standbys.flatMap(\.cursors).filter(\.isBounded).map(\.partition)
+        let standbys = tasks.filter { $0.role != .active && !$0.sourceChangelogs.isEmpty }
+        let partitions = standbys.flatMap(\.sourceChangelogs)
         guard !partitions.isEmpty else { return }
         let done = makeLookupCompletion(of: .standbyLimits, action: "fetch the committed offsets") {
             (thread, offsets: [TopicPartition: CommittedOffset]) in
-            for task in standbys { task.setCommitted(offsets) }
-            thread.assignChangelogs()
+            for task in standbys { thread.limitSourceTopics(of: task, to: offsets) }
             return .seconds(1)
         }
         cluster.committedOffsets(
@@ -265,16 +267,17 @@ extension StreamThread {
             log.warn(about: "open", problem)
         }
         let restoring =
-            (global?.isLoaded == false ? global?.cursors ?? [] : [])
-            + tasks.filter { $0.role == .active }.flatMap(\.cursors)
-        let sum = restoring.reduce(Int64(0)) { $0 &+ ($1.position ?? 0) }
-        guard let behind = restoring.first(where: { $0.endOffset != nil && !$0.isCaughtUp }),
+            (global?.isLoaded == false ? global?.cursors.map(\.progress) ?? [] : [])
+            + tasks.filter { $0.role == .active }.flatMap(\.progress.changelogs)
+        let sum = restoring.reduce(Int64(0)) { $0 &+ ($1.offset ?? 0) }
+        guard let behind = restoring.first(where: { ($0.lag ?? 0) > 0 }),
             sum == lookups.restoreProgress.sum
         else { return lookups.restoreProgress = (sum, now) }
         guard now - lookups.restoreProgress.time >= RequestSchedule.warningDelay else { return }
         log.warn(
             about: "restore",
-            "Store \(behind.store) of task \(behind.task) is waiting at offset \(behind.position ?? 0) of "
-                + "\(behind.partition). The partition is unavailable or has an open transaction.")
+            "Store \(behind.store) of task \(behind.task) is waiting at offset \(behind.offset ?? 0) of "
+                + "\(TopicPartition(Identifier(behind.topic), behind.partition)). The partition is unavailable or "
+                + "has an open transaction.")
     }
 }

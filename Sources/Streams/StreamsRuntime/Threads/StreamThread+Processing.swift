@@ -169,13 +169,12 @@ extension StreamThread {
     func beginCommitIfDue(_ producer: ThreadProducer) throws {
         let running = tasks.filter { $0.phase == .running }
         let isOverBudget =
-            tasks.reduce(0) { $0 + $1.state.uncommittedBytes } > options.uncommittedBytes
+            tasks.reduce(0) { $0 + $1.uncommittedBytes } > options.uncommittedBytes
             / threadCount
         let isRequested = running.contains { $0.active?.isCommitRequested == true || isRevoked($0) }
         guard now >= commit.nextCommit || isOverBudget || isRequested else {
             return schedule(at: commit.nextCommit)
         }
-        for task in tasks where task.phase != .running { try task.restorer.commit() }
         try global?.task.commit()
         guard hasUncommittedWork(producer) || isRequested || mustRenewOffsets else {
             return commit.restartInterval(now: now)

@@ -30,10 +30,10 @@ extension StreamThread {
             return
         }
         for task in revoked {
-            if task.phase != .running { try task.restorer.commit() }
             try removeTask(task)
         }
-        guard phase == .running, let membership else { return }
+        // A task counts as owned, and cannot be opened again, until the state updater has returned its stores.
+        guard phase == .running, let membership, closingTasks.isEmpty else { return }
         if reconciledVersion != membership.version {
             reconciledVersion = membership.version
             report(.reconciled(version: membership.version))
@@ -47,7 +47,6 @@ extension StreamThread {
             try openTask(id, as: membership.assignment[id] ?? .standby)
         }
         tasks.sort { $0.id < $1.id }
-        assignChangelogs()
     }
 
     private func openTask(_ id: StreamTaskID, as role: TaskRole) throws {
@@ -73,19 +72,27 @@ extension StreamThread {
         if role != .active { emitChangelogEvents(StreamsEvent.standbyStarted, for: task.cursors) }
     }
 
-    private func removeTask(_ task: ManagedTask) throws {
+    func removeTask(_ task: ManagedTask) throws {
         tasks.removeAll { $0 === task }
-        if task.phase == .running {
-            inputs.assign(tasks.flatMap(\.buffers))
-        } else {
-            assignChangelogs()
-        }
+        if task.phase == .running { inputs.assign(tasks.flatMap(\.buffers)) }
         try closeTask(task)
     }
 
-    /// Closes a task and discards its uncommitted writes. The caller removes it from `tasks`.
+    /// Closes a task and discards its uncommitted writes. The caller removes it from `tasks`. If the state updater has
+    /// the task, the task waits in `closingTasks` until the updater has returned its stores.
     func closeTask(_ task: ManagedTask) throws {
         task.asyncCalls?.cancelAll()
+        guard !task.isWithUpdater else {
+            closingTasks.append(task)
+            updater?.post { [id = task.id] in $0.remove(id) }
+            return
+        }
+        defer { releaseState(of: task) }
+        try task.active?.close()
+    }
+
+    /// Finishes closing a task whose stores this thread owns.
+    func releaseState(of task: ManagedTask) {
         closedTaskTotals.add(task.totals)
         if task.phase == .restoring {
             emitChangelogEvents(
@@ -93,8 +100,7 @@ extension StreamThread {
                     ? StreamsEvent.restoreSuspended : StreamsEvent.standbySuspended,
                 for: task.cursors)
         }
-        defer { states.release(task.id, now: now) }
-        try task.active?.close()
+        states.release(task.id, now: now)
     }
 
     func emitChangelogEvents(
@@ -103,61 +109,11 @@ extension StreamThread {
         for cursor in cursors { options.onEvent(event(cursor.progress)) }
     }
 
-    // MARK: Restoring
-
-    func assignChangelogs() {
-        globalChangelogs.assign(global?.cursors ?? [])
-        changelogs.assign(tasks.flatMap(\.cursors))
-    }
-
-    /// Applies a limited amount of changelog records to the global, restoring and standby tasks.
-    func restoreChangelogs(isTick: Bool) throws {
-        let advanced = try globalChangelogs.poll() + changelogs.poll()
-        if !advanced.isEmpty { wake() }
-        for task in tasks where task.phase != .running {
-            if let cursor = task.cursors.first(where: \.isInvalid) {
-                log.write(.warning, Self.describeMismatch(of: cursor))
-                try removeTask(task)
-                try states.delete(task.id)
-                continue
-            }
-            let cursors = task.cursors.filter { cursor in advanced.contains { $0 === cursor } }
-            if task.role == .active {
-                if task.phase == .restoring {
-                    emitChangelogEvents(StreamsEvent.batchRestored, for: cursors)
-                }
-                continue
-            }
-            for cursor in isTick ? task.cursors : cursors where !cursor.isBounded {
-                // A lagging replica can report an end offset below the position, which must not invalidate the local
-                // state.
-                cursor.endOffset = changelogs.fetchedEndOffset(of: cursor).map {
-                    max($0, cursor.position ?? 0)
-                }
-            }
-            emitChangelogEvents(StreamsEvent.standbyUpdated, for: cursors)
-        }
-        try updateGlobalTask(advanced: advanced)
-    }
-
-    private static func describeMismatch(of cursor: ChangelogCursor) -> String {
-        let topic = "topic \(cursor.partition.topic), partition \(cursor.partition.partition)"
-        let offset = cursor.position ?? 0
-        let problem =
-            if cursor.isTopicRecreated {
-                "was restored from \(topic), which has been deleted and created again"
-            } else if cursor.isBounded && !cursor.isOutOfRange {
-                "is at offset \(offset) of \(topic), beyond the group's committed offset"
-            } else { "is at offset \(offset), which \(topic) does not have" }
-        return
-            "Store \(cursor.store) of task \(cursor.task) \(problem). The local state is deleted and restored."
-    }
-
     /// Creates the processors of the active tasks that have restored their stores, and starts reading their inputs.
     func startRestoredTasks(_ producer: ThreadProducer) throws {
         guard global?.isLoaded != false, tasks.contains(where: \.isRestored) else { return }
         for task in tasks where task.isRestored && !isRevoked(task) {
-            try task.restorer.commit()
+            try task.restoration.restorer.commit()
             emitChangelogEvents(StreamsEvent.restoreCompleted, for: task.cursors)
             task.buffers = try makeInputBuffers(for: task)
             let active = StreamTask(
@@ -167,13 +123,12 @@ extension StreamThread {
             active.onDrop = makeDroppedRecordLogger(in: task.id.description)
             active.inputCompleteTime = 0
             active.inputTopicIDs = task.topicIDs.mapValues(\.description)
-            (task.active, task.phase, task.cursors) = (active, .running, [])
+            (task.active, task.phase, task.restoration.cursors) = (active, .running, [])
             try active.start(
                 inputTopics: task.partitions.map(\.topic.text), committed: task.committed,
                 cacheBudget: options.cacheBytes > 0 ? cacheBudget : nil,
                 global: global?.task.stores, now: wallTime)
         }
-        assignChangelogs()
         inputs.assign(tasks.flatMap(\.buffers))
     }
 
@@ -197,20 +152,27 @@ extension StreamThread {
             subtopology: subtopology, state: state, options: context.settings.processing,
             now: wallTime)
         task.onDrop = makeDroppedRecordLogger(in: "global")
-        global = ManagedGlobalTask(task, now: now)
+        let reader = ChangelogReader(
+            thread: index, role: .globalConsumer, settings: context.settings, runtime: runtime,
+            log: log,
+            wake: waker)
+        global = ManagedGlobalTask(task, reader: reader, now: now)
     }
 
-    private func updateGlobalTask(advanced: [ChangelogCursor]) throws {
+    /// Applies a limited amount of records from the global topics to the global stores.
+    func updateGlobalTask() throws {
         guard let global else { return }
+        let advanced = try global.reader.poll()
+        if !advanced.isEmpty { wake() }
         if let cursor = global.cursors.first(where: \.isInvalid) {
             throw StreamsError(
                 kind: .state, taskID: states.globalID,
-                cause: StateStoreError(.corrupt, Self.describeMismatch(of: cursor)))
+                cause: StateStoreError(.corrupt, cursor.mismatchDescription))
         }
         guard !global.isLoaded else { return }
         emitChangelogEvents(
             StreamsEvent.batchRestored,
-            for: advanced.filter { $0.task == states.globalID && $0.endOffset != nil })
+            for: advanced.filter { $0.endOffset != nil })
         guard global.hasMetadata, global.cursors.allSatisfy(\.isCaughtUp) else { return }
         try global.task.commit()
         global.isLoaded = true
@@ -219,8 +181,8 @@ extension StreamThread {
 
     /// Closes the global task. No active task may be running, because active tasks read the global stores.
     func closeGlobalTask() {
+        global?.reader.close()
         guard let task = global.take()?.task else { return }
-        assignChangelogs()
         closedTaskTotals.add(task.totals)
         do {
             try task.close()
@@ -236,16 +198,33 @@ extension StreamThread {
         metrics.isRunning = isRunning
         metrics.tasks = tasks.map(\.metrics)
         metrics.totals = metrics.tasks.reduce(into: closedTaskTotals) { $0.add($1.totals) }
+        for task in closingTasks { metrics.totals.add(task.totals) }
         if let global { metrics.totals.add(global.task.totals) }
         metrics.bufferedInputBytes = inputs.bufferedBytes
         metrics.cacheBytes = cacheBudget.usedBytes
-        metrics.uncommittedBytes = tasks.reduce(0) { $0 + $1.state.uncommittedBytes }
-        let byID = Dictionary(uniqueKeysWithValues: tasks.map { ($0.id, $0) })
-        let offsets = states.offsetSums.map { id, sum in
-            let ends = byID[id]?.cursors.map(\.endOffset) ?? [nil]
-            let end = ends.contains(nil) ? nil : ends.reduce(Int64(0)) { $0.saturatingAdd($1 ?? 0) }
-            return TaskOffsets(task: id, offset: sum, endOffset: end.map { max($0, sum) })
+        metrics.uncommittedBytes = tasks.reduce(0) { $0 + $1.uncommittedBytes }
+        report(.progress(metrics, taskOffsets))
+    }
+
+    /// The changelog offset sums of the tasks whose state is open, sorted by task. Only tasks that are reading their
+    /// changelogs have end offsets.
+    private var taskOffsets: [TaskOffsets] {
+        let reading = (tasks + closingTasks).filter { $0.phase != .running }
+        let others = states.offsetSums(excluding: Set(reading.map(\.id))).map {
+            TaskOffsets(task: $0.task, offset: $0.sum, endOffset: nil)
         }
-        report(.progress(metrics, offsets))
+        return (others + reading.compactMap { TaskOffsets(task: $0.id, $0.progress.changelogs) })
+            .sorted { $0.task < $1.task }
+    }
+}
+
+extension TaskOffsets {
+    /// Sums a task's positions and end offsets. Returns nil if the task has no changelog.
+    fileprivate init?(task: StreamTaskID, _ changelogs: [ChangelogProgress]) {
+        guard !changelogs.isEmpty else { return nil }
+        let offset = changelogs.reduce(Int64(0)) { $0.saturatingAdd($1.offset ?? 0) }
+        let lags = changelogs.compactMap(\.lag)
+        let end = lags.reduce(offset) { $0.saturatingAdd($1) }
+        self.init(task: task, offset: offset, endOffset: lags.count == changelogs.count ? end : nil)
     }
 }

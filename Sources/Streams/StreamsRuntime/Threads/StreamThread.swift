@@ -43,17 +43,15 @@ final class StreamThread {
     let cacheBudget = CacheBudget(limit: 0)
     private(set) lazy var inputs = InputReader(
         thread: index, settings: context.settings, runtime: runtime, log: log, wake: waker)
-    private(set) lazy var changelogs = ChangelogReader(
-        thread: index, settings: context.settings, runtime: runtime, log: log, wake: waker)
-    private(set) lazy var globalChangelogs = ChangelogReader(
-        thread: index, role: .globalConsumer, settings: context.settings, runtime: runtime,
-        log: log,
-        wake: waker)
+    /// The thread's state updater, or nil until a task has to read a changelog.
+    var updater: StateUpdaterHandle?
     /// The thread's producer. The producer is nil after a failure, until the thread recovers.
     private(set) var producer: ThreadProducer?
 
     private(set) var phase = Phase.running
     var tasks: [ManagedTask] = []
+    /// The closed tasks whose stores the state updater has not returned yet.
+    var closingTasks: [ManagedTask] = []
     var global: ManagedGlobalTask?
     /// The last heartbeat result, or nil while the thread is not a confirmed member of the group.
     private(set) var membership: MembershipUpdate?
@@ -186,7 +184,7 @@ final class StreamThread {
             nextReport = now + Self.reportInterval
             reportProgress()
         }
-        if phase == .stopping, tasks.isEmpty { finishStopping() }
+        if phase == .stopping, tasks.isEmpty, closingTasks.isEmpty { finishStopping() }
         schedule(at: nextTick)
     }
 
@@ -194,7 +192,8 @@ final class StreamThread {
         if phase == .stopping, tasks.isEmpty { return }
         let producer = producer ?? makeProducer()
         try handleProducerResults(producer)
-        try restoreChangelogs(isTick: isTick)
+        try startRestorations()
+        try updateGlobalTask()
         try pollInputs()
         try forwardAsyncResults()
         try advanceCommit(producer)
@@ -285,7 +284,6 @@ final class StreamThread {
         }
         (tasks, membership, reconciledVersion, commitResult) = ([], nil, nil, nil)
         inputs.assign([])
-        assignChangelogs()
         commit.restartInterval(now: now)
         return producer.take()
     }
@@ -301,8 +299,7 @@ final class StreamThread {
         reportProgress()
         phase = .stopped
         inputs.close()
-        changelogs.close()
-        globalChangelogs.close()
+        updater.take()?.close()
         cluster.close()
         guard let producer = producer.take() else { return report(.stopped) }
         producer.close(within: Self.producerCloseTimeout) { [report] in report(.stopped) }

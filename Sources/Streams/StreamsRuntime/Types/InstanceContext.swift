@@ -32,6 +32,8 @@ package struct InstanceSettings: Sendable {
     package var consumer = ConsumerConfiguration()
     package var consumers: [ClientRole: ConsumerConfiguration] = [:]
     package var log: Logger
+    /// The description that the members send when the coordinator requests it, or nil to send nothing (KIP-1331).
+    package var topologyDescription: TopologyDescription?
 
     /// Creates settings with the client defaults of a streams application.
     package init(
@@ -125,6 +127,9 @@ package struct InstanceEnvironment: Sendable {
     package let control: ClientRuntime
     /// Returns the event loop of the processing thread with this index. The loop must outlive the instance.
     package let processingLoop: @Sendable (_ index: Int) throws -> ClientRuntime
+    /// Returns the event loop of the state updater of the processing thread with this index. The loop must outlive the
+    /// instance.
+    package let stateUpdaterLoop: @Sendable (_ index: Int) throws -> ClientRuntime
     package let fileSystem: any FileSystem
     /// The factory for persistent backends, or nil to keep all stores in memory.
     package let backends: (any StateBackendFactory)?
@@ -137,10 +142,12 @@ package struct InstanceEnvironment: Sendable {
 
     package init(
         control: ClientRuntime, processingLoop: @escaping @Sendable (Int) throws -> ClientRuntime,
+        stateUpdaterLoop: @escaping @Sendable (Int) throws -> ClientRuntime,
         fileSystem: any FileSystem, backends: (any StateBackendFactory)?, hostName: String
     ) {
         self.control = control
         self.processingLoop = processingLoop
+        self.stateUpdaterLoop = stateUpdaterLoop
         self.fileSystem = fileSystem
         self.backends = backends
         self.hostName = hostName

@@ -74,7 +74,7 @@ public struct KeyLocation: Hashable, Sendable {
     /// The host of the active task. The value is nil during a rebalance, or if the active task's instance has no
     /// `application.server`.
     public let activeHost: HostInfo?
-    /// The hosts that have a standby task for the partition.
+    /// The hosts that have a standby or warm-up task for the partition.
     public let standbyHosts: [HostInfo]
 
     package init(partition: Int32, activeHost: HostInfo?, standbyHosts: [HostInfo]) {

@@ -77,6 +77,9 @@ public struct RuntimeOptions: Sendable {
     public var applicationServer: HostInfo?
     /// The tags with which the broker can spread standby tasks (`client.tag.*`, KIP-708).
     public var clientTags: [String: String] = [:]
+    /// Whether the instance sends the description of its topology to the broker, where
+    /// `martlet streams-groups --describe --topology` reads it (`topology.description.push.enabled`, KIP-1331).
+    public var sendsTopologyDescription = true
 
     /// The time for which a thread retries after broker failures without progress (`task.timeout.ms`).
     public var taskTimeout = Duration.seconds(300)
@@ -89,7 +92,7 @@ public struct RuntimeOptions: Sendable {
     public var uncaughtErrorHandler: @Sendable (any Error) -> UncaughtErrorResponse = { _ in
         .stopInstance
     }
-    /// The listener for state changes, restoration and standby updates (KIP-988).
+    /// The listener for state changes, restoration and standby updates (KIP-988). Several threads can call it at once.
     public var onEvent: @Sendable (StreamsEvent) -> Void = { _ in }
 
     /// Creates the default runtime settings.

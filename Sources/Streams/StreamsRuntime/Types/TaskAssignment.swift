@@ -19,7 +19,7 @@ public struct HostAssignment: Hashable, Sendable {
     public let host: HostInfo
     /// The partitions of active tasks, by topic.
     public package(set) var activePartitions: [String: Set<Int32>] = [:]
-    /// The partitions of standby tasks, by topic.
+    /// The partitions of standby and warm-up tasks, by topic.
     public package(set) var standbyPartitions: [String: Set<Int32>] = [:]
 }
 

@@ -25,7 +25,8 @@ package enum StreamsGroupCommand: Tool {
             GroupFlags.state,
             GroupFlags.verbose,
             Flag(
-                "topology", .unimplemented(requires: "a topology description plug-in"), ""),
+                "topology",
+                "With --describe: print the application's sources, processors and sinks."),
             Flag(
                 "input-topic", .values("topic[:0,1]"),
                 "An input topic, optionally with partitions. Repeatable."),
@@ -72,6 +73,7 @@ package enum StreamsGroupCommand: Tool {
 
     private static func check(_ arguments: Arguments, _ action: String) throws(ToolFailure) {
         try arguments.checkGroups()
+        try checkTopologyFlag(arguments, action)
         let hasTopic = arguments.has("input-topic") || arguments.has("all-input-topics")
         switch action {
         case "describe": try arguments.checkDescribeOptions()
@@ -95,6 +97,19 @@ package enum StreamsGroupCommand: Tool {
         default: break
         }
         try checkInternalTopics(arguments, action)
+    }
+
+    private static func checkTopologyFlag(
+        _ arguments: Arguments, _ action: String
+    ) throws(ToolFailure) {
+        guard arguments.has("topology") else { return }
+        guard action == "describe",
+            !["members", "offsets", "state", "json"].contains(where: arguments.has)
+        else {
+            throw .usage(
+                "Option [topology] takes [describe], and none of these options: [json], [members], "
+                    + "[offsets], [state]")
+        }
     }
 
     private static func checkInternalTopics(

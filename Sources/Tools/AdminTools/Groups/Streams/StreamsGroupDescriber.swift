@@ -16,6 +16,10 @@ struct StreamsGroupDescriber {
         for name in Set(names).sorted() {
             let group: StreamsGroupDescription
             do {
+                if arguments.has("topology") {
+                    if try await !printTopology(of: name, admin, host) { allSucceeded = false }
+                    continue
+                }
                 group = try await admin.describeStreamsGroup(name)
             } catch .rejected(.groupIdNotFound, _) {
                 host.output.failure(
@@ -36,6 +40,19 @@ struct StreamsGroupDescriber {
         }
         if arguments.isJSON { host.output.json(["groups": groups]) }
         return allSucceeded ? ExitCode.success : ExitCode.failure
+    }
+
+    /// Prints a group's topology description. Returns false if the broker has no description.
+    private func printTopology(
+        of group: Identifier, _ admin: Admin, _ host: ToolContext
+    ) async throws(ClientError) -> Bool {
+        guard let topology = try await admin.describeStreamsTopology(group) else {
+            host.output.line(
+                "\nError: No topology description is stored for streams group '\(group)'.")
+            return false
+        }
+        for line in StreamsTopologyReport.lines(topology) { host.output.line(line) }
+        return true
     }
 
     /// Returns the JSON output of `--describe` for a streams group. The flags select which details it contains.
