@@ -38,6 +38,32 @@ extension ClientStateMachine {
         }
     }
 
+    /// Returns the handle of a topic for `send(copying:token:now:)`.
+    public mutating func producerHandle(forTopic name: Identifier) -> ProducerTopicHandle {
+        guard let index = producer?.index(of: name, metadata: &metadata) else {
+            preconditionFailure("a topic handle requires a producer configuration")
+        }
+        return ProducerTopicHandle(index: index)
+    }
+
+    /// Appends a copy of a record to the producer's buffer. The record's `DeliveryReport` contains `token`.
+    ///
+    /// - Throws: `ClientError` if the record is too large, its partition does not exist, or the producer cannot send.
+    public mutating func send(copying record: TransientRecord, token: UInt64, now: Instant)
+        throws(ClientError) -> AppendOutcome
+    {
+        guard !isClosed else { throw .closed }
+        try transactions?.willSend()
+        do {
+            return try producer?.append(
+                copying: record, token: token, metadata: &metadata, now: now)
+                ?? .bufferFull
+        } catch {
+            failTransaction(because: error)
+            throw error
+        }
+    }
+
     /// Sends all buffered records without lingering, and emits `flushed` when they have completed.
     public mutating func flush() {
         producer?.flush(effects: &effects)

@@ -65,21 +65,33 @@ public struct RecordBatchBuilder: ~Copyable {
         return offset
     }
 
+    /// Appends a record whose key and value are arrays, at the next offset.
+    public mutating func append(
+        timestamp: Timestamp, copyingKey key: [UInt8]?, value: [UInt8]?, headers: [RecordHeader]
+    ) {
+        let headerBytes = headers.isEmpty ? nil : RecordHeader.encoded(headers)
+        beginRecord(
+            at: nextOffset, timestamp: timestamp,
+            fieldsSize: Self.fieldsSize(
+                key: key?.count, value: value?.count,
+                headers: (headers.count, headerBytes?.count ?? 0)))
+        write(key)
+        write(value)
+        writer.varint(Int32(headers.count))
+        if let headerBytes { writer.bytes(headerBytes) }
+    }
+
     /// Appends a record at its own offset, which must be greater than the previous record's.
     public mutating func append(_ record: Record) {
-        let delta = record.offset - options.baseOffset
-        precondition(delta > Int64(lastOffsetDelta), "record offsets must ascend")
-        precondition(delta <= Int64(Int32.max), "a batch spans less than 2^31 offsets")
-        let base = baseTimestamp ?? record.timestamp
-        baseTimestamp = base
-        write(
-            record, offsetDelta: Int32(delta),
-            // Both values are arbitrary int64s from the wire. The subtraction may wrap, and the reader's addition wraps
-            // back.
-            timestampDelta: record.timestamp.rawValue &- base.rawValue)
-        lastOffsetDelta = Int32(delta)
-        recordCount += 1
-        maxTimestamp = max(maxTimestamp, record.timestamp)
+        beginRecord(
+            at: record.offset, timestamp: record.timestamp,
+            fieldsSize: Self.fieldsSize(
+                key: record.key?.count, value: record.value?.count,
+                headers: (record.headerCount, record.headerBytes.count)))
+        write(record.key)
+        write(record.value)
+        writer.varint(Int32(record.headerCount))
+        writer.bytes(record.headerBytes)
     }
 
     /// Adds a control record; the batch must have been opened as a control batch.
@@ -94,9 +106,14 @@ public struct RecordBatchBuilder: ~Copyable {
     public static func sizeMax(
         key: SharedBytes?, value: SharedBytes?, headers: [RecordHeader]
     ) -> Int {
-        let record = Record(
-            offset: .zero, timestamp: .none, key: key, value: value, headers: headers)
-        return bodySize(of: record, offsetDelta: .max, timestampDelta: .max) + 5
+        sizeMax(keySize: key?.count, valueSize: value?.count, headers: headers)
+    }
+
+    /// Returns the same bound from the sizes of the key and the value in bytes. A size is nil for a null field.
+    public static func sizeMax(keySize: Int?, valueSize: Int?, headers: [RecordHeader]) -> Int {
+        let headersSize = headers.isEmpty ? 0 : RecordHeader.encoded(headers).count
+        return prefixSize(offsetDelta: .max, timestampDelta: .max) + 5
+            + fieldsSize(key: keySize, value: valueSize, headers: (headers.count, headersSize))
     }
 }
 
@@ -138,18 +155,32 @@ extension RecordBatchBuilder {
             recordCount: recordCount)
     }
 
-    private mutating func write(_ record: Record, offsetDelta: Int32, timestampDelta: Int64) {
-        let body = Self.bodySize(
-            of: record, offsetDelta: offsetDelta, timestampDelta: timestampDelta)
+    /// Counts a record and writes its fields up to the key. The caller then writes `fieldsSize` bytes.
+    private mutating func beginRecord(at offset: Offset, timestamp: Timestamp, fieldsSize: Int) {
+        let delta = offset - options.baseOffset
+        precondition(delta > Int64(lastOffsetDelta), "record offsets must ascend")
+        precondition(delta <= Int64(Int32.max), "a batch spans less than 2^31 offsets")
+        let base = baseTimestamp ?? timestamp
+        // Both values are arbitrary int64s from the wire. The subtraction may wrap, and the reader's addition wraps
+        // back.
+        let timestampDelta = timestamp.rawValue &- base.rawValue
+        let body =
+            Self.prefixSize(offsetDelta: Int32(delta), timestampDelta: timestampDelta) + fieldsSize
         precondition(writer.count + body < Int(Int32.max), "a batch is smaller than 2^31 bytes")
         writer.varint(Int32(body))
         writer.int8(0)
         writer.varlong(timestampDelta)
-        writer.varint(offsetDelta)
-        write(record.key)
-        write(record.value)
-        writer.varint(Int32(record.headerCount))
-        writer.bytes(record.headerBytes)
+        writer.varint(Int32(delta))
+        baseTimestamp = base
+        lastOffsetDelta = Int32(delta)
+        recordCount += 1
+        maxTimestamp = max(maxTimestamp, timestamp)
+    }
+
+    private mutating func write(_ bytes: [UInt8]?) {
+        guard let bytes else { return writer.varint(-1) }
+        writer.varint(Int32(bytes.count))
+        writer.bytes(bytes)
     }
 
     private mutating func write(_ bytes: SharedBytes?) {
@@ -158,19 +189,19 @@ extension RecordBatchBuilder {
         writer.bytes(bytes)
     }
 
-    private static func bodySize(
-        of record: Record, offsetDelta: Int32, timestampDelta: Int64
-    ) -> Int {
-        var size = 1 + ByteWriter.sizeOfVarlong(timestampDelta)
-        size += ByteWriter.sizeOfVarint(offsetDelta)
-        size += self.size(record.key) + self.size(record.value)
-        size += ByteWriter.sizeOfVarint(Int32(record.headerCount)) + record.headerBytes.count
-        return size
+    /// Returns the encoded size of a record's attributes, timestamp and offset.
+    private static func prefixSize(offsetDelta: Int32, timestampDelta: Int64) -> Int {
+        1 + ByteWriter.sizeOfVarlong(timestampDelta) + ByteWriter.sizeOfVarint(offsetDelta)
     }
 
-    private static func size(_ bytes: SharedBytes?) -> Int {
-        guard let bytes else { return 1 }
-        return ByteWriter.sizeOfVarint(Int32(bytes.count)) + bytes.count
+    /// Returns the encoded size of a record's key, value and headers. A size is nil for a null field.
+    private static func fieldsSize(key: Int?, value: Int?, headers: (count: Int, size: Int)) -> Int
+    {
+        func encodedSize(_ size: Int?) -> Int {
+            size.map { ByteWriter.sizeOfVarint(Int32($0)) + $0 } ?? 1
+        }
+        return encodedSize(key) + encodedSize(value)
+            + ByteWriter.sizeOfVarint(Int32(headers.count)) + headers.size
     }
 }
 

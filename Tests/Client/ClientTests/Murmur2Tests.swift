@@ -24,7 +24,7 @@ struct Murmur2Tests {
     func `a key maps to the same hash and partition as in other Kafka clients`(
         _ key: [UInt8], _ hash: UInt32, _ partition: Int32
     ) {
-        #expect(Murmur2.hash(SharedBytes(key)) == hash)
+        #expect(Murmur2.hash(SharedBytes(key)) == hash && Murmur2.hash(key) == hash)
         #expect(Murmur2.partition(of: SharedBytes(key), among: 12) == partition)
     }
 }

@@ -72,9 +72,29 @@ final class PartitionBatchQueue {
         key: SharedBytes?, value: SharedBytes?, headers: [RecordHeader], timestamp: Timestamp,
         size: Int, token: UInt64, number: UInt64, now: Instant
     ) {
+        openBatch(for: size, number: number, now: now)
+        open?.append(timestamp: timestamp, key: key, value: value, headers: headers)
+        didAppend(size: size, token: token)
+    }
+
+    /// Appends a copy of a record to the open batch. `size` is an upper bound on the record's encoded size.
+    func append(
+        copying record: TransientRecord, size: Int, token: UInt64, number: UInt64, now: Instant
+    ) {
+        openBatch(for: size, number: number, now: now)
+        open?.append(
+            timestamp: record.timestamp, copyingKey: record.key, value: record.value,
+            headers: record.headers)
+        didAppend(size: size, token: token)
+    }
+
+    /// Ensures that the open batch has free space for a record of `size` bytes.
+    private func openBatch(for size: Int, number: UInt64, now: Instant) {
         if open != nil, openSize + size > configuration.batchBytes { close() }
         if open == nil { start(size: size, number: number, now: now) }
-        open?.append(timestamp: timestamp, key: key, value: value, headers: headers)
+    }
+
+    private func didAppend(size: Int, token: UInt64) {
         openTokens.append(token)
         openBytes += size
         if openSize >= configuration.batchBytes { close() }

@@ -50,8 +50,33 @@ extension ProducerStateMachine {
         return .appended
     }
 
+    /// Appends a record directly to its batch. A record that must wait for metadata or is invalid takes the path of a
+    /// `ProducerRecord`.
+    mutating func append(
+        copying record: TransientRecord, token: UInt64, metadata: inout MetadataCache, now: Instant
+    ) throws(ClientError) -> AppendOutcome {
+        let (topic, size) = (record.topic.index, record.sizeMax)
+        let count = topics[topic].count
+        guard (0..<count).contains(Int(record.partition ?? 0)),
+            RecordBatchHeader.size + size <= configuration.requestBytesMax
+        else {
+            return try append(
+                record.detached(topic: topics[topic].name), token: token, metadata: &metadata,
+                now: now, wallTime: record.timestamp)
+        }
+        guard reserve(size) else { return .bufferFull }
+        let hashedKey = configuration.partitionerIgnoresKeys ? nil : record.key
+        let partition =
+            record.partition ?? hashedKey.map { Murmur2.partition(of: $0, among: count) }
+            ?? stickyPartition(topic: topic, size: size, now: now)
+        activeQueue(topic: topic, partition: partition).append(
+            copying: record, size: size, token: token, number: appended, now: now)
+        appended += 1
+        return .appended
+    }
+
     /// Returns the topic's index in `topics`. If the topic is new, adds it and requests its metadata.
-    private mutating func index(of name: Identifier, metadata: inout MetadataCache) -> Int {
+    mutating func index(of name: Identifier, metadata: inout MetadataCache) -> Int {
         if lastTopic < topics.count, topics[lastTopic].name == name { return lastTopic }
         if let index = topicIndex[name] {
             lastTopic = index
@@ -70,25 +95,29 @@ extension ProducerStateMachine {
         _ record: ProducerRecord, topic: Int, token: UInt64, number: UInt64, size: Int,
         timestamp: Timestamp, now: Instant
     ) {
-        let partition = partition(for: record, topic: topic, size: size, now: now)
+        let count = topics[topic].count
+        let hashedKey = configuration.partitionerIgnoresKeys ? nil : record.key
+        let partition =
+            record.partition ?? hashedKey.map { Murmur2.partition(of: $0, among: count) }
+            ?? stickyPartition(topic: topic, size: size, now: now)
+        activeQueue(topic: topic, partition: partition).append(
+            key: record.key, value: record.value, headers: record.headers, timestamp: timestamp,
+            size: size, token: token, number: number, now: now)
+    }
+
+    /// Returns the queue of a partition that is about to receive a record.
+    private mutating func activeQueue(topic: Int, partition: Int32) -> PartitionBatchQueue {
         let queue = topics[topic].queues[Int(partition)]
         if !queue.isActive {
             queue.isActive = true
             active.append(queue)
         }
-        queue.append(
-            key: record.key, value: record.value, headers: record.headers, timestamp: timestamp,
-            size: size, token: token, number: number, now: now)
+        return queue
     }
 
-    private mutating func partition(
-        for record: ProducerRecord, topic: Int, size: Int, now: Instant
-    ) -> Int32 {
-        if let partition = record.partition { return partition }
+    /// Returns the partition for a record that has no partition of its own, and whose key is missing or ignored.
+    private mutating func stickyPartition(topic: Int, size: Int, now: Instant) -> Int32 {
         let count = topics[topic].count
-        if let key = record.key, !configuration.partitionerIgnoresKeys {
-            return Murmur2.partition(of: key, among: count)
-        }
         var available = topics[topic].available
         var queueSizes: [Int] = []
         if topics[topic].sticky.isSwitchDue, configuration.partitionsAdaptively {
@@ -199,11 +228,10 @@ extension ProducerStateMachine {
     private mutating func fail(
         _ item: WaitingRecord, with error: ClientError, effects: inout [ClientEffect]
     ) {
-        let partition = TopicPartition(item.record.topic, item.record.partition ?? -1)
         transaction?.recordFailure(error)
         effects.append(
             .delivered(
-                DeliveryReport(partition: partition, tokens: [item.token], outcome: .failed(error)))
+                DeliveryReport(failing: item.record, token: item.token, with: error))
         )
         release(item.size, effects: &effects)
         checkFlush(effects: &effects)

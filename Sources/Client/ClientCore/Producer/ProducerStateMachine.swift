@@ -137,7 +137,9 @@ struct ProducerStateMachine {
         }
         effects.append(
             .delivered(
-                DeliveryReport(partition: queue.partition, tokens: batch.tokens, outcome: outcome)))
+                DeliveryReport(
+                    batch: batch.bytes, partition: queue.partition, tokens: batch.tokens,
+                    outcome: outcome)))
         release(batch.bufferBytes, effects: &effects)
         checkFlush(effects: &effects)
     }

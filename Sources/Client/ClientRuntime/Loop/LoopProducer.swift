@@ -1,5 +1,5 @@
 public import ClientCore
-internal import Model
+public import Model
 public import Ports
 
 /// The producer that all other producers wrap. It is confined to the event loop of its `ClientRuntime`.
@@ -90,6 +90,22 @@ public final class LoopProducer {
             == .appended
     }
 
+    /// Returns the handle of a topic for ``TransientRecord``s. The handle is valid only for this producer.
+    public func handle(forTopic name: Identifier) -> ProducerTopicHandle {
+        driver.core.producerHandle(forTopic: name)
+    }
+
+    /// Appends a copy of a record to the buffer, or returns false if the buffer is full. Apart from the kind of record,
+    /// this method is the same as `tryAppend(_:token:)`.
+    ///
+    /// - Throws: ``ClientError`` if the record is too large, its partition does not exist, or the producer cannot send.
+    public func tryAppend(copying record: TransientRecord, token: UInt64) throws(ClientError)
+        -> Bool
+    {
+        driver.scheduleAdvance()
+        return try driver.core.send(copying: record, token: token, now: driver.now) == .appended
+    }
+
     /// Calls `then` when all records that were sent before this call are in the buffer or have failed.
     public func whenBuffered(_ then: @escaping () -> Void) {
         if queue.isEmpty { then() } else { queue.append(.operation(then)) }
@@ -176,8 +192,7 @@ extension LoopProducer {
     }
 
     private func fail(_ record: ProducerRecord, token: UInt64, with error: ClientError) {
-        let partition = TopicPartition(record.topic, record.partition ?? -1)
-        deliver(DeliveryReport(partition: partition, tokens: [token], outcome: .failed(error)))
+        deliver(DeliveryReport(failing: record, token: token, with: error))
     }
 
     /// Moves queued records to the buffer, and fails the records that have waited for `queueTimeout`.
