@@ -63,7 +63,7 @@ PARTS = {
     "registry": (registry.lookups, 15, 2),
     "schema-validation": (registry.validation, 25, 0),
     "console": (console_bench.measure, 80, 150),
-    "streams": (streams.compare, 210, 45),
+    "streams": (streams.compare, 260, 25),
     "streams-recovery": (streams.recover, 40, 2),
 }
 QUICK = ("loads", "start", "idle")

@@ -2,10 +2,12 @@
 
 Both applications read the same input topics and have the same settings. Each round is written while both processes are
 stopped by SIGSTOP, so that neither can fetch ahead. They then process it one after the other. The first rounds warm up
-the JVM, which has its default flags, and are not counted. Without KAFKA_HOME, only MartletStreams is measured.
+the JVM, which has its default flags, and are not counted. The warm-up ends when the JIT compiler is almost idle, and the
+compiler's CPU time never counts against Kafka Streams. Without KAFKA_HOME, only MartletStreams is measured.
 """
 
 import contextlib
+import glob
 import os
 import random
 import signal
@@ -24,7 +26,9 @@ from streams_application import SINGLE_NODE, Instance  # noqa: E402
 from usage import cpu, reset_peak, status  # noqa: E402
 
 PARTITIONS = 4
-WARM_UP_ROUNDS = 4
+WARM_UP_ROUNDS_MIN, WARM_UP_ROUNDS_MAX = 6, 12
+# The JVM is warm when its JIT compiler has used less than this share of the CPU time of a round.
+WARM_COMPILER_SHARE = 0.03
 TIMEOUT = 900
 KEYS = 10_000
 VALUES = "a" * 100, "b" * 100
@@ -90,6 +94,28 @@ def write(cluster, records):
         raise AssertionError(f"Writing the input failed: {errors[:1]}")
 
 
+def compiler_cpu(pid):
+    """Returns the CPU seconds of the JIT compiler threads of a stopped process. Only a JVM has such threads."""
+    nanoseconds = 0
+    for thread in glob.glob(f"/proc/{pid}/task/*"):
+        # A thread can end before the process has stopped.
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            with open(f"{thread}/comm") as name, open(f"{thread}/schedstat") as statistics:
+                if "CompilerThre" in name.read():
+                    nanoseconds += int(statistics.read().split()[0])
+    return nanoseconds / 1e9
+
+
+@dataclass(frozen=True)
+class Round:
+    """The resources that an application used for one round."""
+
+    # The CPU time, without the time of the JIT compiler.
+    seconds: float
+    compiler_share: float
+    peak_megabytes: float
+
+
 class Application:
     """A running application, and a client that reads the offsets of its group."""
 
@@ -144,15 +170,15 @@ class Application:
             )
 
     def process_round(self):
-        """Lets the application process the pending input. Returns its CPU seconds and peak resident megabytes."""
+        """Lets the application process the pending input, and returns a `Round`."""
         pid = self.instance.process.pid
         reset_peak(pid)
-        before = cpu(pid)
+        before, compiler_before = cpu(pid), compiler_cpu(pid)
         self.instance.process.send_signal(signal.SIGCONT)
         self.wait_for_commit()
-        figures = cpu(pid) - before, status(pid, "VmHWM")
         self.suspend()
-        return figures
+        seconds, compiling = cpu(pid) - before, max(compiler_cpu(pid) - compiler_before, 0)
+        return Round(seconds - compiling, compiling / seconds, status(pid, "VmHWM"))
 
     def suspend(self):
         self.instance.process.send_signal(signal.SIGSTOP)
@@ -172,11 +198,9 @@ def broker():
 
 
 def measure_workload(workload, commands, runs, scale):
-    """Returns the records per CPU-second and the resident megabytes of each round, for each implementation."""
+    """Returns the number of records per round, and the `Round`s of each implementation after the warm-up."""
     count = max(1, round(workload.records_per_round * scale / 2)) * 2
-    total = count * (WARM_UP_ROUNDS + runs)
-    start = int(time.time() * 1000) - total
-    figures = {side: ([], []) for side in commands}
+    start = int(time.time() * 1000) - count * (WARM_UP_ROUNDS_MAX + runs)
     with broker() as (cluster, cleanup):
         for suffix in {workload.record(n)[0] for n in range(2)}:
             cluster.create_topic(f"bench-{suffix}", PARTITIONS)
@@ -186,20 +210,27 @@ def measure_workload(workload, commands, runs, scale):
         }
         for application in applications.values():
             application.suspend()
-        for first in range(0, total, count):
-            records = ((n, *workload.record(n)) for n in range(first, first + count))
+        total = 0
+
+        def run_round():
+            nonlocal total
+            records = ((n, *workload.record(n)) for n in range(total, total + count))
             write(cluster, ((f"bench-{suffix}", key, value, start + n) for n, suffix, key, value in records))
-            for side, application in applications.items():
-                seconds, megabytes = application.process_round()
-                if first >= WARM_UP_ROUNDS * count:
-                    figures[side][0].append(count / seconds)
-                    figures[side][1].append(megabytes)
+            total += count
+            return {side: application.process_round() for side, application in applications.items()}
+
+        for number in range(1, WARM_UP_ROUNDS_MAX + 1):
+            share = max(result.compiler_share for result in run_round().values())
+            if number >= WARM_UP_ROUNDS_MIN and share < WARM_COMPILER_SHARE:
+                break
+        print(f"streams {workload.name}: {number} warm-up rounds, the last with {share:.1%} JIT time", flush=True)
+        rounds = [run_round() for _ in range(runs)]
         for side, application in applications.items():
             results = application.result_count()
             waiting = PARTITIONS if workload.name == "join" else 0
             if results == 0 or workload.halves_input and results != total // 2 - waiting:
                 raise AssertionError(f"{side} wrote {results} results for {total} records of {workload.name}.")
-    return figures
+    return count, {side: [results[side] for results in rounds] for side in commands}
 
 
 def compare(report, runs, scale):
@@ -210,8 +241,12 @@ def compare(report, runs, scale):
     else:
         commands["java"] = distribution.program("StreamsWorkloads", log_level="WARN", default_flags=True)
     for workload in WORKLOADS:
-        figures = measure_workload(workload, commands, runs, scale)
-        for index, (what, unit, target) in enumerate([("speed", "rec/CPU-s", ">= 1"), ("memory", "MB", "<= 0.5")]):
+        count, rounds = measure_workload(workload, commands, runs, scale)
+        figures = {
+            side: ([count / result.seconds for result in results], [result.peak_megabytes for result in results])
+            for side, results in rounds.items()
+        }
+        for index, (what, unit, target) in enumerate([("speed", "rec/CPU-s", ">= 2"), ("memory", "MB", "<= 0.5")]):
             name, ours = f"streams {workload.name}, {what}", figures["swift"][index]
             report.row(f"{name}: Martlet", ours, unit, digits=0)
             if "java" in figures:
