@@ -176,6 +176,16 @@ class BadInput(ApplicationCase, SingleNodeCase):
     def test_an_output_record_that_is_too_large_to_produce_stops_the_instance(self):
         self.assert_record_fails("14", "processor copies", f"{self.name}-out")
 
+    def test_a_record_that_the_broker_rejects_reaches_the_dead_letter_topic(self):
+        self.create("in", "dead")
+        self.cluster.create_topic(f"{self.name}-out", 2, **{"message.timestamp.before.max.ms": 1000})
+        self.send("7", partition=1, timestamp=5)
+        self.start("numbers", errors_dead_letter_queue_topic_name=f"{self.name}-dead", test_production_handler="resume")
+        (letter,) = self.read(1, "dead")
+        self.assertEqual((letter.value(), letter.timestamp()[1]), (b"7", 5))
+        headers = dict(letter.headers())
+        self.assertEqual((headers["__streams.errors.partition"], headers["__streams.errors.offset"]), (b"1", b"0"))
+
     def test_error_handlers_skip_failed_records_and_write_them_to_the_dead_letter_topic(self):
         self.create("in", "out", "dead")
         self.send("1", "x", "13", "14", "2", partition=0)

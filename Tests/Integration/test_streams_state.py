@@ -37,6 +37,18 @@ class PersistentState(ApplicationCase, SingleNodeCase):
         instance.wait_response("get counts a", "ok 51")
         instance.wait_line("restored 1_0 counts 0")
 
+    def test_the_metrics_report_the_operations_and_rates_of_each_store(self):
+        instance = self.start_counting()
+        instance.wait_line("state running")
+        self.send("a b a")
+        label = 'task="1_0",store="counts"'
+        wait_for(lambda: instance.metric("store_backend_writes_total", label) >= [2])
+        for name in "store_gets_total", "store_puts_total":
+            self.assertEqual(instance.metric(name, label), [3])
+        self.assertEqual(len(instance.metric("store_backend_bytes", label)), 1)
+        for name in "store_read_rate", "store_write_rate", "process_rate", "commit_rate":
+            self.assertGreater(instance.metric(name)[0], 0, name)
+
     def test_a_store_with_corrupt_rocksdb_files_is_restored_from_its_changelog(self):
         instance = self.start_counting()
         self.send("a")

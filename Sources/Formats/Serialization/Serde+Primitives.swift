@@ -2,8 +2,8 @@ extension Serde where Value == String {
     /// A serde for UTF-8 text. As in Kafka, the deserializer replaces invalid sequences with U+FFFD.
     public static var string: Serde {
         Serde(
-            serialize: { value, _ in Array(value.utf8) },
-            deserialize: { bytes, _ in String(decoding: bytes, as: UTF8.self) })
+            append: { value, bytes in bytes.append(contentsOf: value.utf8) },
+            read: { String(decoding: $0, as: UTF8.self) })
     }
 }
 
@@ -70,18 +70,14 @@ extension Serde {
     ) -> Serde {
         let size = Bits.bitWidth / 8
         var serde = Serde(
-            serialize: { value, _ in
-                var bytes: [UInt8] = []
-                bytes.append(bigEndian: toBits(value))
-                return bytes
-            },
-            deserialize: { bytes, _ in
+            append: { value, bytes in bytes.append(bigEndian: toBits(value)) },
+            read: { bytes in
                 guard bytes.count == size else {
                     throw SerializationError(
                         "A value of type \(Value.self) must have \(size) bytes, but the data has \(bytes.count)."
                     )
                 }
-                return fromBits(Bits(bigEndianBytes: bytes[...]))
+                return fromBits(Bits(bigEndianBytes: bytes))
             })
         serde.fixedSize = size
         return serde

@@ -13,6 +13,9 @@ public struct Serde<Value>: Sendable {
     let serializer: @Sendable (Value, SerializationContext) throws -> [UInt8]
     @usableFromInline
     let deserializer: @Sendable ([UInt8], SerializationContext) throws -> Value
+    /// The functions that avoid an array for each value, or nil if the serde has no such functions.
+    @usableFromInline
+    var inPlace: InPlaceCoding<Value>?
     /// The serialized size in bytes if it is the same for all values. The list serde then omits element lengths.
     var fixedSize: Int?
     /// The number of trailing bytes of a key that a Streams sink excludes from partitioning, such as a window.

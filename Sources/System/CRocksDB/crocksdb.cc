@@ -257,6 +257,14 @@ crocks_status crocks_scan(
     return convert(iterator->status());
 }
 
+bool crocks_estimate_size(crocks_db *db, uint16_t keyspace, uint64_t *size) {
+    rocksdb::Range range(prefixed(db->key, keyspace, {}), prefixed(db->upper, keyspace + 1, {}));
+    rocksdb::SizeApproximationOptions options;
+    options.include_memtables = true;
+    options.files_size_error_margin = 0.1;
+    return db->db->GetApproximateSizes(options, db->db->DefaultColumnFamily(), &range, 1, size).ok();
+}
+
 void crocks_put(crocks_db *db, uint16_t keyspace, crocks_bytes key, crocks_bytes value) {
     record(db, db->batch.Put(prefixed(db->key, keyspace, key), slice(value)));
 }

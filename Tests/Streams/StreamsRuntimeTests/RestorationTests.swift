@@ -67,7 +67,7 @@ struct RestorationTests {
         let restoration = task.handOverRestoration()
         restoration.cursors[0].endOffset = 5
         #expect(restoration.isComplete && !task.isRestored)
-        #expect(task.metrics.changelogs.map(\.endOffset) == [nil])
+        #expect(task.sampleMetrics(now: .zero).changelogs.map(\.endOffset) == [nil])
         task.takeBack(restoration)
         #expect(task.isRestored)
     }

@@ -2,7 +2,7 @@ internal import CRocksDB
 internal import StreamsCore
 
 /// The RocksDB database of one task. All keyspaces share one column family, and each keyspace has its own key prefix.
-@safe final class RocksDBBackend: StateBackend {
+@safe final class RocksDBBackend: SizeEstimatingBackend {
     private typealias KeyValueEntries = [(key: [UInt8], value: [UInt8])]
 
     private let path: String
@@ -115,6 +115,14 @@ internal import StreamsCore
             }
         }
         try unsafe crocks_write(database).throwIfFailed("write", path: path)
+    }
+
+    func estimatedSize(of keyspace: Int) -> Int? {
+        var size: UInt64 = 0
+        guard let database = unsafe handle,
+            unsafe crocks_estimate_size(database, UInt16(keyspace), &size)
+        else { return nil }
+        return Int(clamping: size)
     }
 
     private func requireOpenHandle() throws(StateStoreError) -> OpaquePointer {

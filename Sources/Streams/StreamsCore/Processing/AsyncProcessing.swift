@@ -132,13 +132,14 @@ final class AsyncCallQueue {
     /// if the queue has become shorter.
     func forwardResults(task: TaskContext) throws(StreamsError) -> Bool {
         let streamTime = task.streamTime
-        defer { (task.streamTime, task.input) = (streamTime, nil) }
+        defer { (task.streamTime, task.asyncInput) = (streamTime, nil) }
         var hasForwarded = false
         while let call = calls.first, case .finished(let outcome) = call.state {
             removeFirstCall()
             hasForwarded = true
-            (task.stores.record, task.input, task.streamTime) = call.origin
-            task.inputTopic = call.origin.record.topic ?? ""
+            let (record, input, callStreamTime) = call.origin
+            (task.stores.record, task.streamTime) = (record, callStreamTime)
+            task.asyncInput = (position: task.position, record: input)
             do {
                 try forward(outcome.get())
             } catch {

@@ -146,6 +146,8 @@ public class ProcessingContext {
 /// The context of a ``Processor`` that forwards records with keys of type `Key` and values of type `Value`.
 public final class ProcessorContext<Key, Value>: ProcessingContext {
     private var children: [ProcessorNode<Key, Value>] = []
+    /// The child if there is exactly one, as in most topologies. Forwarding to that child needs no loop over an array.
+    private var onlyChild: ProcessorNode<Key, Value>?
 
     /// Forwards a record to all child nodes in the order in which they were added, and returns when they have processed
     /// the record. While the producer's buffer is full, this method waits for the brokers.
@@ -153,6 +155,7 @@ public final class ProcessorContext<Key, Value>: ProcessingContext {
     public func forward(_ record: StreamRecord<Key, Value>) throws {
         let previous = try enterRecordContext(timestamp: record.timestamp, headers: record.headers)
         defer { restoreRecordContext(previous) }
+        if let onlyChild { return try onlyChild.receive(record) }
         for child in children { try child.receive(record) }
     }
 
@@ -173,10 +176,12 @@ public final class ProcessorContext<Key, Value>: ProcessingContext {
                 "Topology must reject a node whose record types differ from its parent's types")
         }
         children.append(child)
+        onlyChild = children.count == 1 ? child : nil
     }
 
     /// Sets the task's current timestamp and headers for a forwarded record, as Kafka does. Returns the previous
     /// timestamp and headers, or nil if they have not changed.
+    @inline(__always)
     private func enterRecordContext(timestamp: Int64, headers: [RecordHeader])
         throws(ProcessorError) -> (
             Int64, [RecordHeader]
@@ -197,6 +202,7 @@ public final class ProcessorContext<Key, Value>: ProcessingContext {
         return (stores.record.timestamp, stores.record.headers)
     }
 
+    @inline(__always)
     private func restoreRecordContext(_ previous: (Int64, [RecordHeader])?) {
         if let previous { (task.stores.record.timestamp, task.stores.record.headers) = previous }
     }
@@ -232,17 +238,21 @@ protocol AnyProcessorNode: AnyObject {
 final class ProcessorNode<Key, Value>: AnyProcessorNode {
     let name: String
     private let processor: any Processor<Key, Value>
+    /// The processor's `process` method. For a `ClosureProcessor`, this is the closure itself, because the compiler
+    /// cannot specialize a call through the protocol.
+    private let process: (StreamRecord<Key, Value>) throws -> Void
     private let task: TaskContext
 
     init(_ processor: any Processor<Key, Value>, name: String, task: TaskContext) {
         self.processor = processor
+        process = (processor as? ClosureProcessor<Key, Value>)?.body ?? processor.process
         self.name = name
         self.task = task
     }
 
     func receive(_ record: StreamRecord<Key, Value>) throws {
         do {
-            try processor.process(record)
+            try process(record)
         } catch {
             try task.handle(error, as: .processing, in: name)
         }

@@ -23,7 +23,10 @@ package struct InputRecord: Hashable, Sendable {
 }
 
 /// A record that a task produces.
-package struct OutputRecord {
+///
+/// Each sink and each changelog reuses one instance and its buffers for all its records. A collector may keep a record,
+/// and the task then continues with a new instance.
+package final class OutputRecord {
     package enum Purpose: Sendable {
         case sink, changelog, deadLetter
     }
@@ -39,13 +42,46 @@ package struct OutputRecord {
         case custom((_ partitionCount: Int32) throws -> [Int32]?)
     }
 
-    package var topic: String
+    package let topic: String
     package var partitioning: Partitioning
     package var key: [UInt8]?
     package var value: [UInt8]?
     package var timestamp: Int64
     package var headers: [RecordHeader]
     package var origin: OutputOrigin
+    /// A number with which the collector identifies `topic`. The collector sets the number when it first receives this
+    /// instance, so that it does not look up the topic's name for each record.
+    package var topicHandle: Int?
+
+    package init(
+        topic: String, partitioning: Partitioning = .byKey, key: [UInt8]? = nil,
+        value: [UInt8]? = nil, timestamp: Int64 = 0, headers: [RecordHeader] = [],
+        origin: OutputOrigin
+    ) {
+        self.topic = topic
+        self.partitioning = partitioning
+        self.key = key
+        self.value = value
+        self.timestamp = timestamp
+        self.headers = headers
+        self.origin = origin
+    }
+
+    /// Returns `record` for reuse, after replacing it with a new instance if a collector has kept it.
+    static func reuse(_ record: inout OutputRecord) -> OutputRecord {
+        if !isKnownUniquelyReferenced(&record) {
+            let handle = record.topicHandle
+            record = OutputRecord(
+                topic: record.topic, partitioning: record.partitioning, origin: record.origin)
+            record.topicHandle = handle
+        }
+        return record
+    }
+
+    func setHeaders(_ new: [RecordHeader]) {
+        // Most records have no headers, and the comparison is cheaper than a retain and a release.
+        if !new.isEmpty || !headers.isEmpty { headers = new }
+    }
 }
 
 /// The processor and input record that caused an output record. The runtime uses them to report a failed delivery.
@@ -61,5 +97,5 @@ package struct OutputOrigin: Sendable {
 package protocol RecordCollector: AnyObject {
     /// Accepts a record. This method can wait until the brokers have acknowledged earlier records. An error stops the
     /// task.
-    func send(_ record: consuming OutputRecord) throws
+    func send(_ record: OutputRecord) throws
 }

@@ -5,9 +5,8 @@ internal import Serialization
 /// The reader stores closures because the compiler can specialize closures for the application's types. The compiler
 /// cannot specialize the protocol conformance of a generic type.
 struct SourceReader {
-    /// Deserializes `record` and returns its timestamp, or nil if the record is dropped. The task's record context
-    /// must describe `record`.
-    let load: (_ record: InputRecord, _ partitionTime: Int64) throws(StreamsError) -> Int64?
+    /// Deserializes the record at `index` and returns its timestamp, or nil if the record is dropped.
+    let load: (InputBatch, _ index: Int, _ partitionTime: Int64) throws(StreamsError) -> Int64?
 
     /// Forwards the record that `load` deserialized to the child nodes of the source.
     let forward: () throws(StreamsError) -> Void
@@ -18,8 +17,7 @@ final class TypedSourceReader<Key, Value> {
     private let keySerde: Serde<Key>
     private let valueSerde: Serde<Value>
     private let extractor: TimestampExtractor<Key, Value>
-    private var keyContext: SerializationContext
-    private var valueContext: SerializationContext
+    private let topic: String
     private var head = StreamRecord<Key, Value>(key: nil, value: nil, timestamp: 0)
 
     init(
@@ -31,31 +29,24 @@ final class TypedSourceReader<Key, Value> {
         self.keySerde = keySerde
         self.valueSerde = valueSerde
         self.extractor = extractor ?? .policy(context.options.timestampPolicy)
-        keyContext = SerializationContext(topic: topic, isKey: true)
-        valueContext = SerializationContext(topic: topic, isKey: false)
+        self.topic = topic
     }
 
     var erased: SourceReader { SourceReader(load: deserializeHead, forward: forward) }
 
-    private func deserializeHead(_ record: InputRecord, partitionTime: Int64) throws(StreamsError)
-        -> Int64?
+    private func deserializeHead(of batch: InputBatch, at index: Int, partitionTime: Int64)
+        throws(StreamsError) -> Int64?
     {
-        if !record.headers.isEmpty || !head.headers.isEmpty {
-            (keyContext.headers, valueContext.headers) = (record.headers, record.headers)
-            head.headers = record.headers
-        }
+        let entry = batch.entries[index]
+        context.task.enter(topic: topic, offset: entry.offset, timestamp: entry.timestamp)
+        if batch.hasHeaders || !head.headers.isEmpty { head.headers = batch.headers(at: index) }
         do {
-            if let key = record.key {
-                head.key = try keySerde.deserialize(key, context: keyContext)
-            } else {
-                head.key = nil
-            }
-            if let value = record.value {
-                head.value = try valueSerde.deserialize(value, context: valueContext)
-            } else {
-                head.value = nil
-            }
+            head.key = try keySerde.deserialize(
+                entry.key, of: batch.bytes, context: serializationContext(isKey: true))
+            head.value = try valueSerde.deserialize(
+                entry.value, of: batch.bytes, context: serializationContext(isKey: false))
         } catch {
+            let record = batch[index]
             try context.task.handle(
                 context.task.failure(.deserialization, error, in: context.processorName),
                 record: FailedRecord(
@@ -63,15 +54,19 @@ final class TypedSourceReader<Key, Value> {
                     headers: record.headers))
             return nil
         }
-        head.timestamp = record.timestamp
+        head.timestamp = entry.timestamp
         do {
-            head.timestamp = try extractTimestamp(record.timestamp, partitionTime: partitionTime)
+            head.timestamp = try extractTimestamp(entry.timestamp, partitionTime: partitionTime)
         } catch {
             throw context.task.failure(.timestamp, error, in: context.processorName)
         }
         if head.timestamp >= 0 { return head.timestamp }
         context.recordDropped("The timestamp \(head.timestamp) is negative.")
         return nil
+    }
+
+    private func serializationContext(isKey: Bool) -> SerializationContext {
+        SerializationContext(topic: topic, isKey: isKey, headers: head.headers)
     }
 
     private func forward() throws(StreamsError) {
@@ -99,31 +94,47 @@ final class TypedSourceReader<Key, Value> {
 }
 
 /// The processor of a sink, which serializes records and passes them to the collector.
-struct SinkProcessor<Key, Value> {
-    let name: String
-    let task: TaskContext
-    /// The output topic, unless `topicExtractor` is set.
-    let topic: String
-    let topicExtractor: ((StreamRecord<Key, Value>, InputPosition?) throws -> String)?
-    let keySerde: Serde<Key>
-    let valueSerde: Serde<Value>
-    let partitioner: StreamPartitioner<Key, Value>?
+final class SinkProcessor<Key, Value> {
+    private let name: String
+    private let task: TaskContext
+    private let topicExtractor: ((StreamRecord<Key, Value>, InputPosition?) throws -> String)?
+    private let keySerde: Serde<Key>
+    private let valueSerde: Serde<Value>
+    private let partitioner: StreamPartitioner<Key, Value>?
+    /// The last output record, whose topic and buffers the next record reuses.
+    private var lastOutput: OutputRecord
+
+    /// Creates a sink that writes to `topic`, unless `topicExtractor` is set.
+    init(
+        name: String, task: TaskContext, topic: String,
+        topicExtractor: ((StreamRecord<Key, Value>, InputPosition?) throws -> String)?,
+        keySerde: Serde<Key>, valueSerde: Serde<Value>, partitioner: StreamPartitioner<Key, Value>?
+    ) {
+        self.name = name
+        self.task = task
+        self.topicExtractor = topicExtractor
+        self.keySerde = keySerde
+        self.valueSerde = valueSerde
+        self.partitioner = partitioner
+        lastOutput = OutputRecord(
+            topic: topic, origin: OutputOrigin(purpose: .sink, processor: name))
+    }
 
     func process(_ record: StreamRecord<Key, Value>) throws {
-        let position = task.position
-        var output = OutputRecord(
-            topic: try topicExtractor?(record, position) ?? topic, partitioning: .byKey, key: nil,
-            value: nil,
-            timestamp: record.timestamp, headers: record.headers,
-            origin: OutputOrigin(purpose: .sink, processor: name, input: position))
+        if let topic = try topicExtractor?(record, task.position), topic != lastOutput.topic {
+            lastOutput = OutputRecord(topic: topic, origin: lastOutput.origin)
+        }
+        let output = OutputRecord.reuse(&lastOutput)
+        output.timestamp = record.timestamp
+        output.setHeaders(record.headers)
+        output.origin.input = task.position
         do {
-            var context = SerializationContext(
-                topic: output.topic, isKey: true, headers: record.headers)
-            if let key = record.key { output.key = try keySerde.serialize(key, context: context) }
-            context.isKey = false
-            if let value = record.value {
-                output.value = try valueSerde.serialize(value, context: context)
-            }
+            try keySerde.serialize(
+                record.key, into: &output.key,
+                context: .init(topic: output.topic, isKey: true, headers: record.headers))
+            try valueSerde.serialize(
+                record.value, into: &output.value,
+                context: .init(topic: output.topic, isKey: false, headers: record.headers))
             if let partitioner {
                 output.partitioning = try choosePartitioning(
                     record, to: output.topic, by: partitioner)

@@ -24,8 +24,12 @@ final class TaskContext: ChangelogWriter {
 
     var wallClockTime: Int64 = 0
     var streamTime: Int64 = -1
-    var input: InputRecord?
-    var inputTopic = ""
+    /// The partition of the current input record. Only a global task reads more than one partition number.
+    var inputPartition: Int32
+    /// Returns a copy of the input record at a position, or nil if the task no longer has the record's bytes.
+    var findInput: (InputPosition) -> InputRecord? = { _ in nil }
+    /// The input record of the asynchronous call whose result the task is forwarding. That record has left its queue.
+    var asyncInput: (position: InputPosition?, record: InputRecord?)?
     /// True if processors may forward records. The value is false while the task creates or closes its processors.
     var canForward = false
     var isCommitRequested = false
@@ -39,6 +43,8 @@ final class TaskContext: ChangelogWriter {
     var sharedObjects: [String: AnyObject] = [:]
     /// The queues of the asynchronous processors, in topology order.
     var asyncQueues: [AsyncCallQueue] = []
+    /// The reused record of each changelog topic that the task has written to.
+    private var changelogRecords: [OutputRecord] = []
 
     init(
         id: StreamTaskID, options: ProcessingOptions, state: TaskState,
@@ -49,6 +55,7 @@ final class TaskContext: ChangelogWriter {
         self.state = state
         self.collector = collector
         stores = state.context
+        inputPartition = id.partition
     }
 
     var position: InputPosition? {
@@ -60,15 +67,16 @@ final class TaskContext: ChangelogWriter {
     /// The serialized input record that the record context describes. The value is nil while a cache or a buffer emits
     /// the result of an earlier input record, whose bytes are no longer available.
     var currentInput: InputRecord? {
-        stores.record.topic == inputTopic && input?.offset == stores.record.offset ? input : nil
+        guard let position else { return nil }
+        if let asyncInput, asyncInput.position == position { return asyncInput.record }
+        return findInput(position)
     }
 
     /// Sets the record context to an input record that the task is about to deserialize or process.
     func enter(topic: String, offset: Int64, timestamp: Int64) {
         // The topic is assigned only if it changed, because a comparison is cheaper than a retain and a release.
         if stores.record.topic != topic { stores.record.topic = topic }
-        if inputTopic != topic { inputTopic = topic }
-        stores.record.partition = id.partition
+        stores.record.partition = inputPartition
         stores.record.offset = offset
         stores.record.timestamp = timestamp
         if !stores.record.headers.isEmpty { stores.record.headers = [] }
@@ -83,29 +91,37 @@ final class TaskContext: ChangelogWriter {
         outputFlushHooks = []
         sharedObjects = [:]
         asyncQueues = []
+        findInput = { _ in nil }
     }
 
     // MARK: Output
 
-    func send(_ record: consuming OutputRecord) throws(StreamsError) {
+    func send(_ record: OutputRecord) throws(StreamsError) {
         totals.producedRecords += 1
         totals.producedBytes += (record.key?.count ?? 0) + (record.value?.count ?? 0)
         guard let collector else { return }
-        let processor = record.origin.processor
         do {
             try collector.send(record)
         } catch {
-            throw failure(.production, error, in: processor)
+            throw failure(.production, error, in: record.origin.processor)
         }
     }
 
     func write(_ record: ChangelogRecord, to topic: String) throws {
-        try send(
-            OutputRecord(
-                topic: topic, partitioning: .partition(id.partition), key: record.key,
-                value: record.value,
-                timestamp: record.timestamp, headers: record.headers,
-                origin: OutputOrigin(purpose: .changelog, processor: nil, input: position)))
+        let index = changelogRecords.firstIndex { $0.topic == topic } ?? changelogRecords.count
+        if index == changelogRecords.count {
+            changelogRecords.append(
+                OutputRecord(
+                    topic: topic, partitioning: .partition(id.partition),
+                    origin: OutputOrigin(purpose: .changelog)))
+        }
+        let output = OutputRecord.reuse(&changelogRecords[index])
+        output.key = record.key
+        output.value = record.value
+        output.timestamp = record.timestamp
+        output.setHeaders(record.headers)
+        output.origin.input = position
+        try send(output)
     }
 
     // MARK: Errors

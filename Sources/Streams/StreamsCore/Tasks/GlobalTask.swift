@@ -53,16 +53,16 @@ package final class GlobalTask {
         guard let (reader, store) = inputs[topic] else {
             preconditionFailure("\(topic) is not a global topic")
         }
-        (context.wallClockTime, context.inputTopic) = (now, topic)
-        for record in records {
-            context.input = record
-            context.stores.record = RecordContext(
-                topic: topic, partition: partition, offset: record.offset,
-                timestamp: record.timestamp,
-                headers: record.headers)
-            guard let timestamp = try reader.load(record, -1) else { continue }
+        context.wallClockTime = now
+        let batch = InputBatch(records)
+        context.findInput = { position in records.first { $0.offset == position.offset } }
+        defer { context.findInput = { _ in nil } }
+        context.inputPartition = partition
+        for (index, record) in records.enumerated() {
+            guard let timestamp = try reader.load(batch, index, -1) else { continue }
+            context.stores.record.headers = record.headers
             context.totals.processedRecords += 1
-            context.totals.consumedBytes += record.byteCount
+            context.totals.consumedBytes += batch.entries[index].byteCount
             context.stores.record.timestamp = timestamp
             try reader.forward()
         }

@@ -11,49 +11,46 @@ final class RecordQueue {
     var lag: Int64?
     /// The wall-clock time at which the task stops waiting for this partition.
     var idleDeadline: Int64?
-    private var records: [InputRecord] = []
-    private var start = 0
+    /// The batch that contains the first record, and the index of that record.
+    private(set) var batch = InputBatch([])
+    private(set) var index = 0
+    /// The batches after `batch`. No batch in the list is empty.
+    private var laterBatches: ArraySlice<InputBatch> = []
+    private(set) var count = 0
 
     init(topic: String, reader: SourceReader) {
         self.topic = topic
         self.reader = reader
     }
 
-    var count: Int { records.count - start }
-    var head: InputRecord { records[start] }
+    var head: InputBatch.Entry { batch.entries[index] }
 
     /// The offset to commit, which is the offset of the first unprocessed record, or `position` if the queue is empty.
-    var nextOffset: Int64? { count > 0 ? records[start].offset : position }
+    var nextOffset: Int64? { count > 0 ? head.offset : position }
 
-    func append(_ fetched: [InputRecord]) {
-        if count == 0 {
-            records = fetched
-        } else {
-            records.removeFirst(start)
-            records += fetched
-        }
-        start = 0
+    func append(_ fetched: InputBatch) {
+        guard fetched.count > 0 else { return }
+        if count == 0 { batch = fetched } else { laterBatches.append(fetched) }
+        count += fetched.count
     }
 
     func removeHead() {
         headTimestamp = nil
-        start += 1
-        if start == records.count { (records, start) = ([], 0) }
+        index += 1
+        count -= 1
+        guard index == batch.count else { return }
+        (batch, index) = (laterBatches.popFirst() ?? InputBatch([]), 0)
+        // A slice keeps its removed elements in memory.
+        if laterBatches.isEmpty { laterBatches = [] }
     }
 
     /// Deserializes the first record, and skips invalid records that a handler or policy drops.
-    func loadHeadRecord(task: TaskContext) throws(StreamsError) {
+    func loadHeadRecord() throws(StreamsError) {
         while headTimestamp == nil, count > 0 {
-            let record = records[start]
-            task.enter(topic: topic, offset: record.offset, timestamp: record.timestamp)
-            headTimestamp = try reader.load(record, partitionTime)
+            headTimestamp = try reader.load(batch, index, partitionTime)
             if headTimestamp == nil { removeHead() }
         }
     }
-}
-
-extension InputRecord {
-    var byteCount: Int { (key?.count ?? 0) + (value?.count ?? 0) }
 }
 
 /// The input queues of a task, from which it takes records in timestamp order (Kafka's `PartitionGroup`).

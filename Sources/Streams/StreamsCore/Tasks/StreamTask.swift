@@ -63,6 +63,13 @@ package final class StreamTask {
             context.streamTime = max(context.streamTime, metadata.partitionTime)
             context.processorMetadata.merge(metadata.processorMetadata, uniquingKeysWith: max)
         }
+        context.findInput = { [weak self] position in
+            let queue = self?.group.queues.first { $0.topic == position.topic }
+            guard let queue, queue.count > 0, queue.head.offset == position.offset else {
+                return nil
+            }
+            return queue.batch[queue.index]
+        }
         state.activate(changelog: context, cacheBudget: cacheBudget)
         try graph.build(subtopology, task: context, global: global)
         for topic in inputTopics {
@@ -99,10 +106,21 @@ package final class StreamTask {
     /// The input topics. Other methods identify an input by its index in this list.
     package var inputTopics: [String] { group.queues.map(\.topic) }
 
-    /// Buffers fetched records. `records` can be empty. `position` is the consumer's next offset, which is past any
-    /// control batches. `lag` is the number of offsets that can be fetched after it, or nil if it is unknown.
+    /// Buffers copies of `records`, like `add(batches:toInput:position:lag:now:)`.
     package func add(
         _ records: [InputRecord], toInput input: Int, position: Int64, lag: Int64?, now: Int64
+    )
+        throws(StreamsError)
+    {
+        try add(
+            batches: records.isEmpty ? [] : [InputBatch(records)], toInput: input,
+            position: position, lag: lag, now: now)
+    }
+
+    /// Buffers fetched records. `batches` can be empty. `position` is the consumer's next offset, which is past any
+    /// control batches. `lag` is the number of offsets that can be fetched after it, or nil if it is unknown.
+    package func add(
+        batches: [InputBatch], toInput input: Int, position: Int64, lag: Int64?, now: Int64
     )
         throws(StreamsError)
     {
@@ -111,10 +129,10 @@ package final class StreamTask {
         context.wallClockTime = now
         queue.position = position
         setLag(lag, ofInput: input)
-        if !records.isEmpty {
-            queue.append(records)
+        if batches.contains(where: { $0.count > 0 }) {
+            for batch in batches { queue.append(batch) }
             if queue.headTimestamp == nil {
-                try queue.loadHeadRecord(task: context)
+                try queue.loadHeadRecord()
                 group.offer(input)
             }
             queue.idleDeadline = nil
@@ -167,12 +185,12 @@ package final class StreamTask {
         context.totals.processedRecords += 1
         context.totals.consumedBytes += record.byteCount
         context.enter(topic: queue.topic, offset: record.offset, timestamp: timestamp)
-        if !record.headers.isEmpty { context.stores.record.headers = record.headers }
-        context.input = consume record
+        if queue.batch.hasHeaders {
+            context.stores.record.headers = queue.batch.headers(at: queue.index)
+        }
         try queue.reader.forward()
-        context.input = nil
         queue.removeHead()
-        try queue.loadHeadRecord(task: context)
+        try queue.loadHeadRecord()
     }
 
     // MARK: Time

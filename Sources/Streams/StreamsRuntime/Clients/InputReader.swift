@@ -50,15 +50,14 @@ final class InputBuffer {
     }
 
     /// Removes and decodes whole batches until one of the limits is reached.
-    func decode(records limit: Int, bytes byteLimit: Int) throws(ApplicationError) -> [InputRecord]
-    {
-        var records: [InputRecord] = []
-        var size = 0
-        while let chunk = chunks.first,
-            records.isEmpty || (records.count < limit && size < byteLimit)
-        {
+    func decode(records limit: Int, bytes byteLimit: Int) throws(ApplicationError) -> [InputBatch] {
+        var batches: [InputBatch] = []
+        var (count, size) = (0, 0)
+        while let chunk = chunks.first, count == 0 || (count < limit && size < byteLimit) {
             if nextBatch < chunk.batches.count {
-                size += try chunk.decode(chunk.batches[nextBatch], into: &records)
+                let batch = try chunk.decode(chunk.batches[nextBatch])
+                if batch.count > 0 { batches.append(batch) }
+                (count, size) = (count + batch.count, size + batch.byteCount)
                 position = chunk.batches[nextBatch].nextOffset.rawValue
                 nextBatch += 1
             }
@@ -68,7 +67,7 @@ final class InputBuffer {
             nextBatch = 0
             chunks.removeFirst()
         }
-        return records
+        return batches
     }
 }
 
@@ -206,27 +205,38 @@ extension SourceOffsetReset {
 }
 
 extension FetchedChunk {
-    /// Appends the records of one batch, and returns the size of their keys and values in bytes.
+    /// Decompresses and validates one batch.
+    func decode(_ batch: RecordBatchView) throws(ApplicationError) -> InputBatch {
+        let indexed = IndexedBatch(batch, from: firstOffset)
+        if let reason = indexed.error {
+            let error = ClientError.corruptBatch(
+                partition, offset: batch.baseOffset, reason: "\(reason)")
+            throw ApplicationError(.broker, error.description)
+        }
+        let entries = indexed.locations.map {
+            InputBatch.Entry(
+                offset: $0.offset.rawValue, timestamp: $0.timestamp.rawValue, key: $0.key,
+                value: $0.value)
+        }
+        let headers =
+            indexed.locations.contains(where: \.hasHeaders)
+            ? indexed.locations.map { Record($0, in: indexed.bytes).headers.map(\.copied) } : []
+        return InputBatch(bytes: indexed.bytes.array, entries: entries, headers: headers)
+    }
+
+    /// Appends copies of the records of one batch, and returns the size of the decompressed batch in bytes.
     package func decode(_ batch: RecordBatchView, into records: inout [InputRecord])
         throws(ApplicationError) -> Int
     {
-        var size = 0
-        do {
-            try forEachRecord(of: batch) { record in
-                size += (record.key?.count ?? 0) + (record.value?.count ?? 0)
-                records.append(
-                    InputRecord(
-                        offset: record.offset.rawValue, timestamp: record.timestamp.rawValue,
-                        key: record.key?.array, value: record.value?.array,
-                        headers: record.headers.map {
-                            .init(
-                                key: String(decoding: $0.key.array, as: UTF8.self),
-                                value: $0.value?.array)
-                        }))
-            }
-        } catch {
-            throw ApplicationError(.broker, error.description)
-        }
-        return size
+        let decoded = try decode(batch)
+        for index in 0..<decoded.count { records.append(decoded[index]) }
+        return decoded.byteCount
+    }
+}
+
+extension Records.RecordHeader {
+    /// A copy of the header in the type that processors use.
+    var copied: Serialization.RecordHeader {
+        .init(key: String(decoding: key.array, as: UTF8.self), value: value?.array)
     }
 }

@@ -12,16 +12,10 @@ internal import StreamsCore
 /// backlog is empty. If the current slice fills the backlog, `send` calls `onBacklogFull`, which waits for the brokers.
 /// Callbacks only store results and call `wake`.
 final class ThreadProducer {
-    /// An output record and the task that produced it. This type is a class because a copy of the record would retain
-    /// seven references.
-    final class Output {
+    /// An output record and the task that produced it.
+    struct Output {
         let task: StreamTaskID
-        var record: OutputRecord
-
-        init(task: StreamTaskID, record: consuming OutputRecord) {
-            self.task = task
-            self.record = record
-        }
+        let record: OutputRecord
 
         /// The estimated memory of the record in bytes.
         var byteCount: Int {
@@ -51,9 +45,10 @@ final class ThreadProducer {
     private let partitionCounts: PartitionCountCache
     private let wake: () -> Void
     private var backlog: [Output] = []
-    /// The unacknowledged records. A record's index is the token that identifies it in delivery reports.
-    private var inFlight: [Output?] = []
-    private var freeTokens: [Int] = []
+    /// The origin of each unacknowledged record, at the index that is the record's token in delivery reports. The
+    /// report of a failed batch supplies the rest of the record.
+    private var inFlight: [(task: StreamTaskID, origin: OutputOrigin)] = []
+    private var freeTokens: [UInt64] = []
     private var rejections: [(output: Output, cause: any Error)] = []
     private var rejectedBytes = 0
     /// For each partition, the offset after the last record that was acknowledged since the last commit.
@@ -115,11 +110,8 @@ final class ThreadProducer {
     func drainBacklog() {
         guard !backlog.isEmpty else { return }
         var count = 0
-        while count < backlog.count {
-            // The size must be read first, because `append` releases the bytes of a changelog record.
-            let size = backlog[count].byteCount
-            guard append(backlog[count]) else { break }
-            backlogBytes -= size
+        while count < backlog.count, append(backlog[count]) {
+            backlogBytes -= backlog[count].byteCount
             count += 1
         }
         backlog.removeFirst(count)
@@ -135,7 +127,7 @@ final class ThreadProducer {
                 guard let count = try partitionCounts.count(of: output.record.topic) else {
                     return false
                 }
-                return append(output, to: Murmur2.partition(of: SharedBytes(bytes), among: count))
+                return append(output, to: Murmur2.partition(of: bytes, among: count))
             case .custom:
                 // The partitioner runs once per record. If the buffer fills up, `multicast` keeps the remaining
                 // partitions.
@@ -167,39 +159,50 @@ final class ThreadProducer {
 
     private func append(_ output: Output, to partition: Int32?) -> Bool {
         guard failure == nil else { return true }
-        var record = ProducerRecord(output.record, partition: partition)
+        var record = makeTransientRecord(output.record, partition: partition)
         if output.record.origin.purpose == .deadLetter,
-            record.sizeMax > configuration.requestBytesMax
+            record.batchSizeMax > configuration.requestBytesMax
         {
             // An oversized dead letter is sent without its key and value. Its headers still identify the input record.
             (record.key, record.value) = (nil, nil)
         }
-        guard record.sizeMax <= configuration.requestBytesMax else {
+        guard record.batchSizeMax <= configuration.requestBytesMax else {
             // Reject the record here. The client would fail the transaction, and the handler could then not skip the
             // record.
             let error = ClientError.recordTooLarge(
-                size: record.sizeMax, limit: configuration.requestBytesMax)
-            addRejection(output, ApplicationError(.broker, "Topic \(record.topic): \(error)"))
+                size: record.batchSizeMax, limit: configuration.requestBytesMax)
+            addRejection(
+                output, ApplicationError(.broker, "Topic \(output.record.topic): \(error)"))
             return true
         }
-        let token = freeTokens.last ?? inFlight.count
+        let token = freeTokens.last.map { Int($0) } ?? inFlight.count
         guard token < Self.inFlightMax else {
             client.flush()
             return false
         }
         do {
             try beginTransactionIfNeeded()
-            guard try client.tryAppend(record, token: UInt64(token)) else { return false }
+            guard try client.tryAppend(copying: record, token: UInt64(token)) else { return false }
         } catch {
             rejectOutput(output, because: error)
             return true
         }
-        if output.record.origin.purpose == .changelog {
-            // No error handler receives a changelog record, so its bytes can be released now.
-            (output.record.key, output.record.value) = (nil, nil)
+        if freeTokens.popLast() == nil {
+            inFlight.append((output.task, output.record.origin))
+        } else {
+            inFlight[token] = (output.task, output.record.origin)
         }
-        if freeTokens.popLast() == nil { inFlight.append(output) } else { inFlight[token] = output }
         return true
+    }
+
+    private func makeTransientRecord(_ record: OutputRecord, partition: Int32?) -> TransientRecord {
+        let topic = record.topicHandle ?? client.handle(forTopic: Identifier(record.topic)).index
+        record.topicHandle = topic
+        return TransientRecord(
+            topic: ProducerTopicHandle(index: topic), partition: partition, key: record.key,
+            value: record.value,
+            headers: record.headers.map { .init($0.key, value: $0.value.map { SharedBytes($0) }) },
+            timestamp: Timestamp(record.timestamp))
     }
 
     // MARK: Results
@@ -209,13 +212,17 @@ final class ThreadProducer {
             let end = base.rawValue &+ Int64(report.tokens.count)
             endOffsets[report.partition] = max(endOffsets[report.partition] ?? 0, end)
         }
-        for token in report.tokens.lazy.map(Int.init) {
-            if case .failed(let error) = report.outcome, let output = inFlight[token] {
-                rejectOutput(output, because: error)
+        if case .failed(let error) = report.outcome, failure == nil {
+            for (token, failed) in zip(report.tokens, report.failedRecords()) {
+                let (task, origin) = inFlight[Int(token)]
+                let record = OutputRecord(
+                    topic: failed.topic.text, key: failed.key?.array, value: failed.value?.array,
+                    timestamp: failed.timestamp?.rawValue ?? -1,
+                    headers: failed.headers.map(\.copied), origin: origin)
+                rejectOutput(Output(task: task, record: record), because: error)
             }
-            inFlight[token] = nil
-            freeTokens.append(token)
         }
+        freeTokens += report.tokens
         wake()
     }
 
@@ -297,30 +304,12 @@ final class TaskCollector: RecordCollector {
         self.producer = producer
     }
 
-    func send(_ record: consuming OutputRecord) throws {
+    func send(_ record: OutputRecord) throws {
         try producer.send(.init(task: task, record: record))
     }
 }
 
-extension ProducerRecord {
-    fileprivate init(_ record: OutputRecord, partition: Int32?) {
-        // The record's key and value are copied into one buffer, which saves an allocation.
-        let (keySize, valueSize) = (record.key?.count, record.value?.count)
-        var writer = ByteWriter(capacity: (keySize ?? 0) + (valueSize ?? 0))
-        if let key = record.key { writer.bytes(key) }
-        if let value = record.value { writer.bytes(value) }
-        let bytes = writer.finish()
-        self.init(
-            topic: Identifier(record.topic), partition: partition,
-            key: keySize.map { bytes[0..<$0] },
-            value: valueSize.map { bytes.suffix(from: bytes.count - $0) },
-            headers: record.headers.map { .init($0.key, value: $0.value.map { SharedBytes($0) }) },
-            timestamp: Timestamp(record.timestamp))
-    }
-
+extension TransientRecord {
     /// The largest size in bytes of a batch that contains only this record.
-    fileprivate var sizeMax: Int {
-        RecordBatchHeader.size
-            + RecordBatchBuilder.sizeMax(key: key, value: value, headers: headers)
-    }
+    fileprivate var batchSizeMax: Int { RecordBatchHeader.size + sizeMax }
 }

@@ -46,6 +46,7 @@ final class ManagedTask {
     /// The number of records that the task processes between two clock checks. Slow processing reduces the number.
     var sliceSize = 1
     var endToEndLatency: Duration?
+    private var rates = RateMeter()
 
     init(
         id: StreamTaskID, role: TaskRole, subtopology: Subtopology, state: TaskState,
@@ -127,11 +128,12 @@ final class ManagedTask {
         var hasAdded = false
         for (input, buffer) in buffers.enumerated()
         where !buffer.isEmpty && task.isEmpty(input: input) {
-            let records = try buffer.decode(
+            let batches = try buffer.decode(
                 records: options.bufferedRecordsPerPartition,
                 bytes: options.bufferedBytesPerPartition)
             try task.add(
-                records, toInput: input, position: buffer.position ?? 0, lag: buffer.lag, now: now)
+                batches: batches, toInput: input, position: buffer.position ?? 0, lag: buffer.lag,
+                now: now)
             hasAdded = true
         }
         return hasAdded
@@ -143,7 +145,8 @@ final class ManagedTask {
         return totals
     }
 
-    var metrics: TaskMetrics {
+    /// Returns the task's current metrics, and records a sample for its rates.
+    func sampleMetrics(now: Instant) -> TaskMetrics {
         var lags: [String: Int64] = [:]
         for (input, buffer) in buffers.enumerated() {
             guard let end = buffer.endOffset, let next = active?.nextOffset(ofInput: input) else {
@@ -154,7 +157,18 @@ final class ManagedTask {
         return TaskMetrics(
             id: id, role: role, isRunning: phase == .running, totals: totals, inputLag: lags,
             changelogs: progress.changelogs, endToEndLatency: endToEndLatency,
-            maxLateness: .milliseconds(active?.maxLateness ?? 0))
+            maxLateness: .milliseconds(active?.maxLateness ?? 0),
+            processRate: rates.rate(of: "processed", total: totals.processedRecords, now: now),
+            stores: active?.state.stores.map { sampleMetrics(of: $0, now: now) } ?? [])
+    }
+
+    private func sampleMetrics(of store: ByteStore, now: Instant) -> StoreMetrics {
+        var metrics = store.metrics
+        metrics.readRate = rates.rate(
+            of: "reads \(store.name)", total: metrics.gets + metrics.rangeQueries, now: now)
+        metrics.writeRate = rates.rate(
+            of: "writes \(store.name)", total: metrics.puts + metrics.deletes, now: now)
+        return metrics
     }
 }
 

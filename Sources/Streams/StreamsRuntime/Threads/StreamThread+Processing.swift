@@ -158,7 +158,7 @@ extension StreamThread {
     // MARK: Committing
 
     func hasUncommittedWork(_ producer: ThreadProducer) -> Bool {
-        producer.hasOpenTransaction || !producer.isFlushed || cacheBudget.usedBytes > 0
+        producer.hasOpenTransaction || !producer.isFlushed || cacheBudget.dirtyBytes > 0
             || tasks.contains {
                 $0.phase == .running
                     && ($0.active?.needsCommit == true || $0.state.uncommittedBytes > 0)

@@ -196,10 +196,13 @@ extension StreamThread {
 
     func reportProgress() {
         metrics.isRunning = isRunning
-        metrics.tasks = tasks.map(\.metrics)
+        metrics.tasks = tasks.map { $0.sampleMetrics(now: now) }
         metrics.totals = metrics.tasks.reduce(into: closedTaskTotals) { $0.add($1.totals) }
         for task in closingTasks { metrics.totals.add(task.totals) }
         if let global { metrics.totals.add(global.task.totals) }
+        metrics.processRate = rates.rate(
+            of: "processed", total: metrics.totals.processedRecords, now: now)
+        metrics.commitRate = rates.rate(of: "commits", total: metrics.commits, now: now)
         metrics.bufferedInputBytes = inputs.bufferedBytes
         metrics.cacheBytes = cacheBudget.usedBytes
         metrics.uncommittedBytes = tasks.reduce(0) { $0 + $1.uncommittedBytes }

@@ -64,6 +64,7 @@ final class StreamThread {
     /// offsets with the topic, so only this copy shows the topic ID and the stream time before a deletion.
     var lastInputOffsets: [TopicPartition: InputOffset] = [:]
     var metrics: ThreadMetrics
+    var rates = RateMeter()
     /// The summed record and byte counts of the tasks that this thread has closed.
     var closedTaskTotals = ProcessingTotals()
     /// The index in `tasks` at which the next loop iteration starts processing.

@@ -9,8 +9,7 @@ extension StreamsMetrics {
     /// `_total` is a counter.
     public var prometheusText: String {
         var page = PrometheusWriter(prefix: Self.namePrefix)
-        for family in instanceFamilies + threadFamilies + taskFamilies where !family.samples.isEmpty
-        {
+        for family in allFamilies where !family.samples.isEmpty {
             page.begin(
                 family.name, family.name.hasSuffix("_total") ? .counter : .gauge, family.help)
             for (labels, value) in family.samples {
@@ -22,7 +21,7 @@ extension StreamsMetrics {
 
     /// The samples of ``prometheusText``, for a metrics recorder.
     package var samples: [MetricsPublisher.Sample] {
-        (instanceFamilies + threadFamilies + taskFamilies).flatMap { family in
+        allFamilies.flatMap { family in
             family.samples.map { labels, value in
                 let all = Dictionary([("application", applicationID)] + labels) { $1 }
                 return (
@@ -88,6 +87,8 @@ extension StreamsMetrics {
             metricFamily("processing_seconds_total", "Time in processors.") {
                 $0.processingTime / .seconds(1)
             },
+            metricFamily("process_rate", "Input records per second.") { $0.processRate },
+            metricFamily("commit_rate", "Successful commits per second.") { $0.commitRate },
             metricFamily("commits_total", "Successful commits.") { $0.commits },
             metricFamily("commit_seconds_total", "Time in successful commits.") {
                 $0.commitTime / .seconds(1)
@@ -102,6 +103,45 @@ extension StreamsMetrics {
             metricFamily("uncommitted_bytes", "The estimated size of uncommitted store writes.") {
                 $0.uncommittedBytes
             },
+        ]
+    }
+
+    private var allFamilies: [MetricFamily] {
+        instanceFamilies + threadFamilies + taskFamilies + storeFamilies
+    }
+
+    private var storeFamilies: [MetricFamily] {
+        let stores: [(labels: PrometheusWriter.Labels, metrics: StoreMetrics)] = tasks.flatMap {
+            task in
+            task.stores.map { ([("task", task.id.description), ("store", $0.name)], $0) }
+        }
+        func metricFamily(_ name: String, _ help: String, _ value: (StoreMetrics) -> (any Numeric)?)
+            -> MetricFamily
+        {
+            let samples = stores.compactMap { store -> MetricSample? in
+                value(store.metrics).map { (store.labels, $0) }
+            }
+            return ("store_" + name, help, samples)
+        }
+        return [
+            metricFamily("gets_total", "Reads of a single key.") { $0.gets },
+            metricFamily("range_queries_total", "Range queries.") { $0.rangeQueries },
+            metricFamily("puts_total", "Writes of a value.") { $0.puts },
+            metricFamily("deletes_total", "Deletions.") { $0.deletes },
+            metricFamily("read_rate", "Gets and range queries per second.") { $0.readRate },
+            metricFamily("write_rate", "Puts and deletions per second.") { $0.writeRate },
+            metricFamily("cache_hits_total", "Reads that the cache served.") { $0.cacheHits },
+            metricFamily("cache_misses_total", "Reads that missed the cache.") { $0.cacheMisses },
+            metricFamily("flushed_writes_total", "Writes that left the cache.") {
+                $0.flushedWrites
+            },
+            metricFamily("backend_reads_total", "Reads of the backend.") { $0.backendReads },
+            metricFamily("backend_writes_total", "Writes to the backend.") { $0.backendWrites },
+            metricFamily("cache_bytes", "The estimated size of the cache.") { $0.cacheBytes },
+            metricFamily("uncommitted_bytes", "The estimated size of uncommitted writes.") {
+                $0.uncommittedBytes
+            },
+            metricFamily("backend_bytes", "The estimated size in RocksDB.") { $0.backendBytes },
         ]
     }
 
@@ -122,6 +162,9 @@ extension StreamsMetrics {
         return [
             metricFamily("task_processed_records_total", "The number of input records processed.") {
                 [([], $0.totals.processedRecords)]
+            },
+            metricFamily("task_process_rate", "Input records per second.") {
+                [([], $0.processRate)]
             },
             metricFamily("task_dropped_records_total", "The number of records the task dropped.") {
                 [([], $0.totals.droppedRecords)]

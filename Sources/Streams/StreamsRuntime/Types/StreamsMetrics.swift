@@ -18,6 +18,10 @@ public struct TaskMetrics: Hashable, Sendable {
     public let endToEndLatency: Duration?
     /// The largest difference between stream time and the timestamp of a record.
     public let maxLateness: Duration
+    /// The number of input records processed per second, over the last 30 to 60 seconds.
+    public let processRate: Double
+    /// The metrics of the task's stores in topology order. The list is empty unless the task is running.
+    public let stores: [StoreMetrics]
 }
 
 /// The metrics of one processing thread since it started.
@@ -30,6 +34,10 @@ public struct ThreadMetrics: Hashable, Sendable {
     public internal(set) var tasks: [TaskMetrics] = []
     /// The record and byte counts of all the thread's tasks, including closed tasks.
     public internal(set) var totals = ProcessingTotals()
+    /// The number of input records processed per second, over the last 30 to 60 seconds.
+    public internal(set) var processRate = 0.0
+    /// The number of successful commits per second, over the last 30 to 60 seconds.
+    public internal(set) var commitRate = 0.0
     /// The total time that the thread has spent processing records.
     public internal(set) var processingTime = Duration.zero
     /// The number of successful commits.

@@ -70,6 +70,9 @@ crocks_status crocks_get(
 crocks_status crocks_scan(
     crocks_db *db, crocks_range range, bool reversed, size_t limit, crocks_entry_visitor visit, void *context);
 
+/* Estimates the bytes that a keyspace occupies in files and write buffers. Returns false if RocksDB has no estimate. */
+bool crocks_estimate_size(crocks_db *db, uint16_t keyspace, uint64_t *size);
+
 /* These functions add a change to the database's next batch. */
 void crocks_put(crocks_db *db, uint16_t keyspace, crocks_bytes key, crocks_bytes value);
 void crocks_delete(crocks_db *db, uint16_t keyspace, crocks_bytes key);

@@ -18,6 +18,9 @@ package final class ByteStore {
     var metadata: StoreMetadata
     private(set) var committedMetadata: StoreMetadata
     private(set) var cache: RecordCache?
+    private(set) var recentWindows: RecentWindowCache?
+    /// The operation counts of the store. `metrics` adds the sizes.
+    var counters: StoreMetrics
     var flushListener: (needsOldValues: Bool, receive: (Update) throws -> Void)?
     var isClosed = false
     /// The timestamp from which windows and sessions are kept even after they expire, until they have been emitted.
@@ -43,6 +46,7 @@ package final class ByteStore {
         self.metadata = metadata
         self.context = context
         committedMetadata = metadata
+        counters = StoreMetrics(name: descriptor.configuration.name)
         kind = descriptor.configuration.kind
         storesHeaders = descriptor.configuration.storesHeaders
         segments = SegmentLayout(retention: kind.retention ?? .max)
@@ -66,9 +70,30 @@ package final class ByteStore {
         -> StoredValue?
     {
         try checkOpen()
-        if !committedOnly, let entry = cache?.entries.value(for: key) { return entry.value }
-        return try keyspace.value(
-            for: key, in: visibleLayers(from: time, committedOnly: committedOnly))
+        counters.gets += 1
+        let layers = visibleLayers(from: time, committedOnly: committedOnly)
+        guard !committedOnly, let cache else { return try keyspace.value(for: key, in: layers) }
+        if let cached = cache.value(for: key) {
+            counters.cacheHits += 1
+            return cached
+        }
+        counters.cacheMisses += 1
+        let value = try keyspace.value(for: key, in: layers)
+        if let value { cache.insertClean(value, for: key) }
+        return value
+    }
+
+    /// Returns the windows of a record key that start in `times`, or nil if the caller must scan the store for them.
+    func cachedWindows(of key: [UInt8], in times: ClosedRange<Int64>) -> [RecentWindowCache.Entry]?
+    {
+        guard let recentWindows else { return nil }
+        guard let entries = recentWindows.entries(of: key, in: times) else {
+            counters.cacheMisses += 1
+            return nil
+        }
+        counters.cacheHits += 1
+        counters.rangeQueries += 1
+        return entries
     }
 
     /// Reads one page of a key range. The page may omit windows and sessions before `firstTime`.
@@ -82,8 +107,8 @@ package final class ByteStore {
             of: range, reversed: reversed, limit: limit,
             in: visibleLayers(from: firstTime, committedOnly: committedOnly))
         if !committedOnly, let cache {
-            let cached = cache.entries.entries(in: range, reversed: reversed, limit: limit)
-            page.overlay(cached.map { ($0.key, $0.value.value) }, reversed: reversed, limit: limit)
+            let writes = cache.dirtyEntries(in: range, reversed: reversed, limit: limit)
+            page.overlay(writes, reversed: reversed, limit: limit)
         }
         return page
     }
@@ -125,20 +150,23 @@ package final class ByteStore {
 
     /// Writes a value under a key in the backend's layout. A nil value deletes the key.
     func set(_ value: StoredValue?, for key: [UInt8]) throws {
+        countWrite(isDeletion: value == nil)
         guard let cache else { return try writeThrough(value, for: key) }
         cache.set(value, for: key, context: context.record)
-        if cache.isOverBudget { try flushCache() }
+        if cache.needsFlush { try flushCache() }
     }
 
     /// Writes a window or a session. As in Kafka, an expired entry goes to the changelog but can never be read.
-    func set(_ value: StoredValue?, for key: SegmentedKey) throws {
+    /// `localKey` is `key` in the backend's layout, if the caller has already encoded it.
+    func set(_ value: StoredValue?, for key: SegmentedKey, localKey: [UInt8]? = nil) throws {
         metadata.observedTime = max(metadata.observedTime, key.time)
-        if key.time < segments.firstLiveTime(observedTime: metadata.observedTime) {
-            context.expiredWrites += 1
-        }
-        let localKey = key.encoded(in: segments)
+        let firstLiveTime = segments.firstLiveTime(observedTime: metadata.observedTime)
+        if key.time < firstLiveTime { context.expiredWrites += 1 }
+        let localKey = localKey ?? key.encoded(in: segments)
         if cache != nil { return try set(value, for: localKey) }
+        countWrite(isDeletion: value == nil)
         keyspace.set(value, for: localKey)
+        if let value { recentWindows?.add(value, for: key, firstLiveTime: firstLiveTime) }
         if loggedTopic != nil {
             try writeToChangelog(key.changelogKey(isSession: isSession), value)
         }
@@ -155,6 +183,7 @@ package final class ByteStore {
 
     /// Writes a version to the store and its changelog. Returns false if the version is too old to be stored.
     func setVersion(_ value: StoredValue, for key: [UInt8]) throws -> Bool {
+        countWrite(isDeletion: value.isTombstone)
         let isStored = storeVersion(value, for: key)
         if !isStored { context.expiredWrites += 1 }
         try writeToChangelog(key, value)
@@ -163,15 +192,29 @@ package final class ByteStore {
 
     func enableCache(budget: CacheBudget?) {
         cache = descriptor.configuration.usesCache ? budget.map(RecordCache.init) : nil
+        recentWindows =
+            descriptor.configuration.cachesRecentWindows
+            ? budget.map { RecentWindowCache(budget: $0, observedTime: metadata.observedTime) }
+            : nil
     }
 
-    /// Writes the cached entries to the store and the changelog, and passes them to the flush listener.
+    private func countWrite(isDeletion: Bool) {
+        if isDeletion { counters.deletes += 1 } else { counters.puts += 1 }
+    }
+
+    private func clearCaches() {
+        cache?.removeAll()
+        recentWindows?.removeAll(observedTime: metadata.observedTime)
+    }
+
+    /// Writes the dirty entries of the cache to the store and the changelog, and passes them to the flush listener.
     func flushCache() throws {
         guard let cache else { return }
         let current = context.record
         defer { context.record = current }
         try cache.flush { key, value, recordContext in
             context.record = recordContext
+            counters.flushedWrites += 1
             guard let flushListener else { return try writeThrough(value, for: key) }
             // As in Kafka, the deletion of an expired session is neither written to the changelog nor forwarded.
             if value == nil, isExpiredSession(key) { return keyspace.set(nil, for: key) }
@@ -228,6 +271,8 @@ package final class ByteStore {
     /// Applies a changelog record without writing it back to the changelog. The next commit persists the change.
     package func restore(_ record: ChangelogRecord) throws(StateStoreError) {
         try checkOpen()
+        // Restoration bypasses the caches, so their entries would be outdated.
+        defer { clearCaches() }
         let value = StoredValue(
             bytes: record.value ?? [], timestamp: record.timestamp,
             headers: storesHeaders ? record.headers : [], isTombstone: record.value == nil)
@@ -262,15 +307,17 @@ package final class ByteStore {
     /// Adds the uncommitted writes, and the deletion of expired entries, to the batch of a commit.
     func appendCommitMutations(to batch: inout [StateMutation]) throws(StateStoreError) {
         if case .versioned = kind { try removeExpiredVersions() }
-        keyspace.appendUncommittedWrites(to: &batch)
         switch kind {
-        case .keyValue, .versioned: break
+        case .keyValue, .versioned: keyspace.appendUncommittedWrites(to: &batch)
         case .window, .session:
             let live = firstReadableTime(committedOnly: false)
             let first = segments.segment(of: min(live, retainedFrom))
+            let firstKey = SegmentedKey.prefix(segment: first, key: nil)
+            // A task that catches up can fill a segment and let it expire within one commit interval.
+            keyspace.appendUncommittedWrites(in: ByteRange(lower: firstKey), to: &batch)
             guard first > firstSegment else { return }
             firstSegment = first
-            let expired = ByteRange(upper: SegmentedKey.prefix(segment: first, key: nil))
+            let expired = ByteRange(upper: firstKey)
             batch.append(.deleteRange(keyspace: keyspace.identifier, range: expired))
         }
     }
@@ -297,14 +344,14 @@ package final class ByteStore {
     }
 
     func didCommit() {
-        keyspace.didCommit(keepsWrites: cache != nil && kind == .keyValue)
+        keyspace.discardUncommittedWrites()
         committedMetadata = metadata
     }
 
     func abort() {
-        cache?.removeAll()
         keyspace.discardUncommittedWrites()
         metadata = committedMetadata
+        clearCaches()
         firstSegment = 0
     }
 }

@@ -9,10 +9,12 @@ final class Keyspace {
     let identifier: Int
     private let name: String
     /// The uncommitted writes. A nil value represents a deletion.
-    private var pending = OrderedByteMap<StoredValue?>()
-    /// The writes of the last commit, if `didCommit` kept them. These writes serve reads of frequently updated keys.
-    private var lastCommitted: OrderedByteMap<StoredValue?>?
+    private let pending = OrderedByteMap<StoredValue?>()
     private(set) var uncommittedBytes = 0
+    private(set) var backendReads = 0
+    private(set) var backendWrites = 0
+    /// The backend's last estimate of the keyspace's size, and the value of `backendWrites` at that time.
+    private var sizeEstimate: (bytes: Int?, writes: Int) = (nil, -1)
 
     /// The estimated memory of an entry beyond its bytes: the slots in a node and two array headers.
     static var entryOverhead: Int { 144 }
@@ -26,7 +28,7 @@ final class Keyspace {
     func value(for key: [UInt8], in layers: Layers = .all) throws(StateStoreError) -> StoredValue? {
         if layers != .committed, let write = pending.value(for: key) { return write }
         if layers == .uncommitted { return nil }
-        if let write = lastCommitted?.value(for: key) { return write }
+        backendReads += 1
         guard let encoded = try backend.value(for: key, in: identifier)
         else { return nil }
         return try decodeStoredValue(encoded)
@@ -45,6 +47,7 @@ final class Keyspace {
         throws(StateStoreError) -> ScanPage
     {
         if range.isEmpty { return ScanPage(entries: []) }
+        if layers != .uncommitted { backendReads += 1 }
         let committed =
             layers == .uncommitted
             ? [] : try backend.scan(range, in: identifier, reversed: reversed, limit: limit)
@@ -74,8 +77,11 @@ final class Keyspace {
         }
     }
 
-    func appendUncommittedWrites(to batch: inout [StateMutation]) {
-        for (key, value) in pending.entries() {
+    /// Adds the uncommitted writes in `range` to the batch of a commit.
+    func appendUncommittedWrites(in range: ByteRange = ByteRange(), to batch: inout [StateMutation])
+    {
+        for (key, value) in pending.entries(in: range) {
+            backendWrites += 1
             if let value {
                 batch.append(.put(keyspace: identifier, key: key, value: value.encoded))
             } else {
@@ -84,11 +90,13 @@ final class Keyspace {
         }
     }
 
-    /// Clears the uncommitted writes after a commit. `keepsWrites` must be false for a store whose entries expire.
-    func didCommit(keepsWrites: Bool) {
-        lastCommitted = nil
-        if keepsWrites, !pending.isEmpty { (lastCommitted, pending) = (pending, OrderedByteMap()) }
-        discardUncommittedWrites()
+    /// Returns the backend's estimate of the keyspace's size in bytes. The estimate is renewed only after a write.
+    func estimatedBackendSize() -> Int? {
+        if sizeEstimate.writes != backendWrites {
+            let bytes = (backend as? any SizeEstimatingBackend)?.estimatedSize(of: identifier)
+            sizeEstimate = (bytes, backendWrites)
+        }
+        return sizeEstimate.bytes
     }
 
     func discardUncommittedWrites() {

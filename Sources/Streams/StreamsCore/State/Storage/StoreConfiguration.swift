@@ -52,6 +52,11 @@ package struct StoreConfiguration: Hashable, Sendable {
         }
     }
 
+    /// True if a `RecentWindowCache` serves the range queries for one key. An in-memory store needs no such cache.
+    var cachesRecentWindows: Bool {
+        if case .window(_, _, retainsDuplicates: true) = kind { isPersistent } else { false }
+    }
+
     /// Kafka's default settings for the changelog topic, overridden by `topicConfigs`.
     package var changelogConfigs: [String: String] {
         let day: Int64 = 86_400_000

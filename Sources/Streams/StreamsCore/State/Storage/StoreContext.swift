@@ -53,12 +53,3 @@ package final class StoreContext {
 
     init() {}
 }
-
-/// The memory limit that all record caches of one thread share (`statestore.cache.max.bytes`).
-package final class CacheBudget {
-    /// The limit in bytes. At zero, every write is flushed immediately.
-    package var limit: Int
-    package internal(set) var usedBytes = 0
-
-    package init(limit: Int) { self.limit = limit }
-}

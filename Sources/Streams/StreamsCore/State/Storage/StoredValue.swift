@@ -15,7 +15,8 @@ struct StoredValue {
     private static var tombstoneFlag: UInt8 { 2 }
 
     var byteCount: Int {
-        headers.reduce(bytes.count) { $0 + $1.key.utf8.count + ($1.value?.count ?? 0) }
+        if headers.isEmpty { return bytes.count }
+        return headers.reduce(bytes.count) { $0 + $1.key.utf8.count + ($1.value?.count ?? 0) }
     }
 
     var encoded: [UInt8] {

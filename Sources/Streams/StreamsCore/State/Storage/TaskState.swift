@@ -102,16 +102,16 @@ package final class TaskState {
     }
 
     /// Flushes the record caches in topology order. Processors that receive flushed entries can write to a store
-    /// that was already flushed, so this method repeats until all caches are empty.
+    /// that was already flushed, so this method repeats until no cache has dirty entries.
     package func flushCaches() throws {
         let passLimit = 100
         for _ in 0..<passLimit {
             for store in stores { try store.flushCache() }
-            if stores.allSatisfy({ $0.cache?.entries.isEmpty ?? true }) { return }
+            if stores.allSatisfy({ $0.cache?.dirtyBytes ?? 0 == 0 }) { return }
         }
         throw StateStoreError(
             .unsupported,
-            "The record caches are not empty after \(passLimit) flushes, because a processor writes to a cached "
+            "The record caches still have writes after \(passLimit) flushes, because a processor writes to a cached "
                 + "store whenever that store is flushed. Disable caching for the store.")
     }
 

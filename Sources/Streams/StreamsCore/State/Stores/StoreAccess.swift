@@ -38,13 +38,27 @@ package struct StoreAccess {
         return store
     }
 
-    /// Returns a window or a session, unless it has expired.
-    func value(for key: SegmentedKey) throws(StateStoreError) -> StoredValue? {
+    /// Returns a window or a session, unless it has expired. `localKey` is `key` in the backend's layout, if the caller
+    /// has already encoded it.
+    func value(for key: SegmentedKey, localKey: [UInt8]? = nil) throws(StateStoreError)
+        -> StoredValue?
+    {
         guard key.time >= store.firstReadableTime(committedOnly: isCommittedOnly) else {
             return nil
         }
         return try store.value(
-            for: key.encoded(in: store.segments), time: key.time, committedOnly: isCommittedOnly)
+            for: localKey ?? key.encoded(in: store.segments), time: key.time,
+            committedOnly: isCommittedOnly)
+    }
+
+    /// Returns the unexpired windows of `key` that start from `earliest` through `latest`, in time order. Returns nil
+    /// if the store's cache cannot serve the query.
+    func cachedWindows(of key: [UInt8], from earliest: Int64, through latest: Int64)
+        -> [RecentWindowCache.Entry]?
+    {
+        let first = max(earliest, store.firstReadableTime(committedOnly: false))
+        guard !isCommittedOnly, first <= latest else { return nil }
+        return store.cachedWindows(of: key, in: first...latest)
     }
 
     /// Iterates over the windows or sessions in an inclusive range of keys and times, in the order of segment, key and

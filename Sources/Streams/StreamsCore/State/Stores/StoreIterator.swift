@@ -3,24 +3,29 @@
 /// An iterator holds no resource and needs no closing. The store may be changed during the iteration. The iterator is
 /// not a snapshot: it may or may not return entries that were written ahead of its position.
 public final class StoreIterator<Element> {
-    private var cursor: ByteCursor
-    /// The function that deserializes an entry. The function returns nil for an entry that the query excludes.
-    private let decode: ([UInt8], StoredValue) throws -> Element?
+    private let readNext: () throws -> Element?
 
+    /// Creates an iterator over a scan. `decode` deserializes an entry, or returns nil if the query excludes the entry.
     init(_ cursor: ByteCursor, decode: @escaping ([UInt8], StoredValue) throws -> Element?) {
-        self.cursor = cursor
-        self.decode = decode
+        var cursor = cursor
+        readNext = {
+            while let entry = try cursor.next() {
+                if let element = try decode(entry.key, entry.value) { return element }
+            }
+            return nil
+        }
+    }
+
+    /// Creates an iterator over entries that a cache has returned.
+    init<Entry>(cached entries: [Entry], decode: @escaping (Entry) throws -> Element) {
+        var remaining = entries.makeIterator()
+        readNext = { try remaining.next().map(decode) }
     }
 
     /// Returns the next element, or nil at the end.
     ///
     /// - Throws: ``StateStoreError``, or the error of a serde.
-    public func next() throws -> Element? {
-        while let entry = try cursor.next() {
-            if let element = try decode(entry.key, entry.value) { return element }
-        }
-        return nil
-    }
+    public func next() throws -> Element? { try readNext() }
 
     /// Calls `body` with each remaining element.
     /// - Throws: ``StateStoreError``, or the error of a serde or of `body`.
@@ -58,6 +63,7 @@ struct ByteCursor {
         pageSize: Int = 16
     ) {
         store = access.store
+        store.counters.rangeQueries += 1
         committedOnly = access.isCommittedOnly
         self.firstTime = firstTime
         self.reversed = reversed

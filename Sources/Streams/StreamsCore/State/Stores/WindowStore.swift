@@ -57,6 +57,11 @@ public final class WindowStore<Key, Value> {
         -> StoreIterator<StoreEntry<Windowed<Key>, Value>>
     {
         let bytes = try codec.encode(key: key)
+        if let cached = access.cachedWindows(of: bytes, from: earliest, through: latest) {
+            return StoreIterator(cached: reversed ? cached.reversed() : cached) { [self] entry in
+                try codec.entry(windowedKey(key, start: entry.key.time), entry.value)
+            }
+        }
         return access.scan(keys: (bytes, bytes), times: (earliest, latest), reversed: reversed) {
             [self] found, value in
             try codec.entry(windowedKey(key, start: found.time), value)
@@ -84,9 +89,11 @@ public final class WindowStore<Key, Value> {
         _ transform: (Timestamped<Value>?) throws -> Timestamped<Value?>
     ) throws {
         let key = SegmentedKey(key: try codec.encode(key: key), time: windowStart, suffix: 0)
-        let new = try transform(codec.timestamped(access.value(for: key)))
+        let localKey = key.encoded(in: access.store.segments)
+        let new = try transform(codec.timestamped(access.value(for: key, localKey: localKey)))
         try access.requireWritableStore().set(
-            codec.encode(new.value, timestamp: new.timestamp, headers: new.headers), for: key)
+            codec.encode(new.value, timestamp: new.timestamp, headers: new.headers), for: key,
+            localKey: localKey)
     }
 
     /// Keeps the windows that start at or after `time` available to `retainedWindows`, even after they expire.
