@@ -3,6 +3,7 @@ import ClientCore
 import Compression
 import Model
 import Records
+import TestSupport
 import Testing
 import WireMessages
 
