@@ -253,8 +253,7 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
         tests("SimulationTests", uses: "TestSupport")
     ],
     "Tests/Streams": [
-        executable(
-            "StreamsScenarios", uses: "MartletStreams", "MartletStreamsTesting"),
+        executable("StreamsScenarios", uses: "MartletStreams", "MartletStreamsTesting"),
         tests("StreamsDSLTests", uses: "MartletStreamsDSL", "MartletStreamsTesting"),
         tests("StreamsEngineTests", uses: "MartletStreams", "MartletStreamsTesting"),
         tests("StreamsRuntimeTests", uses: "MartletStreamsSimulation", "StreamsDSL"),

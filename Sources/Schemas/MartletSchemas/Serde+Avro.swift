@@ -11,10 +11,10 @@ extension Serde where Value: Codable & SendableMetatype {
     /// let orders = Serde<Order>.avro(schema: orderSchema, registry: registry)
     /// ```
     ///
-    /// The first record with a schema in a topic needs a request to the registry. The producer and the consumers suspend
-    /// for the request, whereas a direct call of the serde blocks its thread. The serde
-    /// throws `RegistryClientError` if a schema cannot be obtained, `SerializationError` if a value or a payload does
-    /// not match its schema, and `DecodingError` if the schema does not match `Value`.
+    /// The first record with a schema in a topic needs a request to the registry. The producer and the consumers
+    /// suspend for the request, whereas a direct call of the serde blocks its thread. The serde throws
+    /// `RegistryClientError` if a schema cannot be obtained, `SerializationError` if a value or a payload does not
+    /// match its schema, and `DecodingError` if the schema does not match `Value`.
     ///
     /// - Parameters:
     ///   - schema: The schema of `Value`. This schema is also the reader's schema, to which records of other versions

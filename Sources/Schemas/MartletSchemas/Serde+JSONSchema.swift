@@ -5,12 +5,12 @@ public import Serialization
 extension Serde where Value: Codable & SendableMetatype {
     /// Returns a serde that represents a `Codable` value as JSON with a schema ID, like Confluent's
     /// `KafkaJsonSchemaSerializer` and `KafkaJsonSchemaDeserializer`. The JSON encoding is the same as for
-    /// `Serde.json(_:)`. By default, a `Date` has the format `date-time`, a `UUID` has the format `uuid`, a `Decimal` is a
-    /// number, and `Data` has the content encoding `base64`.
+    /// `Serde.json(_:)`. By default, a `Date` has the format `date-time`, a `UUID` has the format `uuid`, a `Decimal`
+    /// is a number, and `Data` has the content encoding `base64`.
     ///
-    /// The first record with a schema in a topic needs a request to the registry. The producer and the consumers suspend
-    /// for the request, whereas a direct call of the serde blocks its thread. The serde
-    /// throws `RegistryClientError` if a schema cannot be obtained, `SerializationError` if validation fails, and
+    /// The first record with a schema in a topic needs a request to the registry. The producer and the consumers
+    /// suspend for the request, whereas a direct call of the serde blocks its thread. The serde throws
+    /// `RegistryClientError` if a schema cannot be obtained, `SerializationError` if validation fails, and
     /// `DecodingError` if the JSON does not match `Value`.
     ///
     /// - Parameters:

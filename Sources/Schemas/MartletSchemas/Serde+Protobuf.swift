@@ -6,10 +6,10 @@ extension Serde where Value: Codable & SendableMetatype {
     /// Returns a serde that represents a `Codable` value as a Protobuf message with a schema ID, like Confluent's
     /// `KafkaProtobufSerializer` and `KafkaProtobufDeserializer`. The serde needs no generated code.
     ///
-    /// The first record with a schema in a topic needs a request to the registry. The producer and the consumers suspend
-    /// for the request, whereas a direct call of the serde blocks its thread. The serde
-    /// throws `RegistryClientError` if a schema cannot be obtained, `SerializationError` if a value or a payload does
-    /// not match its message, and `DecodingError` if the message does not match `Value`.
+    /// The first record with a schema in a topic needs a request to the registry. The producer and the consumers
+    /// suspend for the request, whereas a direct call of the serde blocks its thread. The serde throws
+    /// `RegistryClientError` if a schema cannot be obtained, `SerializationError` if a value or a payload does not
+    /// match its message, and `DecodingError` if the message does not match `Value`.
     ///
     /// - Parameters:
     ///   - schema: The .proto file that declares the message of `Value`. Records of other versions are read by the

@@ -1,17 +1,16 @@
 import MartletStreams
 import Platform
-import Synchronization
 
 /// The gate with which a test blocks the state updater. With `test.hold.updater=true`, the updater blocks in its first
 /// standby update, until the command `release-updater`.
 enum UpdaterGate {
-    private static let isClosed = Atomic(false)
+    private static let isClosed = ConditionMonitor(false)
 
-    static func setClosed(_ value: Bool) { isClosed.store(value, ordering: .relaxed) }
+    static func setClosed(_ value: Bool) { isClosed.changeAndWakeAll { $0 = value } }
 
     static func pass(_ event: StreamsEvent) {
-        guard case .standbyUpdated = event, isClosed.load(ordering: .relaxed) else { return }
+        guard case .standbyUpdated = event, isClosed.withLock({ $0 }) else { return }
         emit("updater held")
-        while isClosed.load(ordering: .relaxed) { SystemThread.sleep(for: .milliseconds(20)) }
+        isClosed.wait { $0 ? nil : () }
     }
 }

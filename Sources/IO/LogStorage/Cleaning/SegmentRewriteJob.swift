@@ -138,8 +138,8 @@ public final class SegmentRewriteJob: Sendable {
         if !isClosed { try outcome.get() }
     }
 
-    /// Makes the next step complete a repair of missing records with the batches supplied so far, because no replica has
-    /// the remaining batches. Returns false if the job has no partial result to keep.
+    /// Makes the next step complete a repair of missing records with the batches supplied so far, because no replica
+    /// has the remaining batches. Returns false if the job has no partial result to keep.
     public func endEarly() -> Bool { state.withLock { $0.work?.endEarly() ?? false } }
 
     /// The offset below which all batches were valid. It locates the corruption after a failed step.

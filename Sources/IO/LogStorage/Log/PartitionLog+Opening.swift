@@ -135,7 +135,8 @@ extension PartitionLog {
         try insertPlaceholders(logStart: history.logStartOffset, now: now)
         try limitSyncedSegments(from: segments[0].baseOffset)
         try limitSyncedSegments(below: active.baseOffset)
-        // The replay must not cross missing records, so it cannot restore the earlier index entries that recovery removed.
+        // The replay must not cross missing records, so it cannot restore the earlier index entries that recovery
+        // removed.
         let missingEnd = segments.last(where: \.isMissing)?.nextOffset ?? .zero
         try rebuildTransactionIndexes(now: now) { segment in
             incomplete.contains(segment.baseOffset)

@@ -130,8 +130,8 @@ final class LogicalGraph {
             let members = group.filter(sources.contains)
             guard Set(members.compactMap { explicitPartitions[$0] }).count <= 1 else {
                 throw TopologyError(
-                    "The inputs \(Set(members).sorted()) of a join have different partition counts. Give all inputs the same count."
-                )
+                    "The inputs \(Set(members).sorted()) of a join have different partition counts. "
+                        + "Give all inputs the same count.")
             }
             try topology.copartition(sources: members)
         }

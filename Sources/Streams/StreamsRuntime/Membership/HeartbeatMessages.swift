@@ -83,8 +83,8 @@ extension StreamsGroupHeartbeatRequest {
 }
 
 extension StreamsGroupHeartbeatRequest.CopartitionGroup {
-    /// Converts a group to indexes into the sub-topology's topic lists. The indexes keep the order of the group, because
-    /// a Kafka broker compares the order.
+    /// Converts a group to indexes into the sub-topology's topic lists. The indexes keep the order of the group,
+    /// because a Kafka broker compares the order.
     package init(_ group: [SourceTopics], sources: [String], repartitions: [String]) throws {
         func indexes(in topics: [String]) throws -> [Int16] {
             var seen: Set<Int> = []

@@ -1,5 +1,4 @@
-internal import Bytes
-internal import InternalRecords
+public import Bytes
 internal import Wire
 
 extension StreamsGroupTopologyValue {
@@ -8,7 +7,7 @@ extension StreamsGroupTopologyValue {
 
     /// The encoded description of this topology (KIP-1331). The description is part of the topology record, so it is
     /// replaced and deleted together with the topology, also by a Kafka coordinator.
-    var encodedDescription: SharedBytes? {
+    public var encodedDescription: SharedBytes? {
         get { unknownTaggedFields.first { $0.tag == Self.descriptionTag }?.data }
         set {
             unknownTaggedFields =
