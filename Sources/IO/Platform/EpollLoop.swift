@@ -169,8 +169,11 @@ public final class EpollLoop: EventLoop, @unchecked Sendable {
         guard let loop = current, loop.tasks.isEmpty, loop.endOfIterationRound.isEmpty else {
             preconditionFailure("only a timer callback may run a nested event loop iteration")
         }
-        // The caller may be waiting for the response to a request that these tasks send.
-        loop.runEndOfIterationTasks()
+        // The caller may be waiting for the response to a request that the pending tasks send, so they run before the
+        // wait. After a long callback, they would compute deadlines from an outdated time. They then stay pending,
+        // which prevents the wait, and run after the loop has read the clocks and the sockets.
+        let timeLagMax = Duration.milliseconds(10)
+        if loop.clock - loop.now < timeLagMax { loop.runEndOfIterationTasks() }
         let timeout = loop.pollTimeout(at: loop.clock)
         let longest = max(limit.inNanoseconds, 0)
         var arrived = EpollEventBuffer()

@@ -256,6 +256,24 @@ struct EpollLoopTests {
         #expect(try released.take() == 1)
     }
 
+    @Test
+    func `a nested iteration after a long callback runs the pending tasks with the current time`()
+        throws
+    {
+        let running = try RunningLoop()
+        let loop = running.loop
+        let elapsed = BlockingTestQueue<Duration>()
+        loop.post {
+            loop.scheduleTimer(at: loop.now) {
+                let start = loop.now
+                loop.atEndOfIteration { elapsed.put(loop.now - start) }
+                while loop.clock - start < .milliseconds(20) {}
+                EpollLoop.runNestedIteration(waitingAtMost: .zero)
+            }
+        }
+        #expect(try elapsed.take() >= .milliseconds(20))
+    }
+
     @Test func `scheduling a timer from outside the event loop traps`() async {
         await #expect(processExitsWith: .failure) {
             let loop = try EpollLoop(name: "strict")
