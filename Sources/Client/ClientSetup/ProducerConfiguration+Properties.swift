@@ -34,7 +34,14 @@ extension ProducerConfiguration {
     @discardableResult
     package mutating func update(from properties: Properties) throws(ConfigError) -> [String] {
         let unread = try SettingsReader(properties).update(&self, by: Self.settings)
-        guard inFlightMax <= Self.inFlightLimit || !isIdempotent else {
+        // As in Kafka, a weaker `acks` turns idempotence off only if idempotence was not requested explicitly.
+        guard acks == .all || !isIdempotent || properties["enable.idempotence"] == nil else {
+            throw ConfigError(
+                "enable.idempotence",
+                "enable.idempotence=true requires acks=all. Change acks, or remove enable.idempotence."
+            )
+        }
+        guard inFlightMax <= Self.inFlightLimit || !usesSequenceNumbers else {
             throw ConfigError(
                 Self.inFlightName, value: "\(inFlightMax)",
                 allowed: "at most 5 with enable.idempotence")

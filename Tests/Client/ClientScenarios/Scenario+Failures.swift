@@ -14,6 +14,14 @@ extension Scenario {
                 _ = try client { $0.properties[key] = value }
             }
         }
+        // A weaker `acks` turns idempotence off, unless the application requests idempotence explicitly.
+        let weak = ["acks": "1", "max.in.flight.requests.per.connection": "10"]
+        _ = try client { $0.properties.merge(weak) { $1 } }
+        try await expectError(.invalidConfiguration) {
+            _ = try client {
+                $0.properties.merge(["acks": "1", "enable.idempotence": "true"]) { $1 }
+            }
+        }
         try expect(try client { $0.properties["lingr.ms"] = "1" }.configurationWarnings.count, 1)
         let topic = try await topic(count: 1)
         let raw = KafkaTopic<String, [UInt8]>(topic.name)
