@@ -183,7 +183,7 @@ class Serdes(RegistryCase):
         }
         self.exchange_payment("avro", record(*fields.items()), expected)
         for topic, changed_fields, value, cause in [
-            ("rounded", {}, {**PAYMENT, "amount": 1.234}, "'amount'.*decimal"),
+            ("rounded", {}, {**PAYMENT, "amount": 1.234}, "'amount'.*7 digits before the decimal point and 2 after"),
             ("unitless", {"paidAt": "long"}, PAYMENT, "'paidAt'.*long"),
         ]:
             payments = serde("avro", record(*{**fields, **changed_fields}.items()), "payment")

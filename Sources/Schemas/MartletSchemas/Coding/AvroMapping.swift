@@ -44,12 +44,21 @@ struct AvroMapping {
         case (.record(let fields), .object(let members)):
             return try recordValue(members, fields, id)
         default:
-            guard let value = scalarValue(datum, as: id) else {
-                throw PayloadError(
-                    "The value is not a valid \(schema[id].logicalType?.name ?? schema[id].label).")
-            }
+            guard let value = scalarValue(datum, as: id) else { throw mismatch(with: id) }
             return value
         }
+    }
+
+    /// Returns the error for a value that does not fit a scalar type.
+    private func mismatch(with id: AvroTypeID) -> PayloadError {
+        let type = schema[id]
+        let problem = "The value is not a valid \(type.logicalType?.name ?? type.label)."
+        guard case .decimal(let precision, let scale) = type.logicalType else {
+            return PayloadError(problem)
+        }
+        return PayloadError(
+            "\(problem) The schema allows \(precision - scale) digits before the decimal point and \(scale) after it. "
+                + "Round the value, or change the schema.")
     }
 
     private func recordValue(_ members: [String: Datum], _ fields: [AvroField], _ id: AvroTypeID)
