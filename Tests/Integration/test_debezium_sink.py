@@ -61,10 +61,11 @@ class ChangeEvents(SinkTestCase):
             "typed",
             rows=4,
             skipped_operations="none",
-            setup="""
+            target="CREATE EXTENSION ltree",
+            setup="""CREATE EXTENSION ltree;
             CREATE TABLE items (id int PRIMARY KEY, "Day" date, at timestamp, zoned timestamptz, clock time,
                 span interval, doc json, code uuid, flags varbit(5), amount numeric, days date[], data bytea,
-                words tsvector);""",
+                words tsvector, path ltree);""",
         )
         self.start_streaming()
         self.start_sink(table_name_format=None, truncate_enabled="true")
@@ -72,10 +73,11 @@ class ChangeEvents(SinkTestCase):
             UPDATE items SET id = 8 WHERE id = 7; ALTER TABLE items ADD added int;
             INSERT INTO items VALUES (9, '2020-02-29', '2020-02-29 01:02:03.456789', '2020-02-29 01:02:03+05',
                 '01:02:03.4', '-100:02:03.000004', '{"a": 1}', gen_random_uuid(), '00101', 1.25, '{2020-01-01}',
-                'a\\000', 'fat cat', 1);
+                'a\\000', 'fat cat', 'a.b', 1);
             INSERT INTO items (id, at, zoned) VALUES (10, 'infinity', '-infinity')""")
         self.assert_target("SELECT * FROM typed_public_items ORDER BY id", self.sql("SELECT * FROM items ORDER BY id"))
-        columns = "SELECT {}, atttypid FROM pg_attribute WHERE attrelid = '{}'::regclass AND attnum > 0 ORDER BY attnum"
+        columns = """SELECT {}, atttypid::regtype FROM pg_attribute WHERE attrelid = '{}'::regclass AND attnum > 0
+            ORDER BY attnum"""
         self.assertEqual(
             self.target(columns.format("attname", "typed_public_items")),
             self.sql(columns.format("lower(attname)", "items")),
@@ -93,7 +95,9 @@ class ChangeEvents(SinkTestCase):
                 self.assert_copied()
 
     def test_debezium_sink_stores_iso_dates_before_the_year_1_and_after_the_year_9999(self):
-        table = "CREATE TABLE items (id int PRIMARY KEY, day date, at timestamp, zoned timestamptz, more timestamptz[]);"
+        table = (
+            "CREATE TABLE items (id int PRIMARY KEY, day date, at timestamp, zoned timestamptz, more timestamptz[]);"
+        )
         self.prepare_pipeline("eras", setup=table, target=table, time_precision_mode="isostring")
         self.start_streaming()
         self.start_sink()
