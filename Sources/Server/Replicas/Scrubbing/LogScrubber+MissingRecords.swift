@@ -1,3 +1,4 @@
+internal import LogManager
 internal import LogStorage
 internal import Model
 internal import Ports
@@ -13,6 +14,9 @@ extension LogScrubber {
         var reported: [MissingRecords] = []
         var retryCount = 0
         var nextRetry: Instant
+        /// The paths of the accept-loss files that match no missing records and have been logged.
+        var ignoredFiles: Set<String> = []
+        var isListingFiles = false
     }
 
     private static let missingRecordsCheckInterval = Duration.seconds(1)
@@ -39,7 +43,46 @@ extension LogScrubber {
                 self.missingRecordsWatches[key] = nil
                 return
             }
+            self.reportIgnoredAcceptLossFiles(of: key)
             self.scheduleMissingRecordsCheck(of: key)
+        }
+    }
+
+    /// Logs a warning, once for each file, about the accept-loss files whose offsets match no missing records.
+    private func reportIgnoredAcceptLossFiles(of key: PartitionKey) {
+        guard let watch = missingRecordsWatches[key], !watch.isListingFiles,
+            let partition = replicaManager.partitions[key], !partition.isOffline,
+            let fileName = watch.reported.first?.acceptancePath.split(separator: "/").last
+        else { return }
+        missingRecordsWatches[key]?.isListingFiles = true
+        let prefix = String(fileName.prefix { !$0.isNumber })
+        let expected = watch.reported.map(\.acceptancePath)
+        let (directory, name) = (partition.log.directory, partition.name)
+        let (bound, fileSystem) = (LoopBound(self, on: context.loop), context.node.world.fileSystem)
+        partition.directory.background.perform {
+            let listing = Result { () throws(FileError) in try fileSystem.list(directory) }
+            bound.post { scrubber in
+                scrubber.missingRecordsWatches[key]?.isListingFiles = false
+                // The next check repeats a failed listing. The log's own reads and writes report a failed disk.
+                guard case .success(let entries) = listing, !scrubber.context.isClosed,
+                    let logged = scrubber.missingRecordsWatches[key]?.ignoredFiles
+                else { return }
+                let ignored = entries.filter { $0.name.hasPrefix(prefix) }
+                    .map { "\(directory)/\($0.name)" }.filter { !expected.contains($0) }
+                scrubber.missingRecordsWatches[key]?.ignoredFiles = Set(ignored)
+                for path in ignored where !logged.contains(path) {
+                    scrubber.context.node.log.warn(
+                        "acceptLossFileIgnored",
+                        [
+                            "partition": name, "file": path,
+                            "cause":
+                                "The offsets in the file name match no range of missing records.",
+                            "remedy":
+                                "Remove the file. Accepting a loss cannot be undone, and requires this file: "
+                                + expected.joined(separator: " or "),
+                        ])
+                }
+            }
         }
     }
 

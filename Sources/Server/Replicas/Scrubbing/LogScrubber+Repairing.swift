@@ -18,7 +18,10 @@ extension LogScrubber {
         }
         let isFirstReport = corruptSegments.insert(segmentKey(of: run)).inserted
         metrics.setCorruptSegments(corruptSegments.count)
-        if isFirstReport { logCorruption("segmentCorrupt", run, corruption, corruption.reason) }
+        // The event `recordsMissing` reports a missing segment.
+        if isFirstReport, !run.scan.isMissing {
+            logCorruption("segmentCorrupt", run, corruption, corruption.reason)
+        }
         guard corruption.isInRecords else {
             return repair(run, corruption, isFirstReport: isFirstReport)
         }
@@ -97,7 +100,9 @@ extension LogScrubber {
             // Repairs are not throttled, because the partition has one intact replica fewer until they finish.
             let repair = SegmentRepair(partition, job, replicaManager: replicaManager) {
                 [weak self] outcome in
-                self?.finishRepair(run, corruption, outcome, isFirstReport: isFirstReport)
+                self?.finishRepair(
+                    run, corruption, outcome, isFirstReport: isFirstReport, acceptsLoss: acceptsLoss
+                )
             }
             run.repair = repair
             repair.step()
@@ -110,7 +115,7 @@ extension LogScrubber {
 
     private func finishRepair(
         _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption,
-        _ outcome: SegmentRepair.Outcome, isFirstReport: Bool
+        _ outcome: SegmentRepair.Outcome, isFirstReport: Bool, acceptsLoss: Bool = false
     ) {
         run.repair = nil
         let partition = run.partition
@@ -121,7 +126,8 @@ extension LogScrubber {
             metrics.recordRepair()
             replicaManager.corruptionListener?.corruptionRepaired(in: partition.key)
             context.node.log.info(
-                "segmentRepaired", ["partition": partition.name, "file": corruption.path])
+                acceptsLoss ? "lostRecordsSkipped" : "segmentRepaired",
+                ["partition": partition.name, "file": corruption.path])
             watchMissingRecords(of: partition.key)
         case .failed(let cause, let isLost):
             if isFirstReport { logCorruption("segmentRepairFailed", run, corruption, cause) }

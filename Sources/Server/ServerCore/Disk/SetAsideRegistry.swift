@@ -52,7 +52,10 @@ public final class SetAsideRegistry: Sendable {
     public func setUnrepaired(
         _ missing: [MissingRecords], of key: PartitionKey, named name: TopicPartition?
     ) {
-        let descriptions = missing.compactMap { records in name?.describing(records.offsets) }
+        let descriptions = missing.compactMap { records -> String? in
+            let file = records.acceptancePath.split(separator: "/").last ?? ""
+            return name.map { "\($0.describing(records.offsets)) (accept-loss file \(file))" }
+        }
         unrepaired.withLock { $0[key] = descriptions.isEmpty ? nil : descriptions }
     }
 
@@ -74,7 +77,8 @@ public final class SetAsideRegistry: Sendable {
 
     /// Encodes the summary for a DescribeLogDirs response. The field has one line of text for each impact that has
     /// entries: the impact, the number of entries, their bytes and a description of the oldest entries, separated by
-    /// tabs. A line with the impact `missing` describes the missing records that have not been repaired.
+    /// tabs. A line with the impact `missing` describes the missing records that have not been repaired. The
+    /// descriptions are separated by a comma and a space, and each description starts with its partition and a space.
     public var summaryField: RawTaggedField {
         var lines = SetAsideImpact.allCases.compactMap { impact -> String? in
             let found = entries(with: impact)
@@ -117,8 +121,9 @@ extension Log {
                 "below": records.offsets.upperBound.rawValue,
                 "cause": "A segment file was deleted, emptied or shortened.",
                 "remedy":
-                    "The broker copies the records from another replica. If no replica has them, restore "
-                    + "the file from a backup, or accept the loss with: touch \(records.acceptancePath)",
+                    "The broker copies the records from another replica. If no replica has them, stop the "
+                    + "broker, restore the files from a backup, and start the broker. Accepting the loss cannot be "
+                    + "undone. If no backup exists, accept the loss with: touch \(records.acceptancePath)",
             ])
     }
 
