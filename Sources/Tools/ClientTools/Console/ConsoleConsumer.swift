@@ -2,6 +2,7 @@ internal import Bytes
 internal import ClientRuntime
 internal import Configuration
 internal import Model
+internal import Observability
 internal import Platform
 internal import Records
 internal import TextFormats
@@ -76,7 +77,10 @@ package enum ConsoleConsumer: Tool {
         }
         await admin.close()
 
-        let consumer = try host.makeConsumer(client, settings)
+        let corruptFetches = CorruptFetchTracker()
+        var instrumentation = Instrumentation()
+        instrumentation.logger = corruptFetches
+        let consumer = try host.makeConsumer(client, settings, instrumentation: instrumentation)
         InterruptHandler.onSignal { consumer.interrupt() }
         InterruptHandler.whenOutputCloses { consumer.interrupt() }
         if let single {
@@ -91,7 +95,7 @@ package enum ConsoleConsumer: Tool {
         }
         var printer = ConsoleRecordPrinter(
             format: format, limit: limit, skipsErrors: arguments.has("skip-message-on-error"),
-            output: host.output)
+            output: host.output, corruptFetches: corruptFetches)
         let wait = timeout.map { Duration.milliseconds($0) }
         let code = await printer.run(consumer, timeout: wait)
         host.output.error("Processed a total of \(printer.count) messages")
@@ -183,6 +187,7 @@ private struct ConsoleRecordPrinter {
     let limit: Int64?
     let skipsErrors: Bool
     let output: ToolOutput
+    let corruptFetches: CorruptFetchTracker
     private(set) var count: Int64 = 0
 
     private var isDone: Bool { limit.map { count >= $0 } ?? false }
@@ -197,9 +202,12 @@ private struct ConsoleRecordPrinter {
                     output.error(
                         "Error processing message, terminating consumer process: no record for "
                             + "\(timeout.inMilliseconds) ms")
-                    return ExitCode.success
+                    let errors = await corruptFetches.errors(of: consumer)
+                    for error in errors { output.error("Error processing message: \(error)") }
+                    return errors.isEmpty ? ExitCode.success : ExitCode.failure
                 }
                 for (index, chunk) in chunks.enumerated() {
+                    corruptFetches.recordProgress(chunk)
                     let (next, fault) = print(chunk)
                     if let fault { output.error("Error processing message: \(fault)") }
                     guard isDone || (fault != nil && !skipsErrors) else { continue }

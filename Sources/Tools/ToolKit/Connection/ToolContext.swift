@@ -5,6 +5,7 @@ public import Configuration
 internal import Diagnostics
 internal import IdentityProviders
 package import Model
+package import Observability
 package import Platform
 internal import Ports
 package import TextFormats
@@ -193,10 +194,13 @@ extension Admin {
 
 extension ToolContext {
     /// Creates a consumer that prints its notices, such as skipped records, to standard error.
-    package func makeConsumer(_ client: ClientConfiguration, _ settings: ConsumerConfiguration)
-        throws(ToolFailure) -> Consumer
-    {
-        Consumer(client, consumer: settings, runtime: try runtime()) { [output] in
+    package func makeConsumer(
+        _ client: ClientConfiguration, _ settings: ConsumerConfiguration,
+        instrumentation: Instrumentation = Instrumentation()
+    ) throws(ToolFailure) -> Consumer {
+        var runtime = try runtime()
+        runtime.instrumentation = instrumentation
+        return Consumer(client, consumer: settings, runtime: runtime) { [output] in
             output.error("Warning: \($0)")
         }
     }
