@@ -245,6 +245,7 @@ class LostMajority(QuorumTest):
         self.kill(survivor, *lost)
         before = contents(os.path.join(data(survivor), METADATA))
         shown = self.recover(survivor, "--yes").stdout
+        self.assertIn("martlet storage format --no-initial-controllers", shown)
         self.assertEqual(contents(re.search(r"are kept in (\S+)\.", shown)[1]), before)
         self.serve(survivor)
         self.assert_records_are_served()

@@ -54,7 +54,8 @@ struct ReplicaVerification: Sendable {
         output.line(
             wrong == 0
                 ? "The replicas of all \(plans.count) partitions agree."
-                : "The replicas of \(wrong) of \(plans.count) partitions do not agree.")
+                : "Verification failed for \(wrong) of \(plans.count) partitions. The lines above give the causes."
+        )
         return wrong == 0 ? ExitCode.success : ExitCode.failure
     }
 

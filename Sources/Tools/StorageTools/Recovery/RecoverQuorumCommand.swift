@@ -167,6 +167,9 @@ struct RecoverQuorumCommand {
             "Start this node before any other controller, and do not run this command on another node."
         )
         host.output.line(
+            "Format each controller that has lost its disk with `martlet storage format --no-initial-controllers` "
+                + "and this cluster's ID. Do not format a controller that still has its data.")
+        host.output.line(
             "Then start the other controllers and add each with `martlet metadata-quorum add-controller`."
         )
     }
