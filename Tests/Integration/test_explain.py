@@ -359,11 +359,20 @@ class FailedBrokers(Explaining, unittest.TestCase):
         self.cluster.nodes[dead].kill()
         found = self.explain("topic", "alone", "unavailable", "fenced-broker", "leaderless")
         self.assertEqual(found["leaderless"]["evidence"], f"alone-1 wait for broker {dead}")
-        self.explain("partition", "alone-0", "healthy")
+        self.explain("partition", "alone-0", "healthy", "replication-factor")
         found = self.explain("topic", "strict", "unavailable", "fenced-broker", "below-min-isr")
+        self.assertIn("if it is permanently lost", found["below-min-isr"]["remedy"])
         self.assertIn(f"ISR [{alive}], min.insync.replicas 2", found["observations"][0])
         found = self.explain("group", "billing", "unavailable", "leaderless", "coordinator-unavailable")
         self.assertIn(f"start broker {dead}", found["leaderless"]["remedy"])
+
+    def test_an_offsets_topic_below_its_min_isr_is_reported_as_blocking_consumer_groups(self):
+        self.start(offsets_topic_replication_factor=3, min_insync_replicas=3)
+        self.create("other", "1")
+        self.commit("billing", "other", 0)
+        self.cluster.nodes[3].terminate()
+        found = self.explain("topic", "__consumer_offsets", "unavailable", "below-min-isr")
+        self.assertIn("Consumer groups", found["summary"])
 
     def test_a_frozen_broker_that_is_not_fenced_yet_is_named(self):
         self.start(broker_session_timeout_ms=600000, replica_lag_time_max_ms=600000)

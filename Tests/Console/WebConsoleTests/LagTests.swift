@@ -84,6 +84,15 @@ struct LagTests {
         #expect(explanation.summary == "Group g shows no problem, but some evidence is missing.")
     }
 
+    @Test func `explain reports a failed broker only if the broker hosts an examined replica`() {
+        var found = evidence(committed: 50...50, end: 50...50)
+        found.snapshot.reachability = [1: .down(reason: "refused")]
+        found.snapshot.examinedBrokers = [1]
+        #expect(ExplanationChecks.partitionFindings(found).map(\.check) == ["broker-down"])
+        found.snapshot.examinedBrokers = [2]
+        #expect(ExplanationChecks.partitionFindings(found).isEmpty)
+    }
+
     /// Each row has the committed offset, the end offset, the lag, and the first unconsumed offset that still exists.
     private static let offsets: [(Int64, Int64?, Int64?, Int64?)] = [
         (20, 50, 30, 20), (50, 50, 0, nil), (60, 50, 0, nil), (5, 50, 45, 10), (20, nil, nil, nil),

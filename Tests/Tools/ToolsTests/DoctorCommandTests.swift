@@ -60,6 +60,35 @@ struct DoctorTests {
             allowsUncleanElection: allowsUncleanElection)
     }
 
+    /// Each row has the reporting broker, its summary line, and the state of the topic `t`, which broker 1 leads.
+    private static let recordLosses: [(BrokerID, String, Explanation.State)] = [
+        (1, "missing\t1\t0\tt-0 offsets 1 to 2", .unavailable),
+        (2, "missing\t1\t0\tt-0 offsets 1 to 2", .degraded),
+        (1, "missing\t1\t0\tnot-t-0 offsets 1 to 2", .healthy),
+        (1, "missing\t2\t0\tu-0 offsets 1 to 2", .degraded),
+        (1, "lost\t2\t0\tu-0 (reason), t-0 (reason)", .degraded),
+        (3, "committed\t1\t9\tt-0 offsets 1 to 2 (reason)", .degraded),
+        (1, "no-loss\t1\t9\tt-0 offsets 1 to 2 (reason)", .healthy),
+    ]
+
+    @Test(arguments: recordLosses)
+    func `explain applies a finding about missing or set-aside records to the affected partitions`(
+        broker: BrokerID, line: String, state: Explanation.State
+    ) throws {
+        let summary = try #require(SetAsideSummary(line: line[...]))
+        let snapshot = Self.snapshot {
+            $0.setAsideRecords = [
+                BrokerSetAsideRecords(broker: broker, result: .success([summary]))
+            ]
+        }
+        let sample = ProgressSample(time: 0)
+        let findings = ExplanationChecks.partitionFindings(
+            ExplanationEvidence(snapshot: snapshot, first: sample, last: sample))
+        let explanation = Explanation(
+            .topic("t"), findings: findings, observations: [], unavailableEvidence: [])
+        #expect(explanation.state == state)
+    }
+
     @Test func `doctor reports an error if it cannot list the topics`() {
         let blind = Self.snapshot {
             $0.topics = []

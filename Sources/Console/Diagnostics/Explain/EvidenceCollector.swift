@@ -12,9 +12,10 @@ final class EvidenceCollector: Sendable {
     private static let controllerTimeout = Duration.seconds(3)
 
     private let admin: Admin
+    private let probe: ClusterProbe
     private let notes = Mutex<[(topic: String, sentence: String)]>([])
 
-    init(admin: Admin) { self.admin = admin }
+    init(admin: Admin, probe: ClusterProbe) { (self.admin, self.probe) = (admin, probe) }
 
     /// The descriptions of the missing evidence, with one sentence for each kind of evidence.
     var gaps: [String] { notes.withLock { $0.map(\.sentence) } }
@@ -108,6 +109,8 @@ final class EvidenceCollector: Sendable {
         var snapshot = ClusterSnapshot(cluster: cluster, now: await admin.wallTime())
         let partitions = topics.flatMap(\.partitions)
         let hosts = Set(partitions.flatMap(\.replicas))
+        snapshot.examinedBrokers = hosts
+        async let probed = probe.run()
         snapshot.reachability = await fetchEachOrRecordMissing(
             "A broker's state", snapshot.unfencedBrokers.map(\.id).filter(hosts.contains)
         ) {
@@ -128,13 +131,20 @@ final class EvidenceCollector: Sendable {
             ClusterSnapshot.Topic(
                 description: topic,
                 minInSync: configs[topic.name]?["min.insync.replicas"].flatMap { Int($0) },
-                allowsUncleanElection: false)
+                allowsUncleanElection: configs[topic.name]?["unclean.leader.election.enable"]
+                    == "true")
         }
+        addProbeResults(await probed, to: &snapshot)
+        await probe.close()
+        await addStorageState(to: &snapshot)
         let isDegraded = partitions.contains {
             $0.leader == .none || $0.inSyncReplicas.count < $0.replicas.count
         }
-        if isDegraded || snapshot.reachability.values.contains(where: { $0 != .reachable }) {
-            await addOutageCauses(to: &snapshot)
+        if isDegraded, !snapshot.isQuorumLost {
+            let moves = await fetchOrRecordMissing("Reassignments") {
+                try await admin.listReassignments(within: Self.controllerTimeout)
+            }
+            for move in moves ?? [] { snapshot.addingReplicas[move.partition] = Set(move.adding) }
         }
         let throttled = configs.filter {
             $1["follower.replication.throttled.replicas"]?.isEmpty == false
@@ -142,24 +152,36 @@ final class EvidenceCollector: Sendable {
         return (snapshot, Set(throttled.keys))
     }
 
-    /// Adds the state of the quorum, the reassignments and the log directories, which can explain a missing replica.
-    private func addOutageCauses(to snapshot: inout ClusterSnapshot) async {
-        do {
-            snapshot.quorum = .success(
-                try await admin.describeQuorum(within: Self.controllerTimeout))
-        } catch {
-            snapshot.quorum = .failure(error)
+    /// Adds the state of the quorum and the brokers' own health reports.
+    private func addProbeResults(
+        _ outcome: ClusterProbe.Outcome, to snapshot: inout ClusterSnapshot
+    ) {
+        guard case .snapshot(let probed) = outcome else {
+            return recordMissingEvidence(
+                "The quorum and the brokers' health reports could not be read.")
         }
-        if !snapshot.isQuorumLost {
-            let moves = await fetchOrRecordMissing("Reassignments") {
-                try await admin.listReassignments(within: Self.controllerTimeout)
+        let hosts = snapshot.examinedNodes.map(\.id)
+        (snapshot.quorum, snapshot.views) = (probed.quorum, probed.views)
+        snapshot.isolatedBrokers = probed.isolatedBrokers.filter(hosts.contains)
+        for (broker, state) in probed.reachability where snapshot.reachability[broker] != nil {
+            switch state {
+            case .otherCluster, .otherNode: snapshot.reachability[broker] = state
+            case .reachable, .advertisedAddressUnreachable, .down, .unresponsive, .notProbed: break
             }
-            for move in moves ?? [] { snapshot.addingReplicas[move.partition] = Set(move.adding) }
         }
+    }
+
+    /// Adds the log directories, and the missing, lost and set-aside records, of the reachable brokers.
+    private func addStorageState(to snapshot: inout ClusterSnapshot) async {
         let reachable = snapshot.reachability.filter { $1 == .reachable }.keys
         snapshot.directories = await fetchEachOrRecordMissing("Log directories", Array(reachable)) {
             [admin] in
             try await admin.describeLogDirectories(of: $0, topics: [])
+        }.sorted { $0.key < $1.key }.map { .init(broker: $0.key, result: .success($0.value)) }
+        snapshot.setAsideRecords = await fetchEachOrRecordMissing(
+            "The reports of missing and set-aside records", Array(reachable)
+        ) {
+            [admin] in try await admin.describeSetAsideRecords(of: $0)
         }.sorted { $0.key < $1.key }.map { .init(broker: $0.key, result: .success($0.value)) }
     }
 

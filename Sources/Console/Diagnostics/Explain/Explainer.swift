@@ -14,12 +14,25 @@ public struct Explainer: Sendable {
     private static let groupsMax = 200
 
     private let admin: Admin
+    private let client: ClientConfiguration
+    private let runtime: ClientRuntime
     private let observation: Duration
 
     /// Creates an explainer. The `operationTimeout` of `admin` should be a few seconds, because requests to a cluster
-    /// with failed brokers may time out.
-    public init(admin: Admin, observation: Duration = defaultObservation) {
-        (self.admin, self.observation) = (admin, observation)
+    /// with failed brokers may time out. The explainer uses `client` and `runtime` to probe each broker on a separate
+    /// connection.
+    public init(
+        admin: Admin, client: ClientConfiguration, runtime: ClientRuntime,
+        observation: Duration = defaultObservation
+    ) {
+        (self.admin, self.client, self.runtime, self.observation) = (
+            admin, client, runtime, observation
+        )
+    }
+
+    private func makeCollector() -> EvidenceCollector {
+        EvidenceCollector(
+            admin: admin, probe: ClusterProbe(client, runtime: runtime, topics: .none))
     }
 
     /// Examines a topic, a partition or a group.
@@ -38,7 +51,7 @@ public struct Explainer: Sendable {
     private func explainPartitions(_ subject: Explanation.Subject, _ topic: TopicDescription)
         async throws(ClientError) -> Explanation
     {
-        let collector = EvidenceCollector(admin: admin)
+        let collector = makeCollector()
         let evidence = try await collector.collectEvidence([topic], group: nil, for: observation)
         let readers = await laggingGroupFindings(of: evidence, collector)
         return Explanation(
@@ -126,7 +139,7 @@ public struct Explainer: Sendable {
     // MARK: Groups
 
     private func explainGroup(_ id: Identifier) async throws(ClientError) -> Explanation {
-        let collector = EvidenceCollector(admin: admin)
+        let collector = makeCollector()
         let group: GroupSample
         do { group = try await collector.sampleGroup(id, kind: nil) } catch {
             switch error {
@@ -182,7 +195,7 @@ public struct Explainer: Sendable {
         async throws(ClientError)
         -> Explanation
     {
-        let collector = EvidenceCollector(admin: admin)
+        let collector = makeCollector()
         var (findings, observations): ([HealthFinding], [String]) = ([], [])
         var remedy = "run martlet doctor; the topic __consumer_offsets must exist and have leaders"
         let offsets = await collector.fetchOrRecordMissing("The partition that stores the group") {

@@ -15,10 +15,8 @@ public struct Explanation: Sendable {
             case "topic": self = .topic(Identifier(name))
             case "group": self = .group(Identifier(name))
             case "partition":
-                guard let split = name.lastIndex(where: "-:".contains), split > name.startIndex,
-                    let number = Int32(name[split...].dropFirst())
-                else { return nil }
-                self = .partition(TopicPartition(Identifier(String(name[..<split])), number))
+                guard let partition = TopicPartition(parsing: name) else { return nil }
+                self = .partition(partition)
             default: return nil
             }
         }
@@ -79,6 +77,7 @@ public struct Explanation: Sendable {
         switch finding.check {
         case "leaderless", "leader-unreachable", "below-min-isr", "coordinator-unavailable":
             .unavailable
+        case "missing-records" where finding.severity == .error: .unavailable
         case "rebalancing": .rebalancing
         case "open-transaction", "stalled-follower", "slow-member", "group-lag", "no-members",
             "offset-out-of-range":

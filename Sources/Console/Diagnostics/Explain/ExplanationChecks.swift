@@ -11,18 +11,43 @@ enum ExplanationChecks {
     /// Returns the findings about the examined partitions, with causes before their consequences.
     static func partitionFindings(_ evidence: ExplanationEvidence) -> [HealthFinding] {
         let snapshot = evidence.snapshot
-        let hosts = Set(evidence.partitions.flatMap(\.state.replicas))
-        let brokers = ClusterChecks.checkBrokers(
-            snapshot.cluster.nodes.filter { hosts.contains($0.id) }, snapshot)
         let checks: [[HealthFinding]] = [
-            ClusterChecks.checkQuorumLoss(snapshot), brokers,
-            ClusterChecks.checkLogDirectories(snapshot),
-            ClusterChecks.checkOfflinePartitions(snapshot), unreachableReplicaFindings(evidence),
-            laggingFollowerFindings(evidence),
+            ClusterChecks.checkQuorumLoss(snapshot), ClusterChecks.checkListeners(snapshot),
+            ClusterChecks.checkIsolatedBrokers(snapshot), ClusterChecks.checkAgreement(snapshot),
+            ClusterChecks.checkLogDirectories(snapshot), ClusterChecks.checkDuplicateIDs(snapshot),
+            ClusterChecks.checkOfflinePartitions(snapshot), recordLossFindings(evidence),
+            unreachableReplicaFindings(evidence), laggingFollowerFindings(evidence),
             ClusterChecks.checkUnderReplicatedPartitions(snapshot),
             openTransactionFindings(evidence),
+            // A risky setting is not a failure, so it does not change the state.
+            ClusterChecks.checkReplicationSettings(snapshot).map { $0.withSeverity(.note) },
         ]
         return checks.flatMap { $0 }
+    }
+
+    /// Returns the findings about missing, lost and set-aside records that concern the examined partitions, or that
+    /// may concern them because the broker has not listed all its entries.
+    private static func recordLossFindings(_ evidence: ExplanationEvidence) -> [HealthFinding] {
+        let leaders = Dictionary(evidence.partitions.map { ($0.id, $0.state.leader) }) { $1 }
+        let reports = evidence.snapshot.setAsideRecords.flatMap(\.partitionFindings)
+        return reports.compactMap { report -> HealthFinding? in
+            let (finding, affectedLeaders) = (
+                report.finding, report.partitions.compactMap { leaders[$0] }
+            )
+            if affectedLeaders.contains(report.broker) { return finding }
+            // A follower's missing records do not make fetches from the leader fail.
+            if !affectedLeaders.isEmpty {
+                return finding.withSeverity(min(finding.severity, .warning))
+            }
+            guard report.hasUnlistedEntries, finding.severity > .note,
+                evidence.snapshot.examinedBrokers?.contains(report.broker) ?? true
+            else { return nil }
+            return HealthFinding(
+                .warning, finding.check,
+                finding.problem
+                    + " The broker lists only some of the affected partitions, so the examined partitions may be "
+                    + "affected too.", evidence: finding.evidence, remedy: finding.remedy)
+        }
     }
 
     /// Reports leaders and in-sync followers that do not respond, but that the controller has not replaced yet.

@@ -88,7 +88,7 @@ extension ClusterChecks {
 
     /// Reports the unfenced brokers whose own health report shows that they cannot serve requests.
     private static func checkBrokerHealthReports(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
-        snapshot.unfencedBrokers.compactMap { broker in
+        snapshot.examinedNodes.filter { !$0.isFenced }.compactMap { broker in
             guard let problem = snapshot.reportedProblem(of: broker.id) else { return nil }
             return HealthFinding(
                 .error, "broker-not-ready",

@@ -4,7 +4,7 @@ internal import Model
 extension ClusterChecks {
     /// Reports brokers whose ID is also used by a second running process (decision 0139).
     static func checkDuplicateIDs(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
-        snapshot.cluster.nodes.compactMap { node in
+        snapshot.examinedNodes.compactMap { node in
             guard let duplicate = node.duplicateAddress else { return nil }
             let id = node.id.rawValue
             return HealthFinding(

@@ -184,7 +184,9 @@ extension ClusterChecks {
                 belowMinimum,
                 remedy:
                     "start broker \(brokerIDList(missing)); if it is running, read its log to see why "
-                    + "its replicas are out of sync")
+                    + "its replicas are out of sync; if it is permanently lost, start a replacement with the same "
+                    + "node ID, or lower min.insync.replicas and accept fewer copies of new records"
+            )
             + belowMinISRFindings(
                 awaitingCopy,
                 remedy: "wait until the reassignment has copied the new replica, or lower "
@@ -195,10 +197,14 @@ extension ClusterChecks {
         -> [HealthFinding]
     {
         guard !partitions.isEmpty else { return [] }
+        let blocksGroups = partitions.contains { $0.topic == "__consumer_offsets" }
         return [
             HealthFinding(
                 .error, "below-min-isr",
-                "\(partitionCountPhrase(partitions, "rejects", "reject")) writes with acks=all.",
+                "\(partitionCountPhrase(partitions, "rejects", "reject")) writes with acks=all."
+                    + (blocksGroups
+                        ? " Consumer groups on the affected partitions of __consumer_offsets can neither "
+                            + "rebalance nor commit offsets." : ""),
                 evidence:
                     "\(abbreviatedList(partitions)): fewer replicas in sync than min.insync.replicas",
                 remedy: remedy)

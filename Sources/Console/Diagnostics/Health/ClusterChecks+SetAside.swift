@@ -21,6 +21,41 @@ package struct BrokerSetAsideRecords: Sendable {
     }
 }
 
+/// A finding about set-aside, lost or missing records, with the partitions that it concerns.
+package struct PartitionRecordsFinding: Sendable {
+    package let broker: BrokerID
+    package let finding: HealthFinding
+    /// The partitions that the broker has named. A broker names only its first few entries.
+    package let partitions: [TopicPartition]
+    /// True if the broker has further entries, which may belong to any of its partitions.
+    package let hasUnlistedEntries: Bool
+}
+
+extension BrokerSetAsideRecords {
+    /// The broker's findings with their partitions. The array is empty if the request failed.
+    package var partitionFindings: [PartitionRecordsFinding] {
+        (result.value ?? []).map { summary in
+            let partitions = summary.examples.split(separator: ",").compactMap { example in
+                example.split(separator: " ").first.flatMap { TopicPartition(parsing: String($0)) }
+            }
+            return PartitionRecordsFinding(
+                broker: broker,
+                finding: ClusterChecks.setAsideFinding(summary, of: broker.rawValue),
+                partitions: partitions, hasUnlistedEntries: summary.entries > partitions.count)
+        }
+    }
+}
+
+extension TopicPartition {
+    /// Parses `TOPIC-NUMBER` or `TOPIC:NUMBER`. Returns nil for a malformed name.
+    init?(parsing name: String) {
+        guard let split = name.lastIndex(where: "-:".contains), split > name.startIndex,
+            let number = Int32(name[split...].dropFirst())
+        else { return nil }
+        self.init(Identifier(String(name[..<split])), number)
+    }
+}
+
 extension ClusterSnapshot {
     /// The unfenced brokers that responded to the probe.
     package var reachableBrokers: [NodeDescription] {
@@ -54,7 +89,9 @@ extension ClusterChecks {
         }
     }
 
-    private static func setAsideFinding(_ summary: SetAsideSummary, of id: Int32) -> HealthFinding {
+    fileprivate static func setAsideFinding(_ summary: SetAsideSummary, of id: Int32)
+        -> HealthFinding
+    {
         let evidence =
             "\(summary.entries) \(summary.entries == 1 ? "entry" : "entries"), \(summary.bytes) bytes: "
             + summary.examples
@@ -74,8 +111,10 @@ extension ClusterChecks {
                 "Broker \(id) lacks records, because segment files were deleted, emptied or shortened.",
                 evidence: summary.examples,
                 remedy:
-                    "start the other replicas, from which the broker copies the records; if no replica has them, "
-                    + "restore the files from a backup or accept the loss, as the log event recordsMissing describes"
+                    "if the partition has other replicas, the broker copies the records when they run; if no replica "
+                    + "has the records, stop the broker, restore the files from a backup and start the broker, or "
+                    + "accept the loss, which cannot be undone, by creating the accept-loss file in the "
+                    + "partition's directory on broker \(id)"
             )
         case "no-loss":
             return HealthFinding(

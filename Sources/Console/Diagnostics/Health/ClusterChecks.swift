@@ -32,13 +32,7 @@ package enum ClusterChecks {
 
     /// Reports brokers that are fenced or that do not respond at their advertised address.
     static func checkListeners(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
-        checkBrokers(snapshot.cluster.nodes, snapshot)
-    }
-
-    static func checkBrokers(_ nodes: [NodeDescription], _ snapshot: ClusterSnapshot)
-        -> [HealthFinding]
-    {
-        nodes.compactMap { node in
+        snapshot.examinedNodes.compactMap { node in
             let id = node.id.rawValue
             let address = node.address.description
             if node.isFenced {

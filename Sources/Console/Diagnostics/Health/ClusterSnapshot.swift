@@ -62,6 +62,8 @@ package struct ClusterSnapshot: Sendable {
     package var replicationConfigs: [BrokerReplicationConfigs] = []
     /// The largest record timestamp of each partition, if its leader returned the timestamp.
     package var maxTimestamps: [(partition: TopicPartition, time: Timestamp)] = []
+    /// The brokers to which the checks of individual brokers are limited, or nil to check all brokers.
+    var examinedBrokers: Set<BrokerID>?
     /// The local wall-clock time at which the quorum and the record timestamps were queried.
     package var now: Timestamp
 
@@ -87,6 +89,10 @@ package struct ClusterSnapshot: Sendable {
     }
 
     package var unfencedBrokers: [NodeDescription] { cluster.nodes.filter { !$0.isFenced } }
+
+    var examinedNodes: [NodeDescription] {
+        cluster.nodes.filter { examinedBrokers?.contains($0.id) ?? true }
+    }
 
     /// All partitions in the snapshot, each paired with its topic.
     package var partitions: [(topic: Topic, partition: PartitionDescription)] {

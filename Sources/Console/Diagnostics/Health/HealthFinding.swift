@@ -30,6 +30,10 @@ public struct HealthFinding: Hashable, Sendable {
         self.remedy = remedy
     }
 
+    func withSeverity(_ severity: Severity) -> HealthFinding {
+        HealthFinding(severity, check, problem, evidence: evidence, remedy: remedy)
+    }
+
     public var lines: [String] {
         [
             "\(severity.rawValue): \(problem) [\(check)]", "    evidence: \(evidence)",

@@ -13,7 +13,7 @@ final class ClientIdentity: Sendable {
     let registry: RegistryConnection?
     /// The cached cluster snapshot for the checks of `martlet doctor`.
     let doctor: CachedValue<ClusterProbe.Outcome>
-    let setAsideFindings: CachedValue<[HealthFinding]>
+    let setAsideRecords: CachedValue<[BrokerSetAsideRecords]>
 
     init(_ configuration: ClientConfiguration, runtime: ClientRuntime, _ settings: ConsoleSettings)
     {
@@ -40,21 +40,20 @@ final class ClientIdentity: Sendable {
         doctor = CachedValue(maxAge: .seconds(10)) { () throws(ClientError) in
             await Self.inspectCluster(view)
         }
-        setAsideFindings = CachedValue(maxAge: .seconds(5)) { () throws(ClientError) in
+        setAsideRecords = CachedValue(maxAge: .seconds(5)) { () throws(ClientError) in
             try await Self.findSetAsideRecords(view)
         }
     }
 
     private static func findSetAsideRecords(_ view: ClusterView) async throws(ClientError)
-        -> [HealthFinding]
+        -> [BrokerSetAsideRecords]
     {
         let brokers = try await view.topology.value().upBrokers
-        let responses = try await withTemporaryAdmin(
+        return try await withTemporaryAdmin(
             view.configuration, view.runtime, timeout: .seconds(3)
         ) {
             await BrokerSetAsideRecords.fetch(from: brokers, using: $0)
         }
-        return ClusterChecks.setAsideFindings(responses)
     }
 
     private static func inspectCluster(_ view: ClusterView) async -> ClusterProbe.Outcome {

@@ -185,7 +185,21 @@ extension APICall {
 
     /// Returns the findings about the records that the running brokers have set aside.
     func listSetAsideFindings() async throws -> JSONValue {
-        object(["findings": try await identity.setAsideFindings.value().map(Self.findingJSON)])
+        let responses = try await identity.setAsideRecords.value()
+        let problems = responses.flatMap(\.partitionFindings).filter { $0.finding.severity > .note }
+        let partitions = problems.flatMap { problem in
+            problem.partitions.map {
+                object([
+                    "topic": $0.topic.text, "partition": $0.partition,
+                    "check": problem.finding.check,
+                ])
+            }
+        }
+        return object([
+            "findings": ClusterChecks.setAsideFindings(responses).map(Self.findingJSON),
+            "partitions": partitions,
+            "hasUnlistedPartitions": problems.contains(where: \.hasUnlistedEntries),
+        ])
     }
 
     func explainRequestedSubject() async throws -> JSONValue {
@@ -201,7 +215,9 @@ extension APICall {
         let explanation = try await withTemporaryAdmin(
             view.configuration, view.runtime, timeout: .seconds(5)
         ) {
-            admin throws(ClientError) in try await Explainer(admin: admin).explain(subject)
+            [view] admin throws(ClientError) in
+            try await Explainer(admin: admin, client: view.configuration, runtime: view.runtime)
+                .explain(subject)
         }
         return object([
             "state": explanation.state.rawValue, "summary": explanation.summary,

@@ -19,6 +19,7 @@ import {
 import { emptyState, stateBadge, tag, whenLoaded } from '../../ui/status.js';
 import { numberColumn, table } from '../../ui/table.js';
 import { diagnosis } from '../cluster/doctor.js';
+import { hasUnlistedRecordLoss, recordLossBadge, setAsideNotices } from '../cluster/set-aside.js';
 import { timeline } from '../cluster/timeline.js';
 import { configTable } from '../config-table.js';
 import { openReassignment } from '../reassignments.js';
@@ -42,7 +43,7 @@ export default function topicPage(name) {
       title: name,
       parent: { label: 'Topics', path: ['topics'] },
       badges: topic && [
-        healthBadge(topic.partitions),
+        statusBadge(topic),
         isInternal(topic) && tag('Internal'),
         isProtected(topic) && tag('Protected'),
       ],
@@ -53,6 +54,7 @@ export default function topicPage(name) {
         button('Produce', () => openProduce(topic), writes({ symbol: 'play', kind: 'primary' })),
       ],
     }),
+    topic && (recordLossBadge(name) || hasUnlistedRecordLoss()) && setAsideNotices(),
     whenLoaded(resource, () =>
       tabs([
         { id: 'overview', label: 'Overview', view: () => overviewTab(topic) },
@@ -66,8 +68,9 @@ export default function topicPage(name) {
   ];
 }
 
-function healthBadge(partitions) {
+function statusBadge({ name, partitions }) {
   return topicBadge({
+    name,
     offline: partitions.filter(({ leader }) => leader < 0).length,
     underReplicated: partitions.filter(({ isr, replicas }) => isr.length < replicas.length).length,
   });
@@ -105,7 +108,11 @@ function partitionTable({ name, partitions }) {
     key: (row) => row.partition,
     columns: [
       { label: 'Partition', value: (row) => row.partition, cell: recordsLink },
-      { label: 'Status', value: (row) => row.isr.length, cell: partitionBadge },
+      {
+        label: 'Status',
+        value: (row) => row.isr.length,
+        cell: (row) => partitionBadge({ ...row, topic: name, index: row.partition }),
+      },
       { label: 'Leader', value: (row) => row.leader, cell: (row) => brokerLink(row.leader) },
       { label: 'Replicas', cell: replicaList },
       numberColumn('Leader epoch', (row) => row.leaderEpoch),

@@ -3,6 +3,7 @@
 import { h } from '../../core/dom.js';
 import { count } from '../../core/format.js';
 import { badge } from '../../ui/status.js';
+import { hasUnlistedRecordLoss, recordLossBadge } from '../cluster/set-aside.js';
 
 /** Returns true for an internal topic. `_schemas` counts as internal, although Kafka does not mark it as such. */
 export const isInternal = ({ name, internal }) => internal || name === '_schemas';
@@ -23,14 +24,24 @@ export function replicaList({ leader, replicas, isr }) {
   );
 }
 
-export function partitionBadge({ leader, replicas, isr }) {
+export function partitionBadge({ topic, index, leader, replicas, isr }) {
   if (leader < 0) return badge('bad', 'Offline');
-  return isr.length < replicas.length ? badge('warning', 'Under-replicated') : badge('good', 'In sync');
+  return (
+    recordLossBadge(topic, index) ??
+    (isr.length < replicas.length ? badge('warning', 'Under-replicated') : inSyncBadge())
+  );
 }
 
-/** Returns the health badge of a topic. `offline` and `underReplicated` are numbers of partitions. */
-export function topicBadge({ offline, underReplicated }) {
+/**
+ * Returns the status badge of a topic. `offline` and `underReplicated` are numbers of partitions. The best status is
+ * "In sync", because only the Diagnosis tab runs all checks of a topic's health.
+ */
+export function topicBadge({ name, offline, underReplicated }) {
   if (offline > 0) return badge('bad', `${count(offline)} offline`);
-  if (underReplicated > 0) return badge('warning', `${count(underReplicated)} under-replicated`);
-  return badge('good', 'Healthy');
+  return (
+    recordLossBadge(name) ??
+    (underReplicated > 0 ? badge('warning', `${count(underReplicated)} under-replicated`) : inSyncBadge())
+  );
 }
+
+const inSyncBadge = () => (hasUnlistedRecordLoss() ? badge('warning', 'May lack records') : badge('good', 'In sync'));

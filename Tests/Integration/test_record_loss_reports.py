@@ -1,0 +1,80 @@
+"""Tests what the tools, the broker's log and the console report while records are missing."""
+
+import os
+import re
+
+from browser import BrowserTestCase
+from console_client import ConsoleClient
+from json_output import document
+from test_missing_segments import SIZE, MissingSegmentsCase, segments
+from test_set_aside import NO_CHECKPOINTS, data, restart, wait, write
+
+
+class RecordLossCase(MissingSegmentsCase):
+    def lose_records(self, *topics):
+        """Starts one node that lacks the offsets 10 to 19 of each topic, and that has the complete topic `intact`."""
+        [node] = self.begin(1, **NO_CHECKPOINTS)
+        self.create("intact", "1")
+        for topic in topics:
+            self.create(topic, "1")
+            write(self.bootstrap, topic, range(25), SIZE)
+        node.terminate()
+        for topic in topics:
+            os.remove(segments(node, topic)[1])
+        restart(node)
+        for topic in topics:
+            wait("the report", lambda: f"recordsMissing partition={topic}-0" in node.tail(100_000))
+        return node
+
+
+class Tools(RecordLossCase):
+    def wait_for_explanation(self, kind, name, state, exit_code):
+        def attempt():
+            done = self.admin("explain", kind, name, "--json", check=False)
+            return done.returncode == exit_code and document(done)["state"] == state and document(done)
+
+        return wait(f"the state {state} of {name}", attempt)
+
+    def test_the_tools_report_missing_records_until_the_correct_file_accepts_the_loss(self):
+        node = self.lose_records("orders")
+        for kind, name in ("topic", "orders"), ("partition", "orders-0"):
+            self.assertIn("lacks records", self.wait_for_explanation(kind, name, "unavailable", 3)["summary"])
+        self.wait_for_explanation("topic", "intact", "healthy", 0)
+        report = ConsoleClient(self.cluster.http_port(1)).wait("set-aside", lambda body: body["partitions"])
+        self.assertEqual(report["partitions"], [{"topic": "orders", "partition": 0, "check": "missing-records"}])
+
+        consume = ("console-consumer", "--topic", "orders", "--from-beginning", "--timeout-ms", "4000")
+        done = self.admin(*consume, check=False)
+        self.assertIn("orders-0 at offset 10 cannot be read: CORRUPT_MESSAGE", done.stderr)
+        self.assertEqual(done.returncode, 1)
+        done = self.admin("verify", "--topic", "orders", check=False)
+        self.assertIn("Verification failed for 1 of 1 partitions.", done.stdout)
+
+        directory = os.path.join(data(node), "orders-0")
+        wrong = os.path.join(directory, ".martlet_accept_loss.10.19")
+        open(wrong, "w").close()
+        wait("the warning", lambda: re.search(r"acceptLossFileIgnored .*\.10\.19 .*\.10\.20", node.tail(100_000)))
+        [name] = set(re.findall(r"orders-0 offsets 10 to 19 \(accept-loss file (\S+)\)", self.status()))
+        open(os.path.join(directory, name), "w").close()
+        self.wait_for_explanation("topic", "orders", "healthy", 0)
+        self.assertIn("Processed a total of 15 messages", self.admin(*consume, "--max-messages", "15").stderr)
+        log = node.tail(100_000)
+        events = ("acceptLossFileIgnored", "lostRecordsSkipped", "segmentCorrupt", "segmentRepaired")
+        self.assertEqual([log.count(event) for event in events], [1, 1, 0, 0])
+
+    def test_explain_does_not_report_a_topic_as_healthy_if_the_broker_lists_only_other_affected_topics(self):
+        self.lose_records(*"abcdef")
+        self.assertNotIn("f-0 offsets", self.status())
+        self.assertIn("may be affected", self.wait_for_explanation("topic", "f", "degraded", 2)["summary"])
+
+
+class Console(BrowserTestCase, RecordLossCase):
+    def test_the_topic_pages_show_which_topic_and_partition_lack_records(self):
+        self.lose_records("orders")
+        self.open(self.cluster, "topics")
+        self.browser.row("topics", {"Name": "orders", "Status": "Records missing"})
+        self.browser.row("topics", {"Name": "intact", "Status": "In sync"})
+        self.browser.go("topics", "orders")
+        self.browser.shows("Records missing", ".page-title")
+        self.browser.row("partitions", {"Partition": "Partition 0", "Status": "Records missing"})
+        self.browser.shows(".martlet_accept_loss.10.20")
