@@ -2,7 +2,7 @@
 
 from cluster import run
 from streams_application import TIMEOUT, ApplicationCase, wait_for
-from test_streams_application import SingleNodeCase
+from test_streams_application import SingleNodeCase, configure_group
 
 WORDS = "abcdefgh"
 
@@ -39,6 +39,21 @@ class WarmupTasks(GroupToolCase):
         self.send(" ".join(WORDS))
         self.assert_exact_counts(dict.fromkeys(WORDS, 4))
         self.assertIn("restored 1_1 counts 0", new.lines)
+
+    def test_a_table_that_is_restored_from_its_source_topic_warms_up_before_it_moves(self):
+        self.create("in", "out")
+        configure_group(self, "streams.acceptable.recovery.lag=0")
+        old = self.start("source-table", processing_guarantee="exactly_once_v2")
+        for partition in 0, 1:
+            self.send("x", key=str(partition), partition=partition)
+        old.wait_response("get counts x", "ok 2")
+        new = self.start("source-table", processing_guarantee="exactly_once_v2")
+        new.wait_line("0_1 (warmup)")
+        new.wait_tasks(2)
+        self.assertIn("restored 0_1 rows 0", new.lines)
+        self.send("y", key="1", partition=1)
+        wait_for(lambda: "ok 1" in (old.ask("get counts y"), new.ask("get counts y")))
+        wait_for(lambda: "ok 1" in (old.ask("get counts x"), new.ask("get counts x")))
 
 
 class TopologyDescription(GroupToolCase):

@@ -70,8 +70,10 @@ extension LoopAdmin {
         fetchStreamsGroup(group) { result in
             then(
                 result.map { found in
-                    found?.topology?.subtopologies?.flatMap {
-                        $0.stateChangelogTopics + $0.repartitionSourceTopics
+                    found?.topology?.subtopologies?.flatMap { part in
+                        // A source topic that serves as a changelog belongs to the user.
+                        part.stateChangelogTopics.filter { !part.sourceTopics.contains($0.name) }
+                            + part.repartitionSourceTopics
                     }.map(\.name.text)
                 })
         }

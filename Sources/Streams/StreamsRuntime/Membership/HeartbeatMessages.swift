@@ -38,10 +38,22 @@ extension StreamsGroupHeartbeatRequest {
                 replicationFactor: context.settings.runtime.replicationFactor ?? -1,
                 topicConfigs: keyValuePairs(topic.configs))
         }
+        // The coordinator assigns standby and warm-up tasks only to a sub-topology that has a changelog. As in Kafka
+        // Streams, the list therefore includes the source topics that serve as changelogs.
+        let sourceChangelogs = Set(
+            part.stores.filter(\.usesSourceTopic).compactMap(\.changelogTopic)
+        )
+        .map {
+            TopicInfo(
+                name: Identifier($0), partitions: 0,
+                replicationFactor: context.settings.runtime.replicationFactor ?? -1,
+                topicConfigs: [])
+        }
+        let changelogs = part.changelogTopics.map(topicInfo) + sourceChangelogs
         return try Subtopology(
             subtopologyID: Identifier(String(part.id)),
             sourceTopics: sources.map { Identifier($0) },
-            sourceTopicRegex: [], stateChangelogTopics: part.changelogTopics.map(topicInfo),
+            sourceTopicRegex: [], stateChangelogTopics: changelogs.sorted { $0.name < $1.name },
             repartitionSinkTopics: part.repartitionSinkTopics.map { Identifier($0) },
             repartitionSourceTopics: part.repartitionSourceTopics.map(topicInfo),
             copartitionGroups: part.copartitionGroups.map {
@@ -89,7 +101,9 @@ extension StreamsGroupHeartbeatRequest.CopartitionGroup {
         func indexes(in topics: [String]) throws -> [Int16] {
             var seen: Set<Int> = []
             return try group.flatMap { input in
-                try topics.indices.filter { try input.contains(topics[$0]) && seen.insert($0).inserted }
+                try topics.indices.filter {
+                    try input.contains(topics[$0]) && seen.insert($0).inserted
+                }
             }.map(Int16.init(clamping:))
         }
         try self.init(
