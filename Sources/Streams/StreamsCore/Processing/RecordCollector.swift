@@ -87,7 +87,7 @@ package final class OutputRecord {
 /// The processor and input record that caused an output record. The runtime uses them to report a failed delivery.
 package struct OutputOrigin: Sendable {
     package var purpose: OutputRecord.Purpose
-    /// The name of the sink, or nil for a changelog or dead-letter record.
+    /// The name of the sink, or the names of the processors that use a changelog's store. A dead letter has no name.
     package var processor: String?
     package var input: InputPosition?
 }

@@ -23,7 +23,8 @@ public struct StreamsError: Error, CustomStringConvertible {
     public let kind: Kind
     /// The ID of the task that failed.
     public let taskID: StreamTaskID
-    /// The name of the source, processor or sink, or nil if the failure occurred outside a node.
+    /// The name of the source, processor or sink, or nil if the failure occurred outside a node. For a changelog record
+    /// that could not be produced, the value lists all processors that use the store, separated by " or ".
     public let processor: String?
     /// The position of the input record, or nil if no record was being processed, as in a punctuation.
     public let input: InputPosition?

@@ -43,6 +43,8 @@ final class TaskContext: ChangelogWriter {
     var sharedObjects: [String: AnyObject] = [:]
     /// The queues of the asynchronous processors, in topology order.
     var asyncQueues: [AsyncCallQueue] = []
+    /// The names of the processors that can write to each changelog topic, for the error of a failed delivery.
+    var changelogWriters: [String: [String]] = [:]
     /// The reused record of each changelog topic that the task has written to.
     private var changelogRecords: [OutputRecord] = []
 
@@ -113,7 +115,9 @@ final class TaskContext: ChangelogWriter {
             changelogRecords.append(
                 OutputRecord(
                     topic: topic, partitioning: .partition(id.partition),
-                    origin: OutputOrigin(purpose: .changelog)))
+                    origin: OutputOrigin(
+                        purpose: .changelog,
+                        processor: changelogWriters[topic]?.joined(separator: " or "))))
         }
         let output = OutputRecord.reuse(&changelogRecords[index])
         output.key = record.key

@@ -19,6 +19,12 @@ struct NodeGraph {
                 (definition, StoreAccess($0, mode: .readOnly))
             }
         }
+        for store in subtopology.stores {
+            guard let topic = store.changelogTopic else { continue }
+            task.changelogWriters[topic] = subtopology.nodes.filter {
+                $0.stores.contains(store.configuration.name)
+            }.map(\.name)
+        }
         var contexts: [String: ProcessingContext] = [:]
         for definition in subtopology.nodes {
             let node: any AnyProcessorNode
