@@ -176,6 +176,44 @@ class BadInput(ApplicationCase, SingleNodeCase):
     def test_an_output_record_that_is_too_large_to_produce_stops_the_instance(self):
         self.assert_record_fails("14", "processor copies", f"{self.name}-out")
 
+    def assert_topic_size_limit_identifies_the_record(self, **properties):
+        self.create("in", partitions=1)
+        self.cluster.create_topic(f"{self.name}-out", 1, max_message_bytes=1000)
+        # The second input record is the only one with output, and that output is too large.
+        self.send("0", "1", "0")
+        instance = self.start("fan-out", test_size=2000, **properties)
+        self.assert_fails(instance, f"processor records at topic {self.name}-in, partition 0, offset 1", "-out")
+        instance.wait_line(
+            f"[instanceFailed application={self.name} offset=1 partition=0 processor=records task=0_0 "
+            f"topic={self.name}-in]"
+        )
+
+    def test_a_record_above_the_size_limit_of_its_topic_is_identified_under_at_least_once(self):
+        self.assert_topic_size_limit_identifies_the_record()
+
+    def test_a_record_above_the_size_limit_of_its_topic_is_identified_under_exactly_once(self):
+        self.assert_topic_size_limit_identifies_the_record(processing_guarantee="exactly_once_v2")
+
+    def test_an_oversized_record_is_identified_when_it_shares_a_batch_with_small_records(self):
+        self.create("in", partitions=1)
+        self.cluster.create_topic(f"{self.name}-out", 1, max_message_bytes=1000)
+        self.send("a", "a", "a" * 2000, "a")
+        for guarantee in "at_least_once", "exactly_once_v2":
+            instance = self.start("filter", processing_guarantee=guarantee, commit_interval_ms=1000)
+            self.assert_fails(instance, f"at topic {self.name}-in, partition 0, offset 2")
+
+    def test_an_oversized_changelog_record_is_identified_by_its_input_record_and_processor(self):
+        self.create("in", "out", partitions=1)
+        self.send("small", key="a")
+        self.send("x" * 20_000, key="b")
+        self.send("small", key="c")
+        self.assert_fails(
+            self.start("table", max_request_size=10_000, processing_guarantee="exactly_once_v2"),
+            "in processor KTABLE-SOURCE-",
+            f"at topic {self.name}-in, partition 0, offset 1",
+            f"{self.name}-rows-changelog",
+        )
+
     def test_a_record_that_the_broker_rejects_reaches_the_dead_letter_topic(self):
         self.create("in", "dead")
         self.cluster.create_topic(f"{self.name}-out", 2, **{"message.timestamp.before.max.ms": 1000})

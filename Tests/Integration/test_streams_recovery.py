@@ -1,12 +1,13 @@
 """Tests MartletStreams applications with stale state, orphaned topics and quiet inputs, and their queries."""
 
 import base64
+import contextlib
 import signal
 import struct
 import time
 
 import kafka
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Producer
 
 from cluster import run
 from streams_application import TIMEOUT, ApplicationCase, wait_for
@@ -18,12 +19,15 @@ class RecoveryCase(ApplicationCase, SingleNodeCase):
         run("topics", "--bootstrap-server", self.cluster.bootstrap, "--delete", "--topic", f"{self.name}-{suffix}")
         wait_for(lambda: f"{self.name}-{suffix}" not in self.producer.list_topics(timeout=TIMEOUT).topics)
 
+    def offset_client(self, group):
+        # confluent-kafka is not used for offsets, because it reads and writes stray bytes after the metadata.
+        return contextlib.closing(
+            kafka.KafkaConsumer(bootstrap_servers=self.cluster.bootstrap, group_id=group, enable_auto_commit=False)
+        )
+
     def commit_offset(self, group, offset, metadata=""):
-        consumer = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": group, "log_level": 0})
-        try:
-            consumer.commit(offsets=[TopicPartition(f"{self.name}-in", 0, offset, metadata)], asynchronous=False)
-        finally:
-            consumer.close()
+        with self.offset_client(group) as consumer:
+            consumer.commit({kafka.TopicPartition(f"{self.name}-in", 0): kafka.OffsetAndMetadata(offset, metadata, -1)})
 
     def open_transaction(self, suffix, count, **record):
         producer = Producer(
@@ -53,15 +57,9 @@ class RecreatedInput(RecoveryCase):
             instance.process.send_signal(signal.SIGCONT)
 
     def committed(self):
-        # confluent-kafka is not used here, because it returns stray bytes after the metadata.
-        consumer = kafka.KafkaConsumer(
-            bootstrap_servers=self.cluster.bootstrap, group_id=self.name, enable_auto_commit=False
-        )
-        try:
+        with self.offset_client(self.name) as consumer:
             offset = consumer.committed(kafka.TopicPartition(f"{self.name}-in", 0), metadata=True)
             return offset or kafka.OffsetAndMetadata(-1, "", -1)
-        finally:
-            consumer.close()
 
     def start_and_count_old_records(self, **properties):
         self.create("in", "out", partitions=1)
@@ -75,7 +73,35 @@ class RecreatedInput(RecoveryCase):
         self.recreate_during_sigstop(instance, ["new"] * 80)
         self.assert_exact_counts({"old": 50, "new": 80})
         instance.wait_line("was deleted and created again")
+        instance.wait_line(
+            f"[inputTopicRecreated application={self.name} partition=0 task=0_0 thread=1 topic={self.name}-in]"
+        )
         wait_for(lambda: self.committed().offset == 80)
+
+    def assert_standby_discards_the_rows_of_a_deleted_source_topic(self, new_row_count, **properties):
+        self.create("in", "out", partitions=1)
+        configure_group(self, "streams.num.standby.replicas=1")
+        self.send("old", "old")
+        instances = [self.start("source-table", test_events="true", **properties) for _ in range(2)]
+        update = "event standbyUpdated rows 2 0"
+        standby = wait_for(lambda: [instance for instance in instances if update in instance.lines])[0]
+        self.assertEqual(standby.ask("text rows k stale"), "ok old")
+        for instance in instances:
+            instance.process.send_signal(signal.SIGSTOP)
+        self.delete_topic("in")
+        self.create("in", partitions=1)
+        self.send(*["new"] * new_row_count, key="other")
+        for instance in instances:
+            instance.process.send_signal(signal.SIGCONT)
+        standby.wait_response("text rows other stale", "ok new")
+        self.assertEqual(standby.ask("text rows k stale"), "ok none")
+        self.assertRegex(standby.output, r"has been deleted and created again.*\[stateInvalid .*store=rows task=0_0")
+
+    def test_a_standby_that_has_nothing_to_fetch_discards_the_rows_of_a_deleted_source_topic(self):
+        self.assert_standby_discards_the_rows_of_a_deleted_source_topic(2, metadata_max_age_ms=1000)
+
+    def test_a_standby_does_not_add_the_rows_of_a_recreated_source_topic_to_the_rows_of_the_deleted_topic(self):
+        self.assert_standby_discards_the_rows_of_a_deleted_source_topic(5)
 
     def test_a_running_instance_reads_a_recreated_topic_from_its_start_although_the_reset_policy_is_latest(self):
         self.create("in", "out", partitions=1)
@@ -110,6 +136,7 @@ class RecreatedInput(RecoveryCase):
         self.recreate(["new"] * 80)
         # A commit that was in flight during the recreation has the same effect, because commits name their topic.
         self.commit_offset(self.name, stale.offset, stale.metadata)
+        self.assertEqual(self.committed().metadata, stale.metadata)
         instance.start(auto_offset_reset="none")
         self.assert_fails(instance, "was deleted and created again", "Reset the application's offsets")
         instance.start(auto_offset_reset="latest")

@@ -24,7 +24,7 @@ extension StreamsInstance {
                 // A few failed requests are normal while the group coordinator loads its state.
                 if failures >= 8 || !error.shouldRetryAfterBackoff {
                     log.warn(
-                        about: "orphans",
+                        .groupRequestFailed,
                         "The request to describe the streams group failed and will be retried: \(error)"
                     )
                 }
@@ -35,7 +35,7 @@ extension StreamsInstance {
                 }
             case .failure(let error):
                 log.write(
-                    .warning,
+                    .warning, .orphanCheckFailed,
                     "The internal topics could not be checked for orphaned state: \(error)")
                 then()
             }

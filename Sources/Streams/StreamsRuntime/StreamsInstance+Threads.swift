@@ -88,7 +88,9 @@ extension StreamsInstance {
         status.update { $0.metrics.uncaughtErrors += 1 }
         switch isActive ? settings.runtime.uncaughtErrorHandler(error) : .stopInstance {
         case .replaceThread:
-            log.write(.error, "Thread \(index) is restarting after an error. \(error)")
+            log.write(
+                .error, .threadFailed, about: LogFields(error: error, thread: index),
+                "Thread \(index) is restarting after an error. \(error)")
             handle.post { $0.resume() }
         case .stopInstance: fail(error)
         case .stopApplication: fail(error, stopsApplication: true)
@@ -102,7 +104,8 @@ extension StreamsInstance {
         case .abandonTasks: handle.post { $0.handleMembershipLost() }
         case .sendTopologyDescription: handle.member.sendTopologyDescription()
         case .hostsChanged(let hosts): status.update { $0.hosts = hosts }
-        case .warn(let message): log.warn(about: String(message.prefix(16)), message)
+        case .warn(let event, let message):
+            log.warn(event, about: LogFields(thread: index), message)
         case .fail(let error): if isActive { fail(error) }
         case .left:
             threads[index] = nil
@@ -129,7 +132,7 @@ extension StreamsInstance {
         for (index, handle) in threads.sorted(by: { $0.key < $1.key })
         where loop.now - handle.lastReport > settings.runtime.maxPollInterval {
             log.warn(
-                about: "blocked",
+                .threadBlocked, about: LogFields(thread: index),
                 "Thread \(index) has been blocked for longer than max.poll.interval.ms, so its tasks move to other "
                     + "threads. Check its processors for blocking calls.")
             handle.member.handle { machine, _ in machine.handleThreadBlocked() }

@@ -41,7 +41,7 @@ extension StreamsInstance {
                 // A few failed requests are normal while the group coordinator loads its state.
                 if loop.now - start >= .seconds(5) {
                     log.warn(
-                        about: "patterns",
+                        .metadataRequestFailed,
                         "The request to resolve the source patterns failed and will be retried: \(error)"
                     )
                 }
@@ -76,9 +76,10 @@ extension StreamsInstance {
 
     private func updateInputTopics(_ resolver: SourceTopicResolver, declared: Topics) throws {
         let (topics, problems) = try resolver.inputTopics(declared: declared)
-        if !problems.isEmpty { log.warn(about: "partitions", problems.joined(separator: " ")) }
+        if !problems.isEmpty { log.warn(.inputTopicIgnored, problems.joined(separator: " ")) }
         guard topics != status.update({ exchange(&$0.inputTopics, with: topics) }) else { return }
-        log.write(.info, "The input topics are \(topics.values.joined().sorted()).")
+        log.write(
+            .info, .inputTopicsChanged, "The input topics are \(topics.values.joined().sorted()).")
         for index in threads.keys.sorted() { threads[index]?.post { $0.refreshMetadata() } }
     }
 
@@ -94,7 +95,7 @@ extension StreamsInstance {
                 .missingTopics,
                 "\(problem) Create a matching topic, and start the application again.")
         }
-        log.warn(about: "patterns", "\(problem) The application is waiting for a matching topic.")
+        log.warn(.topicsMissing, "\(problem) The application is waiting for a matching topic.")
         return false
     }
 }

@@ -99,7 +99,9 @@ package final class StreamsInstance {
             if let orphans = try directory.checkTopology(
                 summary, allowsOrphans: settings.runtime.allowsOrphanedState)
             {
-                log.write(.warning, "The topology abandons some of its earlier state:\n\(orphans)")
+                log.write(
+                    .warning, .stateOrphaned,
+                    "The topology abandons some of its earlier state:\n\(orphans)")
             }
             checkInternalTopics { [weak self] in self?.joinGroup(saving: summary) }
             resolveInputTopics { [weak self] in
@@ -140,7 +142,8 @@ package final class StreamsInstance {
         let old = state
         state = new
         status.update { $0.metrics.state = new }
-        log.write(.info, "The state is now \(new).")
+        log.write(
+            .info, .stateChanged, about: LogFields(state: "\(new)"), "The state is now \(new).")
         settings.runtime.onEvent(.stateChanged(from: old, to: new))
     }
 
@@ -163,7 +166,9 @@ package final class StreamsInstance {
         guard state != .stopped, state != .failed, failure == nil else { return }
         failure = error
         self.stopsApplication = stopsApplication
-        log.write(.error, "The instance is stopping because of an error. \(error)")
+        log.write(
+            .error, .instanceFailed, about: LogFields(error: error),
+            "The instance is stopping because of an error. \(error)")
         close(CloseOptions())
     }
 

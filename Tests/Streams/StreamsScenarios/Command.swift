@@ -101,6 +101,8 @@ enum Command {
         switch words[0] {
         case "get":
             return "\(try await store(KeyValueStore<String, Int64>.self).get(key).value ?? 0)"
+        case "text":
+            return try await store(KeyValueStore<String, String>.self).get(key).value ?? "none"
         case "range":
             let results = try await store(KeyValueStore<String, Int64>.self).range(from: key)
             return sortedText(results.flatMap(\.value).map { "\($0.key)=\($0.value)" })

@@ -104,10 +104,10 @@ enum StreamsScenarios {
     }
 }
 
-/// A logger that prints the level and the message of each event, except debug events.
+/// A logger that prints each event with its name and fields, except debug events.
 private struct OutputLogger: KafkaLogger {
     func log(_ event: KafkaLogEvent) {
-        if event.level > .debug { emit("\(event.level) \(event.message)") }
+        if event.level > .debug { emit(event.description) }
     }
 }
 

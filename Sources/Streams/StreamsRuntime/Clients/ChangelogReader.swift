@@ -20,8 +20,10 @@ final class ChangelogCursor {
     fileprivate(set) var restoredRecords = 0
     /// True if the changelog no longer has `position`, so that the local state must be rebuilt.
     fileprivate(set) var isOutOfRange = false
+    /// The ID of the topic from which the local state was restored, or zero if it is not known.
+    var topicID = TopicID.zero
     /// True if the local state was restored from an earlier topic with the same name.
-    var isTopicRecreated = false
+    fileprivate(set) var isTopicRecreated = false
     fileprivate let apply: ([InputRecord], _ position: Int64) throws -> Void
 
     init(
@@ -45,6 +47,11 @@ final class ChangelogCursor {
     /// is beyond the committed offset of its source topic shows that the offset was reset.
     var isInvalid: Bool {
         isOutOfRange || isTopicRecreated || (startOffset ?? 0) > (endOffset ?? .max)
+    }
+
+    /// Invalidates the local state if `id` is the ID of another topic than the topic from which the state was restored.
+    func checkTopicID(_ id: TopicID) {
+        if id != .zero, topicID != .zero, id != topicID { isTopicRecreated = true }
     }
 
     /// The warning that explains why the local state is invalid.
@@ -87,7 +94,7 @@ final class ChangelogReader {
             settings.client(role, thread: thread),
             consumer: settings.consumer(role),
             runtime: runtime
-        ) { log.write(.warning, $0.description) }
+        ) { log.write($0) }
         consumer.onRecords = wake
     }
 
@@ -127,10 +134,12 @@ final class ChangelogReader {
         var advanced: [ChangelogCursor] = []
         for chunk in chunks {
             guard let cursor = cursorsByPartition[chunk.partition] else { continue }
+            cursor.checkTopicID(chunk.topicID)
+            guard !cursor.isTopicRecreated else { continue }
             try restoreChunk(chunk, to: cursor)
             advanced.append(cursor)
         }
-        for cursor in cursors where cursor.position == nil {
+        for cursor in cursors where cursor.position == nil && !cursor.isTopicRecreated {
             // Retention may have deleted every record, in which case no chunk ever arrives.
             guard let start = consumer.position(of: cursor.partition) else { continue }
             try advanceCursor(cursor, by: [], to: start.rawValue)

@@ -93,7 +93,7 @@ final class InputReader {
             settings.client(.mainConsumer, thread: thread),
             consumer: settings.consumer(.mainConsumer),
             runtime: runtime
-        ) { log.write(.warning, $0.description) }
+        ) { log.write($0) }
         consumer.onRecords = wake
         fetchWait = settings.consumer.maxWait
         self.log = log
@@ -152,7 +152,9 @@ final class InputReader {
         let missing = offset == .none ? "committed offset." : "offset \(offset.rawValue) any more."
         let problem = "Topic \(partition.topic), partition \(partition.partition) has no \(missing)"
         guard buffer.reset != .fail else { throw ApplicationError(invalidOffset: problem) }
-        log.write(.warning, "\(problem) Reading continues at the \(buffer.reset) offset.")
+        log.write(
+            .warning, .inputOffsetReset, about: LogFields(partition),
+            "\(problem) Reading continues at the \(buffer.reset) offset.")
         consumer.seek(partition, to: .reset(buffer.reset.policy))
     }
 

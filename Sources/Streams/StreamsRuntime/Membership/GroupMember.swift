@@ -113,6 +113,7 @@ final class GroupMember {
                     machine.handleDescribedMember(nil, now: now)
                         + [
                             .warn(
+                                .groupRequestFailed,
                                 "The request for the member's assignment failed and will be retried: \(error)"
                             )
                         ]

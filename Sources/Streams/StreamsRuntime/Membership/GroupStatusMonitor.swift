@@ -27,12 +27,12 @@ struct GroupStatusMonitor {
 
     /// Returns the warnings for a response's statuses, or throws the error that stops the instance.
     mutating func update(_ statuses: [StreamsGroupHeartbeatResponse.Status], now: Instant)
-        throws(ApplicationError) -> [String]
+        throws(ApplicationError) -> [(event: LogEventName, message: String)]
     {
         since = Dictionary(statuses.map { ($0.statusCode, since[$0.statusCode] ?? now) }) {
             first, _ in first
         }
-        var warnings: [String] = []
+        var warnings: [(event: LogEventName, message: String)] = []
         for status in statuses {
             let age = now - (since[status.statusCode] ?? now)
             let detail = status.statusDetail
@@ -44,14 +44,17 @@ struct GroupStatusMonitor {
                         "\(detail) Create the topics, and start the application again.")
                 }
                 warnings.append(
-                    "\(detail) The application is waiting for the topics to be created.")
+                    (
+                        .topicsMissing,
+                        "\(detail) The application is waiting for the topics to be created."
+                    ))
             case .missingInternalTopics:
                 if age >= max(options.taskTimeout, Self.topicCreationTime) {
                     throw ApplicationError(
                         .missingTopics,
                         "\(detail) Check replication.factor and the permission to create topics.")
                 }
-                if age >= Self.topicCreationTime { warnings.append(detail) }
+                if age >= Self.topicCreationTime { warnings.append((.groupNotReady, detail)) }
             case .incorrectlyPartitionedTopics:
                 throw ApplicationError(
                     .incorrectlyPartitionedTopics,
@@ -59,7 +62,7 @@ struct GroupStatusMonitor {
                         + "out of date.")
             case .shutdownApplication: throw ApplicationError(.shutdownRequested, detail)
             case .assignmentDelayed: break
-            case .staleTopology, nil: warnings.append(detail)
+            case .staleTopology, nil: warnings.append((.groupWarning, detail))
             }
         }
         return warnings

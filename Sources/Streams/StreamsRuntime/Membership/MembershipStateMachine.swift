@@ -35,7 +35,7 @@ package struct MembershipStateMachine {
         /// The member must send its topology description, and call `handleDescriptionFailure` if that fails.
         case sendTopologyDescription
         case hostsChanged([HostAssignment])
-        case warn(String)
+        case warn(LogEventName, String)
         case fail(ApplicationError)
         case left
     }
@@ -123,7 +123,7 @@ package struct MembershipStateMachine {
         var effects: [Effect] = []
         if let status = response.status {
             do {
-                effects = try statuses.update(status, now: now).map(Effect.warn)
+                effects = try statuses.update(status, now: now).map { .warn($0.event, $0.message) }
             } catch {
                 return [.fail(error)]
             }
@@ -182,7 +182,11 @@ package struct MembershipStateMachine {
             // A few failed requests are normal while the group coordinator loads its state.
             let isPersistent = failures > 8 || !error.isRetriable
             return isPersistent || error.isUnreachable
-                ? [.warn("A group heartbeat failed and will be retried: \(error)")] : []
+                ? [
+                    .warn(
+                        .groupRequestFailed,
+                        "A group heartbeat failed and will be retried: \(error)")
+                ] : []
         }
         if state == .stable, case .rejected(.invalidRequest, _) = error,
             offsetReporter.handleInvalidRequest()
@@ -194,7 +198,9 @@ package struct MembershipStateMachine {
         {
             state = .fenced
             return [
-                .warn("The member was removed from the group (\(code.name)), and rejoins."),
+                .warn(
+                    .memberFenced,
+                    "The member was removed from the group (\(code.name)), and rejoins."),
                 loseTasks(),
             ]
         }
@@ -209,7 +215,11 @@ package struct MembershipStateMachine {
         descriptionFailures += 1
         isDescriptionDue = error.isTransient && descriptionFailures < Self.descriptionAttemptsMax
         guard !isDescriptionDue, state == .stable else { return [] }
-        return [.warn("The broker did not store the topology description: \(error)")]
+        return [
+            .warn(
+                .topologyDescriptionFailed,
+                "The broker did not store the topology description: \(error)")
+        ]
     }
 
     // MARK: Events from the thread

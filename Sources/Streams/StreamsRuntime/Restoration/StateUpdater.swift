@@ -77,6 +77,16 @@ final class StateUpdater {
         assignChangelogs()
     }
 
+    /// Returns the tasks whose changelog was deleted and created again, so that the thread deletes their local state.
+    /// Fetches cannot reveal every recreation, because a store that has reached its limit in a source topic does not
+    /// fetch.
+    func checkTopicIDs(_ ids: [String: TopicID]) {
+        for cursor in restorations.flatMap(\.cursors) {
+            cursor.checkTopicID(ids[cursor.partition.topic.text] ?? .zero)
+        }
+        giveBack(restorations.filter(\.isInvalid))
+    }
+
     fileprivate func close() {
         if let timer = timer.take() { runtime.loop.cancelTimer(timer) }
         reader.close()

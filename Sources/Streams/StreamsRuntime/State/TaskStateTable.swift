@@ -43,7 +43,7 @@ final class TaskStateTable {
                 state = try loadTaskState(id, stores: stores)
             } catch let error as StateStoreError where error.kind == .corrupt {
                 log.write(
-                    .warning,
+                    .warning, .stateInvalid, about: LogFields(task: id),
                     "The local state of task \(id) is deleted and restored, because it is corrupt: \(error)"
                 )
                 try removeDirectory(of: id)
@@ -74,7 +74,9 @@ final class TaskStateTable {
             do {
                 try backend.close()
             } catch {
-                log.write(.warning, "The state of task \(id) did not close cleanly: \(error)")
+                log.write(
+                    .warning, .stateCloseFailed, about: LogFields(task: id),
+                    "The state of task \(id) did not close cleanly: \(error)")
             }
             throw error
         }
@@ -134,12 +136,12 @@ final class TaskStateTable {
                 defer { unlockTaskDirectory(id) }
                 try removeDirectory(of: id)
                 log.write(
-                    .info,
+                    .info, .stateCleanedUp, about: LogFields(task: id),
                     "Deleted the local state of task \(id), which is no longer assigned to this instance."
                 )
             }
         } catch {
-            log.warn(about: "cleanup", "Obsolete task state could not be deleted: \(error)")
+            log.warn(.stateCleanupFailed, "Obsolete task state could not be deleted: \(error)")
         }
     }
 
@@ -159,8 +161,8 @@ final class TaskStateTable {
             try entries.removeValue(forKey: id)?.state.close()
         } catch {
             log.write(
-                .warning,
-                "The state of task \(id) did not close cleanly, so more changelog records must be restored:  \(error)"
+                .warning, .stateCloseFailed, about: LogFields(task: id),
+                "The state of task \(id) did not close cleanly, so more changelog records must be restored: \(error)"
             )
         }
     }

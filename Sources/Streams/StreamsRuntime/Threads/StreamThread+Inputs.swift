@@ -77,7 +77,7 @@ extension StreamThread {
                     "Topic \(topic), partition \(partition.partition) was deleted and created again."
                 guard reset != .fail else { throw ApplicationError(invalidOffset: problem) }
                 log.write(
-                    .warning,
+                    .warning, .inputTopicRecreated, about: LogFields(partition, task: task.id),
                     "\(problem) The last records of the deleted topic may not have been processed. Reading "
                         + "continues at the beginning of the new topic.")
             } else {

@@ -59,7 +59,7 @@ extension StreamThread {
             case .success(let value): delay = apply(self, value)
             case .failure(let error) where error.isTransient: lookups.lastFailure = error
             case .failure(let error) where kind == .purge:
-                log.warn(about: "purge", "Failed to \(action): \(error)")
+                log.warn(.purgeFailed, "Failed to \(action): \(error)")
                 delay = options.repartitionPurgeInterval
             case .failure(let error):
                 if phase == .running { pendingError = error.threadError(failingTo: action) }
@@ -90,7 +90,8 @@ extension StreamThread {
     /// recreated. Returns false if a topic is missing.
     @discardableResult
     private func checkTopicIDs(
-        of state: TaskState, cursors: [ChangelogCursor], in topics: [String: TopicDescription]
+        of task: StreamTaskID, state: TaskState, cursors: [ChangelogCursor],
+        in topics: [String: TopicDescription]
     ) -> Bool {
         var isComplete = true
         for store in state.stores {
@@ -100,14 +101,14 @@ extension StreamThread {
                 continue
             }
             if store.changelogTopicID == .zero { store.changelogTopicID = id }
-            guard id != .zero, id != store.changelogTopicID else { continue }
             for cursor in cursors where cursor.partition.topic.text == topic {
-                cursor.isTopicRecreated = true
+                cursor.topicID = TopicID(store.changelogTopicID)
+                cursor.checkTopicID(TopicID(id))
             }
             // A running task has no cursors. The task keeps its local state, which is now the only copy.
-            guard cursors.isEmpty else { continue }
+            guard cursors.isEmpty, id != .zero, id != store.changelogTopicID else { continue }
             log.warn(
-                about: "recreated",
+                .changelogRecreated, about: LogFields(task: task, store: store.name, topic: topic),
                 "Topic \(topic) was deleted and created again. Store \(store.name) will lose its earlier "
                     + "contents when its task restarts or moves.")
         }
@@ -116,11 +117,10 @@ extension StreamThread {
 
     private func applyTopicMetadata(_ topics: [String: TopicDescription]) -> Duration {
         let counts = topics.mapValues(\.partitions.count)
-        // The state updater's consumer detects the recreation of the changelogs that it reads.
-        // Any other recreation is detected here when the task is opened again, before it becomes active.
+        updater?.post { [ids = topics.mapValues(\.id)] in $0.checkTopicIDs(ids) }
         for task in tasks
         where !task.isWithUpdater
-            && checkTopicIDs(of: task.state, cursors: task.cursors, in: topics)
+            && checkTopicIDs(of: task.id, state: task.state, cursors: task.cursors, in: topics)
         {
             task.hasCheckedTopicIDs = true
         }
@@ -134,7 +134,10 @@ extension StreamThread {
             [runtime] in
             runtime.loop.wallTime.rawValue
         }
-        if let global { checkTopicIDs(of: global.task.state, cursors: global.cursors, in: topics) }
+        if let global {
+            checkTopicIDs(
+                of: states.globalID, state: global.task.state, cursors: global.cursors, in: topics)
+        }
         let isComplete = context.inputTopics.values.joined().allSatisfy { counts[$0] != nil }
         let interval = min(Self.metadataRefreshInterval, context.settings.client.metadataMaxAge)
         lookups.nextMetadataRefresh = now + (isComplete ? interval : .seconds(1))
@@ -249,7 +252,7 @@ extension StreamThread {
                     .missingTopics, "\(problem) Create the topics, and start the application again."
                 )
             }
-            log.warn(about: "global", problem)
+            log.warn(.topicsMissing, about: LogFields(task: states.globalID), problem)
         }
         for task in tasks where task.phase != .restoring && task.phase != .running {
             guard now - task.openTime >= RequestSchedule.warningDelay else { continue }
@@ -264,7 +267,7 @@ extension StreamThread {
             guard now - task.openTime < options.taskTimeout else {
                 throw ApplicationError(.timedOut, problem)
             }
-            log.warn(about: "open", problem)
+            log.warn(.taskWaiting, about: LogFields(task: task.id), problem)
         }
         let restoring =
             (global?.isLoaded == false ? global?.cursors.map(\.progress) ?? [] : [])
@@ -275,7 +278,7 @@ extension StreamThread {
         else { return lookups.restoreProgress = (sum, now) }
         guard now - lookups.restoreProgress.time >= RequestSchedule.warningDelay else { return }
         log.warn(
-            about: "restore",
+            .restorationStalled, about: LogFields(behind),
             "Store \(behind.store) of task \(behind.task) is waiting at offset \(behind.offset ?? 0) of "
                 + "\(TopicPartition(Identifier(behind.topic), behind.partition)). The partition is unavailable or "
                 + "has an open transaction.")

@@ -202,12 +202,12 @@ extension StreamThread {
                 throw error.threadError(failingTo: "commit")
             }
             if now - commit.startTime >= .seconds(5) {
-                log.warn(about: "commit", "The offset commit failed and is being retried: \(error)")
+                log.warn(.commitRetried, "The offset commit failed and is being retried: \(error)")
             }
         }
         if let step = commit.step, now - commit.startTime >= RequestSchedule.warningDelay {
             log.warn(
-                about: "commit",
+                .commitDelayed,
                 "A commit is waiting in the step \(step), and processing is suspended."
             )
         }

@@ -10,7 +10,9 @@ extension StreamThread {
     func startRestorations() throws {
         for task in tasks where task.phase != .running && !task.isWithUpdater {
             if let cursor = task.cursors.first(where: \.isInvalid) {
-                log.write(.warning, cursor.mismatchDescription)
+                log.write(
+                    .warning, .stateInvalid, about: LogFields(cursor.progress),
+                    cursor.mismatchDescription)
                 try removeTask(task)
                 try states.delete(task.id)
             } else if task.needsUpdater, !isRevoked(task) {

@@ -40,7 +40,8 @@ extension StreamThread {
             let list = membership.assignment.sorted { $0.key < $1.key }.map {
                 "\($0.key) (\($0.value))"
             }
-            log.write(.info, "The assigned tasks are [\(list.joined(separator: ", "))].")
+            log.write(
+                .info, .tasksAssigned, "The assigned tasks are [\(list.joined(separator: ", "))].")
         }
         guard tasks.count < membership.assignment.count else { return }
         for id in Set(membership.assignment.keys).subtracting(tasks.map(\.id)).sorted() {
@@ -59,7 +60,7 @@ extension StreamThread {
         guard let state = try states.open(id, stores: subtopology.stores) else {
             if lookups.hasWaitedTooLong(for: id, now: now) {
                 log.warn(
-                    about: "lock",
+                    .taskWaiting, about: LogFields(task: id),
                     "Task \(id) is waiting for another thread to release its state directory.")
             }
             return
@@ -120,7 +121,7 @@ extension StreamThread {
                 id: task.id, subtopology: task.subtopology, state: task.state,
                 options: context.settings.processing,
                 collector: TaskCollector(task: task.id, producer: producer))
-            active.onDrop = makeDroppedRecordLogger(in: task.id.description)
+            active.onDrop = makeDroppedRecordLogger(in: task.id)
             active.inputCompleteTime = 0
             active.inputTopicIDs = task.topicIDs.mapValues(\.description)
             (task.active, task.phase, task.restoration.cursors) = (active, .running, [])
@@ -132,11 +133,13 @@ extension StreamThread {
         inputs.assign(tasks.flatMap(\.buffers))
     }
 
-    private func makeDroppedRecordLogger(in task: String) -> (DroppedRecord) -> Void {
-        { [log] record in
+    private func makeDroppedRecordLogger(in task: StreamTaskID) -> (DroppedRecord) -> Void {
+        let name = task == states.globalID ? "global" : task.description
+        return { [log] record in
             log.warn(
-                about: "drop \(record.processor ?? "")",
-                "Task \(task) dropped a record"
+                .recordDropped,
+                about: LogFields(task: task, processor: record.processor, input: record.input),
+                "Task \(name) dropped a record"
                     + (record.processor.map { " in processor \($0)" } ?? "")
                     + (record.input.map { " at \($0)" } ?? "") + ": \(record.reason)")
         }
@@ -151,7 +154,7 @@ extension StreamThread {
         let task = try GlobalTask(
             subtopology: subtopology, state: state, options: context.settings.processing,
             now: wallTime)
-        task.onDrop = makeDroppedRecordLogger(in: "global")
+        task.onDrop = makeDroppedRecordLogger(in: states.globalID)
         let reader = ChangelogReader(
             thread: index, role: .globalConsumer, settings: context.settings, runtime: runtime,
             log: log,
@@ -187,7 +190,9 @@ extension StreamThread {
         do {
             try task.close()
         } catch {
-            log.write(.warning, "The global task did not close cleanly. \(error)")
+            log.write(
+                .warning, .taskCloseFailed, about: LogFields(task: states.globalID),
+                "The global task did not close cleanly. \(error)")
         }
         states.release(states.globalID, now: now)
     }

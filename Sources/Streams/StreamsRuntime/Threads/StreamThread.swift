@@ -243,7 +243,8 @@ final class StreamThread {
             // The next producer aborts the open transaction when it initializes.
             if phase == .stopping { self.producer = producer } else { producer?.client.close() }
             log.write(
-                .warning, "The thread is restarting its tasks from their last commit. \(error)")
+                .warning, .threadRecovering, about: LogFields(error: error),
+                "The thread is restarting its tasks from their last commit. \(error)")
             return report(.needsHeartbeat)
         }
         closeGlobalTask()
@@ -280,7 +281,9 @@ final class StreamThread {
             do {
                 try closeTask(task)
             } catch {
-                log.write(.warning, "An abandoned task did not close cleanly. \(error)")
+                log.write(
+                    .warning, .taskCloseFailed, about: LogFields(task: task.id),
+                    "An abandoned task did not close cleanly. \(error)")
             }
         }
         (tasks, membership, reconciledVersion, commitResult) = ([], nil, nil, nil)
