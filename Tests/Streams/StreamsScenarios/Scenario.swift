@@ -16,6 +16,7 @@ enum Scenario {
         "combined-count": combinedCount,
         "async-enrichment": asyncEnrichment,
         "fan-out": fanOut,
+        "pipeline": pipeline,
         "foreign-key-join": foreignKeyJoin,
         "filter": Workload.scenario { $0.filter() },
         "word-count": Workload.scenario { $0.wordCount() },
