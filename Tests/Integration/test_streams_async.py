@@ -1,8 +1,9 @@
 """Tests the asynchronous processors of MartletStreams in real processes."""
 
 import signal
+import time
 
-from streams_application import TIMEOUT, ApplicationCase
+from streams_application import TIMEOUT, ApplicationCase, wait_for
 from test_streams_application import SingleNodeCase, configure_group
 
 KEYS = 7
@@ -36,6 +37,16 @@ class AsyncProcessors(ApplicationCase, SingleNodeCase):
         self.assert_fails(instance, f"processor lookup at topic {self.name}-in, partition 0, offset 0", "within 100 ms")
         instance.start(test_uncaught="replace")
         instance.wait_line("call 0 was cancelled")
+
+    def test_a_call_does_not_time_out_because_the_process_was_suspended(self):
+        instance = self.start_with_input(10, test_slow=5, test_timeout_ms=5000)
+        instance.wait_line("call 5 is slow")
+        instance.process.send_signal(signal.SIGSTOP)
+        time.sleep(6.5)
+        instance.process.send_signal(signal.SIGCONT)
+        wait_for(lambda: instance.process.poll() is not None or len(self.read(0, partitions=1)) == 10)
+        instance.stop()
+        self.assert_exact_output(10)
 
     def test_the_calls_of_a_fenced_instance_are_cancelled_and_their_results_are_discarded(self):
         configure_group(self, "streams.session.timeout.ms=6000")

@@ -4,6 +4,7 @@ extension Scenario {
     /// Counts the records of each key, passes each count through an asynchronous call, and counts the results again.
     /// Each output value is `INPUT FIRST-COUNT SECOND-COUNT`. Calls take different times, so they finish out of order.
     /// The call for the value `test.hang` prints a line, waits until it is cancelled, and prints another line.
+    /// The call for the value `test.slow` prints a line and takes one second.
     @Sendable static func asyncEnrichment(_ properties: Properties) throws -> Topology {
         var topology = Topology()
         func addCounter(_ name: String, after parent: TopologyNode<String, String>) throws
@@ -31,6 +32,10 @@ extension Scenario {
             (record: StreamRecord<String, String>) -> [StreamRecord<String, String>] in
             let value = String((record.value ?? "").prefix { $0 != " " })
             for _ in 0..<(Int(value) ?? 0) * 37 % 100 { await Task.yield() }
+            if value == properties["test.slow"] {
+                emit("call \(value) is slow")
+                for _ in 0..<20 { try await Task.sleep(for: .milliseconds(50)) }
+            }
             if value == properties["test.hang"] {
                 emit("call \(value) hangs")
                 let (never, continuation) = AsyncStream.makeStream(of: Void.self)

@@ -8,8 +8,12 @@ final class AsyncCallRunner {
     private struct RunningCall {
         let call: AsyncCall
         let cancel: @Sendable () -> Void
-        let timer: TimerID
+        var timer: TimerID
     }
+
+    /// The number of consecutive timers that measure a call's timeout. Each timer starts when the previous timer has
+    /// fired, so a suspension of the process uses up at most one step, however long the suspension lasts.
+    private static let timeoutSteps = 4
 
     private let loop: any EventLoop
     private let startOperation: InstanceEnvironment.OperationStarter
@@ -30,14 +34,20 @@ final class AsyncCallRunner {
     func start(_ call: AsyncCall) {
         callCount += 1
         let (number, runner) = (callCount, LoopBound(self, on: loop))
-        // The loop's cached time can be old, because processors have run since the loop read the clock.
-        let timer = loop.scheduleTimer(at: loop.clock + call.timeout) { [self] in
-            finish(number, with: call.timeoutOutcome)
-        }
+        let timer = scheduleTimeout(of: call, number: number, remainingSteps: Self.timeoutSteps)
         let cancel = startOperation(call.operation) { outcome in
             runner.post { $0.finish(number, with: outcome) }
         }
         running[number] = RunningCall(call: call, cancel: cancel, timer: timer)
+    }
+
+    private func scheduleTimeout(of call: AsyncCall, number: Int, remainingSteps: Int) -> TimerID {
+        // The loop's cached time can be old, because processors have run since the loop read the clock.
+        loop.scheduleTimer(at: loop.clock + call.timeout / Self.timeoutSteps) { [self] in
+            guard remainingSteps > 1 else { return finish(number, with: call.timeoutOutcome) }
+            let next = scheduleTimeout(of: call, number: number, remainingSteps: remainingSteps - 1)
+            running[number]?.timer = next
+        }
     }
 
     /// Cancels all running calls. Their outcomes are discarded.
