@@ -3,7 +3,7 @@
 import signal
 import time
 
-from streams_application import TIMEOUT, ApplicationCase, wait_for
+from streams_application import TIMEOUT, ApplicationCase
 from test_streams_application import SingleNodeCase, configure_group
 
 KEYS = 7
@@ -44,8 +44,9 @@ class AsyncProcessors(ApplicationCase, SingleNodeCase):
         instance.process.send_signal(signal.SIGSTOP)
         time.sleep(6.5)
         instance.process.send_signal(signal.SIGCONT)
-        wait_for(lambda: instance.process.poll() is not None or len(self.read(0, partitions=1)) == 10)
-        instance.stop()
+        time.sleep(0.5)  # An expired timer would fail the call at once.
+        self.assertNotIn("did not return", instance.output)
+        instance.ask("release-call")
         self.assert_exact_output(10)
 
     def test_the_calls_of_a_fenced_instance_are_cancelled_and_their_results_are_discarded(self):

@@ -81,7 +81,9 @@ struct RestorationTests {
         ]
         for (end, isRecreated, isInvalid) in cases {
             let cursor = try makeRestoringTask(at: 5).cursors[0]
-            (cursor.endOffset, cursor.isTopicRecreated) = (end, isRecreated)
+            (cursor.endOffset, cursor.topicID) = (end, TopicID(UUID(high: 1, low: 1)))
+            cursor.checkTopicID(.zero)
+            cursor.checkTopicID(TopicID(UUID(high: 1, low: isRecreated ? 2 : 1)))
             #expect(cursor.isInvalid == isInvalid, "\((end, isRecreated))")
         }
     }

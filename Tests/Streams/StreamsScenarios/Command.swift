@@ -46,6 +46,7 @@ enum Command {
         case "pause": application.pause()
         case "resume": application.resume()
         case "release-updater": UpdaterGate.setClosed(false)
+        case "release-call": Scenario.slowCallGate.continuation.finish()
         case "stay": application.shutDown(CloseOptions(leavesGroup: false))
         case "add-thread": return String(try await application.addThread())
         case "remove-thread": return String(try await application.removeThread())

@@ -1,10 +1,12 @@
 import MartletStreams
 
 extension Scenario {
+    static let slowCallGate = AsyncStream.makeStream(of: Void.self)
+
     /// Counts the records of each key, passes each count through an asynchronous call, and counts the results again.
     /// Each output value is `INPUT FIRST-COUNT SECOND-COUNT`. Calls take different times, so they finish out of order.
     /// The call for the value `test.hang` prints a line, waits until it is cancelled, and prints another line.
-    /// The call for the value `test.slow` prints a line and takes one second.
+    /// The call for the value `test.slow` prints a line and returns after the command `release-call`.
     @Sendable static func asyncEnrichment(_ properties: Properties) throws -> Topology {
         var topology = Topology()
         func addCounter(_ name: String, after parent: TopologyNode<String, String>) throws
@@ -34,7 +36,7 @@ extension Scenario {
             for _ in 0..<(Int(value) ?? 0) * 37 % 100 { await Task.yield() }
             if value == properties["test.slow"] {
                 emit("call \(value) is slow")
-                for _ in 0..<20 { try await Task.sleep(for: .milliseconds(50)) }
+                for await _ in slowCallGate.stream {}
             }
             if value == properties["test.hang"] {
                 emit("call \(value) hangs")

@@ -18,7 +18,8 @@ extension Scenario {
         }
         func delay(_ stream: KStream<String, String>) -> KStream<String, String> {
             stream.mapValuesAsync(AsyncOptions(timeout: .seconds(600))) { _, value -> String? in
-                try await Task.sleep(for: .milliseconds((value?.utf8.last ?? 0) % 4))
+                // Calls take different times, so they finish out of order.
+                for _ in 0..<Int(value?.utf8.last ?? 0) * 37 % 100 { await Task.yield() }
                 return value
             }
         }
