@@ -88,6 +88,14 @@ class MissingSegmentsCase(SetAsideCase):
                 return numbers
             numbers.append(int(message.value().split(b":")[0]))
 
+    def remove_newest_metadata_segment(self, node):
+        """Fills several segments of the metadata log, stops the node and deletes the last segment."""
+        for number in range(8):
+            self.cluster.create_topic(f"filler-{number}", 5)
+        wait("three segments", lambda: len(segments(node, "__cluster_metadata")) >= 3)
+        node.terminate()
+        remove_with_indexes(segments(node, "__cluster_metadata")[-1])
+
     def accept_loss(self, node):
         """Runs the command that the broker has logged."""
         command = re.findall(r"accept the loss with: (touch [^\s\"]+)", node.tail(100_000))[-1]
@@ -152,6 +160,40 @@ class ThreeReplicas(MissingSegmentsCase):
         self.assertEqual(read(self.bootstrap, "orders"), list(range(50)))
         wait("the repair", lambda: contents(node) == whole)
         self.assertNotIn("logDirectoryFailed", node.tail(100_000))
+
+    def test_segments_that_a_running_follower_loses_are_repaired_without_a_read(self):
+        _, leader, node, _ = self.begin(4, controllers=1, log_retention_check_interval_ms=200)
+        self.create("orders", "2:3:4")
+        write(self.bootstrap, "orders", range(70), SIZE)
+        whole = contents(leader)
+        paths = segments(node)
+        os.remove(paths[0])
+        os.truncate(paths[2], 0)
+        os.truncate(paths[3], 250_000)
+        wait("the repair", lambda: contents(node) == whole)
+        self.assertNotIn("logDirectoryFailed", node.tail(100_000))
+
+    def test_a_leader_whose_active_segment_is_deleted_hands_over_and_catches_up_after_a_restart(self):
+        settings = {"log_retention_check_interval_ms": 200, **NO_CHECKPOINTS}
+        _, node, intact, _ = self.begin(4, controllers=1, **settings)
+        self.create("orders", "2:3:4")
+        write(self.bootstrap, "orders", range(25), SIZE)
+        # The restart checkpoints a recovery point, which the shorter log must lower before it can append.
+        node.terminate()
+        restart(node)
+        self.lead_with(2)
+        os.remove(segments(node)[-1])
+        wait("a new leader", lambda: self.cluster.leader("orders", 0) in (3, 4))
+        node.kill()
+        restart(node)
+        wait("replication", lambda: contents(node) == contents(intact))
+
+    def test_a_voter_that_has_lost_its_newest_metadata_segment_reports_the_loss_and_catches_up(self):
+        node, _, _ = self.begin(3, internal_metadata_log_segment_bytes=2048)
+        self.remove_newest_metadata_segment(node)
+        restart(node)
+        self.assertIn("metadataLogDataLost", node.tail(100_000))
+        self.wait_until_healthy()
 
     def test_aborted_records_stay_hidden_if_the_broker_is_killed_during_the_repair(self):
         _, node, intact, _ = self.begin(4, controllers=1)
@@ -264,6 +306,25 @@ class OneReplica(MissingSegmentsCase):
         self.wait_until_healthy()
         self.assertEqual(damaged_segments(node), "0")
         self.assertEqual(read(self.bootstrap, "orders"), list(range(20, 40)))
+
+    def test_the_loss_of_the_newest_segments_is_reported_without_a_checkpoint(self):
+        [node] = self.begin(1, **NO_CHECKPOINTS)
+        self.create("orders", "1")
+        write(self.bootstrap, "orders", range(35), SIZE)
+        node.kill()
+        for path in segments(node)[2:]:
+            remove_with_indexes(path)
+        restart(node)
+        wait("the report", lambda: "orders-0 offsets 20 to 29" in self.status())
+
+    def test_a_sole_voter_does_not_start_without_its_newest_metadata_segment_until_the_loss_is_accepted(self):
+        [node] = self.begin(1, internal_metadata_log_segment_bytes=2048)
+        self.remove_newest_metadata_segment(node)
+        for _ in range(2):
+            node.start()
+            self.assertEqual(node.process.wait(90), 1)
+        subprocess.run(re.findall(r"\((rm .*?)\)", node.tail(5))[-1], shell=True, check=True)
+        restart(node)
 
     def test_lost_transaction_indexes_are_rebuilt(self):
         [node] = self.begin(1)

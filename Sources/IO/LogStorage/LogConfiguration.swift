@@ -27,7 +27,7 @@ public struct LogConfiguration: Hashable, Sendable {
     /// `producer.id.expiration.ms`: how long the state of an inactive producer is retained.
     public var producerExpiration: Duration = .hours(24)
     /// True if the log has no other replica and no offset gaps. Opening it then throws `midLogCorruption` for
-    /// corruption in the middle, instead of truncating.
+    /// corruption in the middle, instead of truncating, and `missingRecords` if its newest segments were deleted.
     public var isOnlyCopy = false
     /// Whether disk blocks are preallocated ahead of appends. This uses extra disk space but halves the sync time.
     public var reservesAhead = true

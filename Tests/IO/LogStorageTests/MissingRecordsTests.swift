@@ -277,16 +277,58 @@ struct MissingRecordsTests {
         #expect(try aborted(test) == aborted(other))
     }
 
-    @Test func `a segment that is deleted while the log is open is detected and repaired`() throws {
+    @Test(arguments: Damage.allCases)
+    func `a segment that is deleted or shortened while the log is open is detected and repaired`(
+        damage: Damage
+    ) throws {
         var (test, other) = (try written(), try written())
-        #expect(try !test.log.detectDeletedSegments(now: 0))
-        try inflict(.separate, on: test.system)
-        #expect(try test.log.detectDeletedSegments(now: 0))
-        #expect(test.log.missingRecords.map(\.offsets) == Damage.separate.missing)
+        #expect(try !test.log.detectLostSegments(now: 0))
+        try inflict(damage, on: test.system)
+        #expect(try test.log.detectLostSegments(now: 0))
+        #expect(test.log.missingRecords.map(\.offsets) == damage.missing)
         try repairAll(test, from: other)
+        #expect(try aborted(test) == aborted(other))
         try restart(&test)
         try restart(&other)
         try expectIntact(test, like: other)
+    }
+
+    @Test(arguments: [true, false])
+    func `an active segment that is deleted or emptied while the log is open is an error`(
+        isDeleted: Bool
+    ) throws {
+        let test = try written()
+        try test.log.checkActiveSegmentFile()
+        if isDeleted {
+            try test.system.remove(path(16))
+        } else {
+            test.system.write([], to: path(16))
+        }
+        #expect(throws: LogError.self) { try test.log.checkActiveSegmentFile() }
+    }
+
+    @Test(arguments: [[12, 16], [0, 4, 8, 12, 16]] as [[Offset]])
+    func `the loss of the newest segments is reported without a checkpoint`(bases: [Offset]) throws
+    {
+        var test = try written()
+        try restart(&test, .killedBeforeCheckpoint) {
+            for base in bases { try $0.remove(path(base)) }
+        }
+        #expect(test.log.recoveryReport.hasLostSyncedData)
+        #expect(test.log.missingUpTo == 16)
+    }
+
+    @Test(arguments: [[16], [12, 16], [0, 4, 8, 12, 16]] as [[Offset]])
+    func `a log without another copy does not open without its newest segments`(bases: [Offset])
+        throws
+    {
+        var test = try written()
+        test.configuration.isOnlyCopy = true
+        #expect(throws: LogError.missingRecords(bases[0]..<max(16, bases[0].next))) {
+            try restart(&test, .killedBeforeCheckpoint) {
+                for base in bases { try $0.remove(path(base)) }
+            }
+        }
     }
 
     @Test(arguments: [Damage.deleted, .firstTwoDeleted])

@@ -26,7 +26,7 @@ public struct LogRecoveryReport: Hashable, Sendable {
     public var segmentsRemoved = 0
     /// True if recovery found and accepted offset gaps between segments.
     public var hasGaps = false
-    /// True if the log ends below its recovery point, or has lost corrupt records. A power failure cannot explain
+    /// True if the log ends below its synced records, or has lost corrupt records. A power failure cannot explain
     /// either loss.
     public var hasLostSyncedData = false
     /// Corrupt or leftover files that were removed or rebuilt.

@@ -132,26 +132,63 @@ extension PartitionLog {
         }
     }
 
-    /// Replaces the sealed segments whose files were deleted while the log was open with placeholders. Returns true if
-    /// it found such a segment. Blocks on disk I/O.
+    /// Detects that the newest segments were deleted. Call this before `syncedSegments` is limited to the opened log.
+    ///
+    /// - Throws: `missingRecords` for a log that is the only copy, even if the deleted segment may have been empty.
+    func detectMissingEnd(logStart: Offset) throws(LogError) {
+        let reached = max(logEndOffset, logStart)
+        guard let end = syncedSegments?.upperBound, active.baseOffset < end, reached <= end else {
+            return
+        }
+        if configuration.isOnlyCopy { throw .missingRecords(reached..<max(end, reached.next)) }
+        // If recovery has truncated the log itself, its set-aside entry reports the records.
+        if reached < end, recoveryReport.truncatedBytes == 0 { missingUpTo = end }
+    }
+
+    /// Inserts placeholders for the sealed segments whose files were deleted or shortened while the log was open.
+    /// Returns true if it found such a segment. Blocks on disk I/O.
     ///
     /// - Throws: `.file` if the disk fails.
-    public func detectDeletedSegments(now: Timestamp) throws(LogError) -> Bool {
+    public func detectLostSegments(now: Timestamp) throws(LogError) -> Bool {
         guard isOnDisk, partition != .metadata, fileSystem.exists(directory) else { return false }
-        let deleted = segments.dropLast().filter {
-            $0.isOnDisk && !fileSystem.exists($0.path(.log))
-        }
-        if !deleted.isEmpty { try endCleaning() }
-        for segment in deleted {
-            guard segment.size == 0 else {
+        var isFound = false
+        for segment in segments.dropLast() where segment.isOnDisk {
+            let size = try segment.sizeAtPath()
+            guard size ?? -1 < segment.size,
+                size == nil || isSegmentSynced(upTo: segment.nextOffset)
+            else { continue }
+            isFound = true
+            try endCleaning()
+            if size != nil {
+                try reopen(shortened: segment, now: now)
+            } else if segment.size > 0 {
                 try replaceWithPlaceholder(segment, now)
-                continue
-            }
-            try onDisk { () throws(FileError) in
-                try fileSystem.open(segment.path(.log), .create).close()
+            } else {
+                try onDisk { () throws(FileError) in
+                    try fileSystem.open(segment.path(.log), .create).close()
+                }
             }
         }
-        return !deleted.isEmpty
+        return isFound
+    }
+
+    private func reopen(shortened old: Segment, now: Timestamp) throws(LogError) {
+        old.release()
+        let segment = Segment(
+            at: old.baseOffset, in: directory, on: fileSystem, isOnDisk: true, now: now)
+        try segment.openSealed(nextOffset: old.nextOffset, configuration)
+        try locateRecordsEnd(of: segment, now: now)
+        segments[segmentIndex(for: old.baseOffset)] = segment
+        try insertPlaceholder(after: segment, now: now)
+        try rebuildTransactionIndexes(now: now) { $0 === segment }
+    }
+
+    /// Throws `.file` if the active segment's file was deleted or shortened. Appends through an open descriptor would
+    /// still succeed, but a restart would lose their records. Blocks on disk I/O.
+    public func checkActiveSegmentFile() throws(LogError) {
+        guard isOnDisk, active.isOnDisk, try active.sizeAtPath() ?? -1 < active.size else { return }
+        let reason = "the file was deleted or shortened"
+        throw .file(FileError(.failed, operation: "stat", path: active.path(.log), reason: reason))
     }
 
     /// Makes a follower fetch the log again from the first missing records that the producer state was replayed

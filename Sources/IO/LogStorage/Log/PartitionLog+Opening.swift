@@ -14,8 +14,8 @@ extension PartitionLog {
     ///   - topicID: the topic id that `partition.metadata` must contain, or nil to accept the stored id.
     ///   - salvage: how recovery preserves corrupt data. Nil is for a copy whose records exist in another log.
     ///   - progress: called with the number of segments that remain to be opened or recovered.
-    /// - Throws: `topicIDMismatch`, `oldFormat`, `midLogCorruption` or `.file`. Other corruption is repaired and
-    ///   reported in `recoveryReport`.
+    /// - Throws: `topicIDMismatch`, `oldFormat`, `midLogCorruption`, `missingRecords` or `.file`. Other corruption is
+    ///   repaired and reported in `recoveryReport`.
     public static func open(
         _ partition: TopicPartition, topicID: TopicID?, in directory: String,
         configuration: LogConfiguration = LogConfiguration(),
@@ -99,6 +99,7 @@ extension PartitionLog {
         try loadEpochs()
         let bases = files.filter { $0.kind == .log }.map(\.offset).sorted()
         guard !bases.isEmpty else {
+            try detectMissingEnd(logStart: history.logStartOffset)
             try limitSyncedSegments(below: .zero)
             try startEmpty(at: history.logStartOffset, now)
             return
@@ -132,6 +133,7 @@ extension PartitionLog {
     ) throws(LogError) -> Offset? {
         let incomplete = try incompleteTransactionIndexes()
         let checkedFrom = try openSegments(history, now: now)
+        try detectMissingEnd(logStart: history.logStartOffset)
         try insertPlaceholders(logStart: history.logStartOffset, now: now)
         try limitSyncedSegments(from: segments[0].baseOffset)
         try limitSyncedSegments(below: active.baseOffset)
@@ -149,6 +151,7 @@ extension PartitionLog {
     private func startEmpty(at start: Offset, _ now: Timestamp) throws(LogError) {
         recoveryReport.hasLostSyncedData =
             maxCheckpointedRecoveryPoint > start && !hasTruncationMarker
+            || missingUpTo != nil
         segments = [
             Segment(at: start, in: directory, on: fileSystem, isOnDisk: false, now: now)
         ]
@@ -167,7 +170,7 @@ extension PartitionLog {
         let wasTruncated = hasTruncationMarker && recoveryReport.truncatedBytes == 0
         recoveryReport.hasLostSyncedData =
             logEndOffset < history.recoveryPoint && !wasTruncated
-            || recoveryReport.hasRemovedCorruptRecords
+            || recoveryReport.hasRemovedCorruptRecords || missingUpTo != nil
         logStartOffset = max(history.logStartOffset, segments[0].baseOffset)
         if logStartOffset > logEndOffset {
             // The log ends below its checkpointed start offset, so all remaining records count as deleted.

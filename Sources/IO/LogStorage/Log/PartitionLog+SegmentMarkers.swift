@@ -119,7 +119,11 @@ extension PartitionLog {
 
     private func extendSyncedSegments() throws(LogError) {
         let synced = syncedSegments ?? segments[0].baseOffset..<segments[0].baseOffset
-        let limit = flushState.waiting.reduce(durableOffset) { min($0, $1.end - 1) }
+        // The file of the segment that follows the range must be durable too, because its absence counts as a loss.
+        let isDirectorySynced = flushState.directorySynced >= flushState.directoryChanges
+        let limit = flushState.waiting.reduce(durableOffset - (isDirectorySynced ? 0 : 1)) {
+            min($0, $1.end - 1)
+        }
         guard let end = segments.last(where: { $0.isOnDisk && $0.baseOffset <= limit })?.baseOffset,
             end > synced.upperBound
         else { return }

@@ -82,6 +82,8 @@ public final class PartitionLog {
 
     /// The offsets of the sealed segments that are known to have been synced, or nil if the log has no such marker.
     var syncedSegments: Range<Offset>?
+    /// The offset up to which the segments had been synced, if the log ended below that offset when it was opened.
+    public internal(set) var missingUpTo: Offset?
     /// The log's other segment markers.
     var markers: Set<SegmentMarker> = []
     /// True if the last update of the segment markers failed.

@@ -13,6 +13,13 @@ extension Segment {
     /// The first offset of the oldest transaction that was open at the start of a placeholder, or else its base offset.
     var firstUndecidedOffset: Offset { producersBeforeLoss?.open.first?.firstOffset ?? baseOffset }
 
+    /// Returns the size of the `.log` file, or nil if it was deleted. An open descriptor would not show the deletion.
+    func sizeAtPath() throws(LogError) -> Int? {
+        guard fileSystem.exists(path(.log)) else { return nil }
+        let file = try onDisk { () throws(FileError) in try fileSystem.open(path(.log), .read) }
+        return Int(try file.sizeOnDisk())
+    }
+
     /// Returns the offset and the byte position after the last complete batch of a sealed segment. Returns nil if the
     /// end of the segment is corrupt, rather than intact or cut off.
     func findRecordsEnd() throws(LogError) -> (offset: Offset, position: Int)? {

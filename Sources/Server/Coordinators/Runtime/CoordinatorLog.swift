@@ -116,7 +116,7 @@ final class CoordinatorLog {
     private func waitsForRepair(after error: LoadError) -> Bool {
         guard case .log(let cause) = error else { return false }
         if case .missingRecords = cause { return true }
-        return partition.handleDeletedSegments(after: cause)
+        return partition.handleLostSegments(after: cause)
     }
 
     /// Reads up to `stepBytes` of batches. Returns the next offset (nil if no batch was read) and the bytes read.

@@ -5,9 +5,9 @@ package import Ports
 internal import Raft
 
 extension MetadataStore {
-    /// Opens the node's metadata store. If the log is corrupt in the middle, a controller truncates it there, fetches
-    /// the rest from the other voters, and does not vote until it has caught up. A sole voter has no other copy and
-    /// fails to start.
+    /// Opens the node's metadata store. If the log is corrupt in the middle or lacks segments, a controller truncates
+    /// it there, fetches the rest from the other voters, and does not vote until it has caught up. A sole voter has no
+    /// other copy and fails to start.
     package static func open(
         in directory: String, _ configuration: NodeConfiguration, on fileSystem: any FileSystem,
         now: Timestamp
@@ -18,20 +18,26 @@ extension MetadataStore {
                 directory: directory, segments: segments, fileSystem: fileSystem, now: now)
         }
         segments.isOnlyCopy = configuration.isController
+        let files = LogStorage.SnapshotStore(in: directory, on: fileSystem)
+        let loss: MetadataStoreError
         do throws(MetadataStoreError) {
             return try open()
         } catch .log(.midLogCorruption(let corruption)) {
-            let files = LogStorage.SnapshotStore(in: directory, on: fileSystem)
-            guard try voters(configuration, files) != [configuration.nodeID] else {
-                throw .corruptLog(corruption)
-            }
-            do throws(FileError) {
-                try DataLossMarker(in: directory, on: fileSystem).write()
-            } catch {
-                throw .log(.file(error))
-            }
+            loss = .corruptLog(corruption)
+        } catch .log(.missingRecords(let offsets)) {
+            let reason =
+                "the segment files from offset \(offsets.lowerBound.rawValue) on are missing. No other controller "
+                + "has these records. Restore the directory from a backup. To start without the records instead, "
+                + "delete the marker file (rm \(files.directory)/.martlet_segments.*)."
+            loss = .log(.corruptFile(path: files.directory, reason: reason))
         } catch {
             throw error
+        }
+        guard try voters(configuration, files) != [configuration.nodeID] else { throw loss }
+        do throws(FileError) {
+            try DataLossMarker(in: directory, on: fileSystem).write()
+        } catch {
+            throw .log(.file(error))
         }
         segments.isOnlyCopy = false
         return try open()

@@ -25,7 +25,8 @@ package enum MetadataStoreError: Error, CustomStringConvertible {
                 + "from a backup. To discard the records instead, truncate the file "
                 + "(truncate -s \(corruption.position) \(corruption.path))"
                 + (corruption.newerSegments > 0
-                    ? " and delete the newer .log files next to it." : ".")
+                    ? " and delete the newer .log files and the hidden .martlet_segments.* file next to it."
+                    : ".")
         case .tooNew(let path, let unsupportedFeature):
             "\(path) was written by a newer version: \(unsupportedFeature). Start this node with that version."
         }

@@ -159,13 +159,15 @@ package final class StartupLogLoader: Sendable {
         }
     }
 
-    /// Records the checkpointed offsets from `start` on as missing. They are reported as lost if the replica becomes
-    /// the leader (decision 0140).
+    /// Records the checkpointed or `synced` offsets from `start` on as missing. They are reported as lost if the
+    /// replica becomes the leader (decision 0140).
     private func recordMissingOffsets(
-        of name: TopicPartition, from start: Offset, _ contents: LogDirectory.Contents
+        of name: TopicPartition, from start: Offset, upTo synced: Offset? = nil,
+        _ contents: LogDirectory.Contents
     ) {
         let end = max(
-            contents.recoveryPoints[name] ?? .zero, contents.highWatermarks[name] ?? .zero)
+            contents.recoveryPoints[name] ?? .zero, contents.highWatermarks[name] ?? .zero,
+            synced ?? .zero)
         if start < end { node.setAside.recordMissing(start..<end, of: name) }
     }
 
@@ -349,7 +351,8 @@ package final class StartupLogLoader: Sendable {
         if report.setAside.allSatisfy({ $0.impact == .noLoss }),
             report.hasLostSyncedData || opened.logEndOffset < contents.highWatermarks[name] ?? .zero
         {
-            recordMissingOffsets(of: name, from: opened.logEndOffset, contents)
+            recordMissingOffsets(
+                of: name, from: opened.logEndOffset, upTo: opened.missingUpTo, contents)
         }
         if report.hasLostSyncedData {
             state.withLock { $0.hasLostData = true }
@@ -357,7 +360,9 @@ package final class StartupLogLoader: Sendable {
                 "logCorrupt",
                 [
                     "partition": name, "logEnd": opened.logEndOffset.rawValue,
-                    "synced": contents.recoveryPoints[name]?.rawValue ?? 0,
+                    "synced": max(
+                        contents.recoveryPoints[name] ?? .zero, opened.missingUpTo ?? .zero
+                    ).rawValue,
                     "fault": report.firstCorruption ?? "none",
                 ])
         }

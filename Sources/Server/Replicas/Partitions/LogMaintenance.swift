@@ -128,6 +128,7 @@ package final class LogMaintenance: LogMaintainer {
         switch round {
         case .retention:
             guard replicaManager.descriptors.mayOpenFiles() else { return false }
+            partition.checkSegmentFiles()
             removeOldSegments(of: partition)
         case .checkpoints:
             // If a disk hangs, the round waits here until its directory goes offline.

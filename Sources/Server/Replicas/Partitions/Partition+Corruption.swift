@@ -89,17 +89,37 @@ extension Partition {
             from: missing.firstUndecidedOffset, to: first.to, isUnrepaired: first.isUnrepaired)
     }
 
-    /// Returns true if `error` arose because sealed segment files were deleted. Their records are then repaired, and
-    /// the log directory stays online.
-    package func handleDeletedSegments(after error: LogError? = nil) -> Bool {
-        guard error?.isNotFound != false, !isOffline else { return false }
+    /// Looks for deleted or shortened segment files, which would otherwise go unnoticed until a read opens them. The
+    /// loss of the active segment fails the log directory.
+    func checkSegmentFiles() {
+        guard !isSwappingLog else { return }
+        _ = handleLostSegments()
         do throws(LogError) {
-            guard try log.detectDeletedSegments(now: context.loop.wallTime) else { return false }
+            if !isOffline { try log.checkActiveSegmentFile() }
+        } catch {
+            storageFailed(error)
+        }
+    }
+
+    /// Returns true if `error` arose because sealed segment files were deleted or shortened. Their records are then
+    /// repaired, and the log directory stays online.
+    package func handleLostSegments(after error: LogError? = nil) -> Bool {
+        guard error?.mayBeLostFile != false, !isOffline else { return false }
+        do throws(LogError) {
+            guard try log.detectLostSegments(now: context.loop.wallTime) else { return false }
         } catch {
             replicaManager.storageFailed(error, in: self)
             return false
         }
         replicaManager.corruptionListener?.watchMissingRecords(of: key)
         return true
+    }
+}
+
+extension LogError {
+    /// True if a deleted or shortened file can cause the error.
+    fileprivate var mayBeLostFile: Bool {
+        guard case .file(let error) = self else { return false }
+        return isNotFound || error.operation == "read"
     }
 }

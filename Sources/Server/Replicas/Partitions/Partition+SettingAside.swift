@@ -173,7 +173,10 @@ extension Partition {
         } catch {
             storageFailed(error)
         }
-        if state.leader != .none { reportMissingRecords(isLeader: state.leader == context.nodeID) }
+        guard state.leader != .none else { return }
+        reportMissingRecords(isLeader: state.leader == context.nodeID)
+        // A log that has lost its end blocks appends until its lower recovery point has been checkpointed.
+        if log.isRecoveryPointLowered { context.controlPlane?.run { $0.requestCheckpoints() } }
     }
 
     /// Reports the records that were missing at startup as lost if this replica leads without them. A follower fetches

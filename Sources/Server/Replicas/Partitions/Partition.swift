@@ -379,10 +379,10 @@ package final class Partition {
         releaseReadBarriers(upTo: Offset(.max))
     }
 
-    /// Handles a storage error. A full disk blocks writes until space is freed, and a deleted segment is repaired.
+    /// Handles a storage error. A full disk blocks writes until space is freed, and a lost segment is repaired.
     /// Any other error fails the log directory, and the replica stays offline until the broker restarts.
     func storageFailed(_ error: LogError) {
-        if !handleDeletedSegments(after: error) { replicaManager.storageFailed(error, in: self) }
+        if !handleLostSegments(after: error) { replicaManager.storageFailed(error, in: self) }
     }
 
     /// Fails the log directory after any sync error, even a full disk, because written data may have been lost.

@@ -219,7 +219,7 @@ final class LogScrubber {
         case .success(.deleted):
             clearSuspectedRanges(run)
             if run.partition.log.containsSegment(run.scan) {
-                _ = run.partition.handleDeletedSegments()
+                _ = run.partition.handleLostSegments()
             }
             scrubNext(in: run.partition.directory)
         case .success(.corrupt(let corruption)): handleCorruption(corruption, run)
