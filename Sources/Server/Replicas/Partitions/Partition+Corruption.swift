@@ -115,11 +115,3 @@ extension Partition {
         return true
     }
 }
-
-extension LogError {
-    /// True if a deleted or shortened file can cause the error.
-    fileprivate var mayBeLostFile: Bool {
-        guard case .file(let error) = self else { return false }
-        return isNotFound || error.operation == "read"
-    }
-}

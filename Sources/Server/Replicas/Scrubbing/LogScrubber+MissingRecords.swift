@@ -71,16 +71,7 @@ extension LogScrubber {
                     .map { "\(directory)/\($0.name)" }.filter { !expected.contains($0) }
                 scrubber.missingRecordsWatches[key]?.ignoredFiles = Set(ignored)
                 for path in ignored where !logged.contains(path) {
-                    scrubber.context.node.log.warn(
-                        "acceptLossFileIgnored",
-                        [
-                            "partition": name, "file": path,
-                            "cause":
-                                "The offsets in the file name match no range of missing records.",
-                            "remedy":
-                                "Remove the file. Accepting a loss cannot be undone, and requires this file: "
-                                + expected.joined(separator: " or "),
-                        ])
+                    scrubber.context.node.log.acceptLossFileIgnored(path, of: name, valid: expected)
                 }
             }
         }

@@ -111,7 +111,28 @@ extension TopicPartition {
     }
 }
 
+extension LogError {
+    /// True if a deleted or shortened file can cause the error.
+    public var mayBeLostFile: Bool {
+        guard case .file(let error) = self else { return false }
+        return isNotFound || error.operation == "read"
+    }
+}
+
 extension Log {
+    /// Logs an accept-loss file whose offsets match no missing records. `valid` has the paths that would match.
+    public func acceptLossFileIgnored(_ path: String, of name: TopicPartition, valid: [String]) {
+        warn(
+            "acceptLossFileIgnored",
+            [
+                "partition": name, "file": path,
+                "cause": "The offsets in the file name match no range of missing records.",
+                "remedy":
+                    "Remove the file. Accepting a loss cannot be undone, and requires this file: "
+                    + valid.joined(separator: " or "),
+            ])
+    }
+
     /// Logs that a replica has lost records with its segment files.
     public func recordsMissing(_ records: MissingRecords, of partition: TopicPartition) {
         error(
