@@ -1,29 +1,30 @@
-internal import Metadata
-internal import Model
+public import Metadata
+public import Model
 internal import Ports
-internal import ServerCore
 
 /// The limits that keep a leader from accepting records that a broker with less memory could not replicate (decision
 /// 0160).
 ///
 /// A follower cannot reject a batch, and the leader cannot measure the follower's memory. The leader therefore applies
 /// the limits of the registered broker with the least memory. Each shard has one instance.
-struct FollowerMemoryCheck {
+public struct FollowerMemoryCheck {
     /// How long a count of the shard's producers is reused. Counting visits every partition.
     private static let recountInterval = Duration.seconds(1)
 
     /// The memory plan of the smallest broker, or `unlimited` if no broker has less memory than this node.
-    private(set) var plan = MemoryPlan.unlimited
+    public private(set) var plan = MemoryPlan.unlimited
     /// The size of the largest batch that the smallest broker can fetch.
-    private(set) var batchBytesMax = Int.max
+    public private(set) var batchBytesMax = Int.max
     /// The largest number of producer IDs in all partitions of this shard.
     private var producersMax = Int.max
     private var producerCount = 0
     private var recountAt = Instant.zero
 
-    init() {}
+    /// Creates a check without limits.
+    public init() {}
 
-    init(of node: Node, image: MetadataImage) {
+    /// Derives the limits from the broker registrations in `image`.
+    public init(of node: Node, image: MetadataImage) {
         let brokers = image.allBrokers
         // A registration reports whole MiB, so this node's own limit is rounded in the same way.
         guard let limit = brokers.compactMap(MemoryLimitFeature.limit(of:)).min(),
@@ -38,7 +39,7 @@ struct FollowerMemoryCheck {
     /// Returns true if the shard may store another producer ID, and counts that producer.
     ///
     /// - Parameter countProducers: Returns the number of producer IDs in all partitions of the shard.
-    mutating func admitProducer(at now: Instant, countProducers: () -> Int) -> Bool {
+    public mutating func admitProducer(at now: Instant, countProducers: () -> Int) -> Bool {
         guard plan.limit != nil else { return true }
         if now >= recountAt {
             (producerCount, recountAt) = (countProducers(), now + Self.recountInterval)
