@@ -32,6 +32,8 @@ package final class LogCleaningManager: CorruptionListener {
         scrubber?.watchMissingRecords(of: key)
     }
 
+    package func watchCorruptRanges(of key: PartitionKey) { scrubber?.watchCorruptRanges(of: key) }
+
     /// Schedules a log scrubber check of an offset range in which a read found corrupt data.
     package func reportCorruption(in key: PartitionKey, _ range: Range<Offset>) {
         scrubber?.scheduleUrgentCheck(at: key, range)

@@ -21,7 +21,7 @@ package struct BrokerSetAsideRecords: Sendable {
     }
 }
 
-/// A finding about set-aside, lost or missing records, with the partitions that it concerns.
+/// A finding about set-aside, lost, missing or corrupt records, with the partitions that it concerns.
 package struct PartitionRecordsFinding: Sendable {
     package let broker: BrokerID
     package let finding: HealthFinding
@@ -68,7 +68,7 @@ extension ClusterChecks {
         setAsideFindings(snapshot.setAsideRecords)
     }
 
-    /// Reports the records that brokers have set aside. Lost and missing records are an error, committed
+    /// Reports the records that brokers have set aside. Lost, missing and corrupt records are an error, committed
     /// records are a warning, and other records are a note.
     package static func setAsideFindings(_ responses: [BrokerSetAsideRecords]) -> [HealthFinding] {
         responses.flatMap { response -> [HealthFinding] in
@@ -115,6 +115,17 @@ extension ClusterChecks {
                     + "has the records, stop the broker, restore the files from a backup and start the broker, or "
                     + "accept the loss, which cannot be undone, by creating the accept-loss file in the "
                     + "partition's directory on broker \(id)"
+            )
+        case "corrupt":
+            return HealthFinding(
+                .error, "corrupt-records",
+                "Broker \(id) has corrupt records that it could not repair from another replica.",
+                evidence: summary.examples,
+                remedy:
+                    "check the disk of broker \(id), and start any stopped replicas of the partition, so that the "
+                    + "broker can copy the records; if no replica has intact records, stop the broker, restore the "
+                    + "file that its log event segmentRepairFailed names from a backup and start the broker, or "
+                    + "move the consumers past the corrupt offsets"
             )
         case "no-loss":
             return HealthFinding(

@@ -55,11 +55,13 @@ extension Partition {
         for index in corruptRanges.indices where corruptRanges[index].from == offset {
             corruptRanges[index].isUnrepaired = true
         }
+        replicaManager.corruptionListener?.watchCorruptRanges(of: key)
     }
 
     /// Marks all corrupt ranges as unrepaired after a resync from the leader was abandoned.
     func markAllUnrepaired() {
         for index in corruptRanges.indices { corruptRanges[index].isUnrepaired = true }
+        replicaManager.corruptionListener?.watchCorruptRanges(of: key)
     }
 
     /// Removes the suspected corrupt ranges in `range` once the scrubber has checked it or it is no longer part of the

@@ -29,6 +29,8 @@ package protocol CorruptionListener: AnyObject {
     func reportCorruption(in key: PartitionKey, _ range: Range<Offset>)
     /// Called when the log may have missing records that can be repaired now.
     func watchMissingRecords(of key: PartitionKey)
+    /// Called after a corrupt range has been marked as unrepaired.
+    func watchCorruptRanges(of key: PartitionKey)
     /// Called after the log's corrupt segments have been repaired or replaced.
     func corruptionRepaired(in key: PartitionKey)
     /// Called after the whole log has been replaced.

@@ -60,6 +60,8 @@ final class LogScrubber {
     /// The corrupt segments that have been logged and are not repaired yet.
     var corruptSegments: Set<SegmentKey> = []
     var missingRecordsWatches: [PartitionKey: MissingRecordsWatch] = [:]
+    /// The corrupt offsets that the health reports list. A partition has an entry while its report timer runs.
+    var reportedCorruption: [PartitionKey: [Range<Offset>]] = [:]
     /// The segments with valid checksums that differ from the leader's and have already been logged.
     private var differing: Set<SegmentKey> = []
 

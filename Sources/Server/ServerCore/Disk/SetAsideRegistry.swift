@@ -23,6 +23,8 @@ public final class SetAsideRegistry: Sendable {
     private let missingOffsets = Mutex<[TopicPartition: Range<Offset>]>([:])
     /// The descriptions of the records that each replica has lost with its segment files.
     private let unrepaired = Mutex<[PartitionKey: [String]]>([:])
+    /// The descriptions of each replica's corrupt records whose repair has failed.
+    private let corrupt = Mutex<[PartitionKey: [String]]>([:])
     private let changes = Atomic<Int>(0)
 
     public init(_ settings: BrokerSettings) {
@@ -59,6 +61,14 @@ public final class SetAsideRegistry: Sendable {
         unrepaired.withLock { $0[key] = descriptions.isEmpty ? nil : descriptions }
     }
 
+    /// Replaces the report of a replica's unrepaired corrupt records. `name` is nil if the replica has been removed.
+    public func setCorrupt(
+        _ offsets: [Range<Offset>], of key: PartitionKey, named name: TopicPartition?
+    ) {
+        let descriptions = offsets.compactMap { name?.describing($0) }
+        corrupt.withLock { $0[key] = descriptions.isEmpty ? nil : descriptions }
+    }
+
     /// Replaces the entries of one log directory.
     public func update(_ found: [SizedEntry], in directory: String) {
         entries.withLock { $0[directory] = found }
@@ -77,7 +87,7 @@ public final class SetAsideRegistry: Sendable {
 
     /// Encodes the summary for a DescribeLogDirs response. The field has one line of text for each impact that has
     /// entries: the impact, the number of entries, their bytes and a description of the oldest entries, separated by
-    /// tabs. A line with the impact `missing` describes the missing records that have not been repaired. The
+    /// tabs. Lines with the impacts `missing` and `corrupt` describe the records that have not been repaired. The
     /// descriptions are separated by a comma and a space, and each description starts with its partition and a space.
     public var summaryField: RawTaggedField {
         var lines = SetAsideImpact.allCases.compactMap { impact -> String? in
@@ -88,10 +98,13 @@ public final class SetAsideRegistry: Sendable {
             return
                 "\(impact.rawValue)\t\(found.count)\t\(bytes)\t\(examples.joined(separator: ", "))"
         }
-        let missing = unrepaired.withLock { $0.values.flatMap { $0 } }.sorted()
-        if !missing.isEmpty {
-            let examples = missing.prefix(Self.maxExamples).joined(separator: ", ")
-            lines.append("missing\t\(missing.count)\t0\t\(examples)")
+        let reports = [
+            ("missing", unrepaired.withLock { $0 }), ("corrupt", corrupt.withLock { $0 }),
+        ]
+        for (impact, report) in reports where !report.isEmpty {
+            let descriptions = report.values.flatMap { $0 }.sorted()
+            let examples = descriptions.prefix(Self.maxExamples).joined(separator: ", ")
+            lines.append("\(impact)\t\(descriptions.count)\t0\t\(examples)")
         }
         return RawTaggedField(tag: Self.tag, data: SharedBytes(utf8: lines.joined(separator: "\n")))
     }

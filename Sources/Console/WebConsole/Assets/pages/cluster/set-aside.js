@@ -1,4 +1,4 @@
-// The warnings and badges for committed records that are missing or lost, or that brokers have set aside.
+// The warnings and badges for committed records that are missing, corrupt or lost, or that brokers have set aside.
 
 import { h } from '../../core/dom.js';
 import { poll } from '../../core/resource.js';
@@ -7,6 +7,7 @@ import { badge, notice } from '../../ui/status.js';
 /** The badge for each check, with the most serious check first. */
 const BADGES = [
   ['missing-records', 'bad', 'Records missing'],
+  ['corrupt-records', 'bad', 'Records corrupt'],
   ['lost-records', 'bad', 'Records lost'],
   ['set-aside', 'warning', 'Records set aside'],
 ];
@@ -18,7 +19,7 @@ const warnings = () => (report()?.findings ?? []).filter(({ severity }) => sever
 export const hasSetAsideRecords = () => warnings().length > 0;
 
 /**
- * Returns the badge for the missing, lost or set-aside records of a topic, or of one partition if `index` is given.
+ * Returns the badge for the missing, corrupt, lost or set-aside records of a topic, or of one partition if `index` is given.
  * Returns undefined if no broker lists such records.
  */
 export function recordLossBadge(name, index) {
