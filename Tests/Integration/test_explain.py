@@ -24,7 +24,7 @@ SMALL = {
     "group_consumer_heartbeat_interval_ms": 500,
     "group_consumer_min_heartbeat_interval_ms": 500,
 }
-EXIT_CODES = {"healthy": 0, "degraded": 2, "lagging": 2, "rebalancing": 2, "unavailable": 3}
+EXIT_CODES = {"healthy": 0, "unverified": 2, "degraded": 2, "lagging": 2, "rebalancing": 2, "unavailable": 3}
 
 
 class Member:
@@ -465,6 +465,8 @@ class MissingAcls(Explaining, unittest.TestCase):
         )
         self.assertNotIn("secret-id", str(found))
         producer.abort_transaction(60)
+        self.explain("topic", "payments", "unverified", user="bob")
+        self.explain("topic", "payments", "healthy")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Tests what the tools, the broker's log and the console report while records are missing."""
+"""Tests what the tools, the broker's log and the console report while records are missing or corrupt."""
 
 import os
 import re
@@ -6,8 +6,9 @@ import re
 from browser import BrowserTestCase
 from console_client import ConsoleClient
 from json_output import document
+from test_corruption import flip
 from test_missing_segments import SIZE, MissingSegmentsCase, segments
-from test_set_aside import NO_CHECKPOINTS, data, restart, wait, write
+from test_set_aside import NO_CHECKPOINTS, batches, data, restart, wait, write
 
 
 class RecordLossCase(MissingSegmentsCase):
@@ -61,6 +62,31 @@ class Tools(RecordLossCase):
         log = node.tail(100_000)
         events = ("acceptLossFileIgnored", "lostRecordsSkipped", "segmentCorrupt", "segmentRepaired")
         self.assertEqual([log.count(event) for event in events], [1, 1, 0, 0])
+
+    def test_the_tools_report_a_corrupt_batch_until_it_is_deleted_with_its_records_or_its_topic(self):
+        [node] = self.begin(1, log_scrub_interval_ms=200, log_flush_offset_checkpoint_interval_ms=200)
+        self.create("intact", "1")
+        for topic in "orders", "payments":
+            self.create(topic, "1")
+            write(self.bootstrap, topic, range(25), SIZE)
+            path, position = batches(node, topic)[4]
+            flip(path, position + SIZE // 2)
+        wait("the report", lambda: "orders-0 offsets 4 to 4, payments-0 offsets 4 to 4" in self.status())
+        self.assertIn(": degraded", self.status())
+        self.assertIn("[corrupt-records]", self.admin("doctor", check=False).stdout)
+        self.assertIn("corrupt records", self.wait_for_explanation("topic", "orders", "unavailable", 3)["summary"])
+        self.wait_for_explanation("topic", "intact", "healthy", 0)
+        report = ConsoleClient(self.cluster.http_port(1)).wait("set-aside", lambda body: body["partitions"])
+        self.assertIn({"topic": "orders", "partition": 0, "check": "corrupt-records"}, report["partitions"])
+
+        offsets = os.path.join(os.path.dirname(node.config), "offsets.json")
+        with open(offsets, "w") as file:
+            file.write('{"version": 1, "partitions": [{"topic": "orders", "partition": 0, "offset": 5}]}')
+        self.admin("delete-records", "--offset-json-file", offsets)
+        self.wait_for_explanation("topic", "orders", "healthy", 0)
+        self.assertIn("payments-0 offsets 4 to 4", self.status())
+        self.admin("topics", "--delete", "--topic", "payments")
+        self.wait_until_healthy()
 
     def test_explain_does_not_report_a_topic_as_healthy_if_the_broker_lists_only_other_affected_topics(self):
         self.lose_records(*"abcdef")

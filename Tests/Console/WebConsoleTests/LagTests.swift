@@ -81,6 +81,7 @@ struct LagTests {
     @Test func `the explain command does not report a group as healthy if some data is missing`() {
         let explanation = Explanation(
             .group("g"), findings: [], observations: [], unavailableEvidence: ["offsets"])
+        #expect(explanation.state == .unverified)
         #expect(explanation.summary == "Group g shows no problem, but some evidence is missing.")
     }
 

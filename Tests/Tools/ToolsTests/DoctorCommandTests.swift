@@ -66,6 +66,8 @@ struct DoctorTests {
         (2, "missing\t1\t0\tt-0 offsets 1 to 2", .degraded),
         (1, "missing\t1\t0\tnot-t-0 offsets 1 to 2", .healthy),
         (1, "missing\t2\t0\tu-0 offsets 1 to 2", .degraded),
+        (1, "corrupt\t1\t0\tt-0 offsets 1 to 2", .unavailable),
+        (2, "corrupt\t1\t0\tt-0 offsets 1 to 2", .degraded),
         (1, "lost\t2\t0\tu-0 (reason), t-0 (reason)", .degraded),
         (3, "committed\t1\t9\tt-0 offsets 1 to 2 (reason)", .degraded),
         (1, "no-loss\t1\t9\tt-0 offsets 1 to 2 (reason)", .healthy),

@@ -113,9 +113,15 @@ public struct Explainer: Sendable {
             let groups = await collector.fetchOrRecordMissing(
                 "The topic's consumer groups", { try await admin.listGroups() })
         else { return [] }
+        // The limit is not missing evidence, because it would make every topic of a large cluster unverified.
+        var notes: [HealthFinding] = []
         if groups.count > Self.groupsMax {
-            collector.recordMissingEvidence(
-                "Only \(Self.groupsMax) of the cluster's \(groups.count) groups were examined.")
+            notes.append(
+                HealthFinding(
+                    .note, "unexamined-groups", "Some groups were not checked for unread records.",
+                    evidence:
+                        "\(Self.groupsMax) of the cluster's \(groups.count) groups were examined",
+                    remedy: "run martlet explain group NAME for a specific group"))
         }
         let lags = await collector.fetchEachOrRecordMissing(
             "The offsets of some groups", groups.prefix(Self.groupsMax).map(\.id)
@@ -125,8 +131,8 @@ public struct Explainer: Sendable {
                 sum &+ max((ends[entry.key] ?? 0) - max(entry.value.offset.rawValue, 0), 0)
             }
         }.filter { $0.value > 0 }.sorted { ($1.value, $0.key) < ($0.value, $1.key) }
-        guard let worst = lags.first else { return [] }
-        return [
+        guard let worst = lags.first else { return notes }
+        return notes + [
             HealthFinding(
                 .note, "lagging-groups",
                 "\(counted(lags.count, "group")) \(lags.count == 1 ? "has" : "have") unread records.",

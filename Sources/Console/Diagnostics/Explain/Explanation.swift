@@ -40,6 +40,8 @@ public struct Explanation: Sendable {
         case lagging
         /// The topic, partition or group works, but has a problem such as a missing replica.
         case degraded
+        /// No problem was found, but some evidence could not be collected.
+        case unverified
         case healthy
     }
 
@@ -54,7 +56,7 @@ public struct Explanation: Sendable {
 
     /// The state of the topic, partition or group and the first cause of that state, in one or two sentences.
     public var summary: String {
-        if state == .healthy, !unavailableEvidence.isEmpty {
+        if state == .unverified {
             return "\(subject) shows no problem, but some evidence is missing."
         }
         let cause = findings.first { $0.severity > .note && Self.state(of: $0) == state }
@@ -70,14 +72,15 @@ public struct Explanation: Sendable {
         let states = findings.filter { $0.severity > .note }.map(Self.state(of:))
         state =
             [.unavailable, .rebalancing, .lagging, .degraded].first(where: states.contains)
-            ?? .healthy
+            ?? (unavailableEvidence.isEmpty ? .healthy : .unverified)
     }
 
     private static func state(of finding: HealthFinding) -> State {
         switch finding.check {
         case "leaderless", "leader-unreachable", "below-min-isr", "coordinator-unavailable":
             .unavailable
-        case "missing-records" where finding.severity == .error: .unavailable
+        case "missing-records", "corrupt-records":
+            finding.severity == .error ? .unavailable : .degraded
         case "rebalancing": .rebalancing
         case "open-transaction", "stalled-follower", "slow-member", "group-lag", "no-members",
             "offset-out-of-range":

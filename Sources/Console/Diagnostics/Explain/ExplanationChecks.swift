@@ -35,7 +35,7 @@ enum ExplanationChecks {
                 report.finding, report.partitions.compactMap { leaders[$0] }
             )
             if affectedLeaders.contains(report.broker) { return finding }
-            // A follower's missing records do not make fetches from the leader fail.
+            // A follower's missing or corrupt records do not make fetches from the leader fail.
             if !affectedLeaders.isEmpty {
                 return finding.withSeverity(min(finding.severity, .warning))
             }

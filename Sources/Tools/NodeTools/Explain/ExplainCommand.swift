@@ -56,7 +56,7 @@ package enum ExplainCommand: Tool {
         for line in lines { host.output.line(line) }
         return switch explanation.state {
         case .healthy: ExitCode.success
-        case .degraded, .lagging, .rebalancing: 2
+        case .unverified, .degraded, .lagging, .rebalancing: 2
         case .unavailable: 3
         }
     }
