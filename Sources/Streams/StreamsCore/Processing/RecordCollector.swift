@@ -52,6 +52,9 @@ package final class OutputRecord {
     /// A number with which the collector identifies `topic`. The collector sets the number when it first receives this
     /// instance, so that it does not look up the topic's name for each record.
     package var topicHandle: Int?
+    /// The index at which the collector found the origin of the previous record in its own table. The next record
+    /// usually differs only in its input offset.
+    package var sourceHint = 0
 
     package init(
         topic: String, partitioning: Partitioning = .byKey, key: [UInt8]? = nil,
@@ -90,6 +93,14 @@ package struct OutputOrigin: Sendable {
     /// The name of the sink, or the names of the processors that use a changelog's store. A dead letter has no name.
     package var processor: String?
     package var input: InputPosition?
+
+    package init(
+        purpose: OutputRecord.Purpose, processor: String? = nil, input: InputPosition? = nil
+    ) {
+        self.purpose = purpose
+        self.processor = processor
+        self.input = input
+    }
 }
 
 /// The destination of the records that a task produces. The collector must keep the order of the records within each

@@ -71,7 +71,9 @@ final class TypedSourceReader<Key, Value> {
 
     private func forward() throws(StreamsError) {
         do {
-            try context.forward(head)
+            // Moving the record out of `head` is cheaper than copying it.
+            try context.forward(
+                exchange(&head, with: StreamRecord(key: nil, value: nil, timestamp: 0)))
         } catch {
             throw context.task.failure(.processing, error, in: context.processorName)
         }

@@ -45,10 +45,8 @@ final class ThreadProducer {
     private let partitionCounts: PartitionCountCache
     private let wake: () -> Void
     private var backlog: [Output] = []
-    /// The origin of each unacknowledged record, at the index that is the record's token in delivery reports. The
-    /// report of a failed batch supplies the rest of the record.
-    private var inFlight: [(task: StreamTaskID, origin: OutputOrigin)] = []
-    private var freeTokens: [UInt64] = []
+    /// The origins of the unacknowledged records. The report of a failed batch supplies the rest of each record.
+    private var inFlight = InFlightRecords()
     private var rejections: [(output: Output, cause: any Error)] = []
     private var rejectedBytes = 0
     /// For each partition, the offset after the last record that was acknowledged since the last commit.
@@ -83,8 +81,7 @@ final class ThreadProducer {
     /// True if all records have been acknowledged or passed to the production error handler. After a failure, records
     /// are discarded, so their input offsets must not be committed.
     var isFlushed: Bool {
-        failure == nil && backlog.isEmpty && rejections.isEmpty
-            && freeTokens.count == inFlight.count
+        failure == nil && backlog.isEmpty && rejections.isEmpty && inFlight.count == 0
     }
 
     // MARK: Sending
@@ -160,38 +157,33 @@ final class ThreadProducer {
     private func append(_ output: Output, to partition: Int32?) -> Bool {
         guard failure == nil else { return true }
         var record = makeTransientRecord(output.record, partition: partition)
-        if output.record.origin.purpose == .deadLetter,
-            record.batchSizeMax > configuration.requestBytesMax
-        {
+        var size = record.batchSizeMax
+        if size > configuration.requestBytesMax, output.record.origin.purpose == .deadLetter {
             // An oversized dead letter is sent without its key and value. Its headers still identify the input record.
             (record.key, record.value) = (nil, nil)
+            size = record.batchSizeMax
         }
-        guard record.batchSizeMax <= configuration.requestBytesMax else {
+        guard size <= configuration.requestBytesMax else {
             // Reject the record here. The client would fail the transaction, and the handler could then not skip the
             // record.
-            let error = ClientError.recordTooLarge(
-                size: record.batchSizeMax, limit: configuration.requestBytesMax)
+            let error = ClientError.recordTooLarge(size: size, limit: configuration.requestBytesMax)
             addRejection(
                 output, ApplicationError(.broker, "Topic \(output.record.topic): \(error)"))
             return true
         }
-        let token = freeTokens.last.map { Int($0) } ?? inFlight.count
-        guard token < Self.inFlightMax else {
+        guard inFlight.count < Self.inFlightMax else {
             client.flush()
             return false
         }
         do {
             try beginTransactionIfNeeded()
-            guard try client.tryAppend(copying: record, token: UInt64(token)) else { return false }
+            let token = inFlight.token(for: output.record, of: output.task)
+            guard try client.tryAppend(copying: record, token: token) else { return false }
         } catch {
             rejectOutput(output, because: error)
             return true
         }
-        if freeTokens.popLast() == nil {
-            inFlight.append((output.task, output.record.origin))
-        } else {
-            inFlight[token] = (output.task, output.record.origin)
-        }
+        inFlight.count += 1
         return true
     }
 
@@ -214,7 +206,7 @@ final class ThreadProducer {
         }
         if case .failed(let error) = report.outcome, failure == nil {
             for (token, failed) in zip(report.tokens, report.failedRecords()) {
-                let (task, origin) = inFlight[Int(token)]
+                let (task, origin) = inFlight.origin(of: token)
                 let record = OutputRecord(
                     topic: failed.topic.text, key: failed.key?.array, value: failed.value?.array,
                     timestamp: failed.timestamp?.rawValue ?? -1,
@@ -222,7 +214,7 @@ final class ThreadProducer {
                 rejectOutput(Output(task: task, record: record), because: error)
             }
         }
-        freeTokens += report.tokens
+        inFlight.count -= report.tokens.count
         wake()
     }
 
@@ -259,6 +251,7 @@ final class ThreadProducer {
     /// Records a successful commit, and returns the end offsets of the partitions that the commit wrote to.
     func finishCommit() -> [TopicPartition: Int64] {
         hasOpenTransaction = false
+        inFlight.removeUnusedSources()
         defer { endOffsets = [:] }
         return endOffsets
     }
