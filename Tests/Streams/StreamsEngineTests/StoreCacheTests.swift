@@ -112,6 +112,62 @@ struct StoreCacheTests {
         #expect(fixture.state.stores[0].metrics.backendReads == 1)
     }
 
+    @Test func `a join store serves intact values after its cache has evicted many chunks`() throws
+    {
+        let fixture = try StoreFixture(
+            Stores.window(
+                "s", key: .int, value: .bytes, windowSize: .seconds(1), retention: .seconds(2),
+                retainsDuplicates: true))
+        func value(_ step: Int) -> [UInt8] {
+            [UInt8](repeating: UInt8(step % 251), count: step % 97 == 0 ? 40_000 : step % 700)
+        }
+        for step in 0..<1000 {
+            try fixture.store.put(step % 30, value(step), windowStart: Int64(step) * 20)
+            let steps = [step - 90, step - 60, step - 30, step].filter { $0 >= 0 }
+            let found = try fixture.store.fetch(step % 30, from: 0, through: .max).collect()
+            try #require(found.map(\.value) == steps.map(value))
+        }
+        let metrics = fixture.state.stores[0].metrics
+        #expect(metrics.cacheMisses == 0 && metrics.cacheBytes < 200_000)
+    }
+
+    @Test
+    func `a record cache distinguishes long keys, and a write does not change a flushed value`()
+        throws
+    {
+        let fixture = try StoreFixture(
+            Stores.keyValue("s", key: .string, value: .int).withCaching())
+        let keys = ["", "a", "b"].map { String(repeating: "k", count: 24) + $0 }
+        for round in 0..<2 {
+            for (index, key) in keys.enumerated() { try fixture.store.put(key, 3 * round + index) }
+            _ = try fixture.store.get(keys[2])
+            try fixture.commit()
+        }
+        #expect(try keys.map(fixture.store.get) == [3, 4, 5])
+        #expect(fixture.changelog.map { $0.value?.last } == [0, 1, 2, 3, 4, 5])
+    }
+
+    @Test func `a hash index finds its positions while colliding entries come and go`() throws {
+        var random = PRNG(seed: 7)
+        var index = HashIndex()
+        var model: Set<Int> = []
+        // The hashes collide, and their probes wrap around the end of the table.
+        func hash(_ position: Int) -> Int { position % 23 - 12 }
+        for step in 0..<3000 {
+            let position = Int(random.next() % 100)
+            if step % 1000 >= 300 || step % 3 == 0 {
+                index.remove(position, for: hash(position))
+                model.remove(position)
+            } else if model.insert(position).inserted {
+                index.insert(position, for: hash(position))
+            }
+            let found = (0..<100).filter { wanted in
+                index.position(for: hash(wanted)) { $0 == wanted } != nil
+            }
+            try #require(Set(found) == model && index.count == model.count)
+        }
+    }
+
     @Test func `a commit does not write the windows of a segment that has already expired`() throws
     {
         let fixture = try StoreFixture(joined)

@@ -54,8 +54,20 @@ package final class OrderedByteMap<Value> {
         -> [(key: [UInt8], value: Value)]
     {
         var result: [(key: [UInt8], value: Value)] = []
-        if !isEmpty { root.collectEntries(range, reversed: reversed, limit: limit, into: &result) }
+        guard !isEmpty, limit > 0 else { return result }
+        root.visitEntries(in: range, reversed: reversed) { key, value in
+            result.append((key, value))
+            return result.count < limit
+        }
         return result
+    }
+
+    /// Calls `body` with each entry of `range` in ascending order. `body` must not change the map.
+    func forEach(in range: ByteRange, _ body: ([UInt8], Value) -> Void) {
+        root.visitEntries(in: range, reversed: false) { key, value in
+            body(key, value)
+            return true
+        }
     }
 
     /// A node of the B+ tree. A leaf node has one value per key. In an inner node, `keys[i]` is the lower bound of the
@@ -148,31 +160,31 @@ package final class OrderedByteMap<Value> {
             keys.remove(at: max(index - 1, 0))
         }
 
-        func collectEntries(
-            _ range: ByteRange, reversed: Bool, limit: Int,
-            into result: inout [(key: [UInt8], value: Value)]
-        ) {
+        /// Calls `visit` with the entries of `range` until it returns false. Returns false if `visit` did.
+        @discardableResult
+        func visitEntries(in range: ByteRange, reversed: Bool, _ visit: ([UInt8], Value) -> Bool)
+            -> Bool
+        {
             let lower = KeyPrefix(range.lower)
             let start =
                 isLeaf ? binarySearch(range.lower, lower).index : childIndex(range.lower, lower)
             let bound = range.upper.map { binarySearch($0, KeyPrefix($0)).index } ?? keys.count
             let end = isLeaf ? bound : bound + 1
             for step in 0..<max(end - start, 0) {
-                guard result.count < limit else { return }
                 let index = reversed ? end - 1 - step : start + step
-                if isLeaf {
-                    result.append((keys[index], values[index]))
-                } else {
-                    children[index].collectEntries(
-                        range, reversed: reversed, limit: limit, into: &result)
-                }
+                let continues =
+                    isLeaf
+                    ? visit(keys[index], values[index])
+                    : children[index].visitEntries(in: range, reversed: reversed, visit)
+                guard continues else { return false }
             }
+            return true
         }
     }
 }
 
 /// The first 24 bytes of a key, stored as zero-padded big-endian words, together with the length of the key.
-private struct KeyPrefix {
+struct KeyPrefix {
     static var length: Int { 24 }
 
     private let first: UInt64

@@ -1,4 +1,12 @@
 extension [UInt8] {
+    /// Returns a copy that shares no memory with this array, and does not inherit its unused capacity.
+    func compactCopy() -> [UInt8] {
+        var copy: [UInt8] = []
+        copy.reserveCapacity(count)
+        copy.append(contentsOf: self)
+        return copy
+    }
+
     package mutating func append(int64 value: Int64) { append(value, byteCount: 8) }
 
     package mutating func append(int32 value: Int32) { append(Int64(value), byteCount: 4) }

@@ -84,7 +84,7 @@ package final class ByteStore {
     }
 
     /// Returns the windows of a record key that start in `times`, or nil if the caller must scan the store for them.
-    func cachedWindows(of key: [UInt8], in times: ClosedRange<Int64>) -> [RecentWindowCache.Entry]?
+    func cachedWindows(of key: [UInt8], in times: ClosedRange<Int64>) -> [RecentWindowCache.Match]?
     {
         guard let recentWindows else { return nil }
         guard let entries = recentWindows.entries(of: key, in: times) else {
@@ -150,9 +150,9 @@ package final class ByteStore {
 
     /// Writes a value under a key in the backend's layout. A nil value deletes the key.
     func set(_ value: StoredValue?, for key: [UInt8]) throws {
-        countWrite(isDeletion: value == nil)
+        countWrite(isDeletion: value.isDeletion)
         guard let cache else { return try writeThrough(value, for: key) }
-        cache.set(value, for: key, context: context.record)
+        cache.set(value, for: key, context: context)
         if cache.needsFlush { try flushCache() }
     }
 
@@ -164,7 +164,7 @@ package final class ByteStore {
         if key.time < firstLiveTime { context.expiredWrites += 1 }
         let localKey = localKey ?? key.encoded(in: segments)
         if cache != nil { return try set(value, for: localKey) }
-        countWrite(isDeletion: value == nil)
+        countWrite(isDeletion: value.isDeletion)
         keyspace.set(value, for: localKey)
         if let value { recentWindows?.add(value, for: key, firstLiveTime: firstLiveTime) }
         if loggedTopic != nil {

@@ -11,8 +11,16 @@ protocol EvictableCache: AnyObject {
 ///
 /// Dirty entries have priority. Evictable entries use only the memory that the dirty entries leave.
 package final class CacheBudget {
+    /// The object that a cache retains for as long as it uses the budget. The budget refers weakly to this object,
+    /// because a weak reference to the cache itself would slow down every retain and release of the cache.
+    final class Registration {
+        fileprivate unowned let cache: any EvictableCache
+
+        fileprivate init(_ cache: any EvictableCache) { self.cache = cache }
+    }
+
     private struct Member {
-        weak var cache: (any EvictableCache)?
+        weak var registration: Registration?
     }
 
     /// The limit in bytes. At zero, every write is flushed immediately.
@@ -27,9 +35,12 @@ package final class CacheBudget {
 
     package var usedBytes: Int { dirtyBytes + evictableBytes }
 
-    func register(_ cache: any EvictableCache) {
-        members.removeAll { $0.cache == nil }
-        members.append(Member(cache: cache))
+    /// Adds a cache. Only the cache may retain the result.
+    func register(_ cache: any EvictableCache) -> Registration {
+        let registration = Registration(cache)
+        members.removeAll { $0.registration == nil }
+        members.append(Member(registration: registration))
+        return registration
     }
 
     /// Evicts entries from the largest caches if the caches together exceed the limit.
@@ -38,28 +49,11 @@ package final class CacheBudget {
         // Freeing more memory than necessary spreads the search for the largest cache over many writes.
         let target = limit - limit / 64
         while usedBytes > target,
-            let largest = members.compactMap(\.cache).max(by: {
+            let largest = members.compactMap({ $0.registration?.cache }).max(by: {
                 $0.evictableBytes < $1.evictableBytes
             }), largest.evictableBytes > 0
         {
             largest.evict(bytes: usedBytes - target)
         }
-    }
-}
-
-/// A serialized key in the hash table of a cache. The key hashes eight bytes at a time, whereas an array would pass
-/// each byte to the hasher separately.
-struct CacheKey: Hashable {
-    let bytes: [UInt8]
-
-    init(_ bytes: [UInt8]) { self.bytes = bytes }
-
-    func hash(into hasher: inout Hasher) {
-        var word: UInt64 = 0
-        for index in bytes.indices {
-            word = word << 8 | UInt64(bytes[index])
-            if index & 7 == 7 { hasher.combine(exchange(&word, with: 0)) }
-        }
-        hasher.combine(word << 8 | UInt64(bytes.count & 7))
     }
 }

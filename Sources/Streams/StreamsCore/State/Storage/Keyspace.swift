@@ -8,8 +8,8 @@ final class Keyspace {
     let backend: any StateBackend
     let identifier: Int
     private let name: String
-    /// The uncommitted writes. A nil value represents a deletion.
-    private let pending = OrderedByteMap<StoredValue?>()
+    /// The uncommitted writes in the backend's encoding, so that a commit copies no values. Nil represents a deletion.
+    private let pending = OrderedByteMap<[UInt8]?>()
     private(set) var uncommittedBytes = 0
     private(set) var backendReads = 0
     private(set) var backendWrites = 0
@@ -26,7 +26,9 @@ final class Keyspace {
     }
 
     func value(for key: [UInt8], in layers: Layers = .all) throws(StateStoreError) -> StoredValue? {
-        if layers != .committed, let write = pending.value(for: key) { return write }
+        if layers != .committed, let write = pending.value(for: key) {
+            return try decodeWrite(write)
+        }
         if layers == .uncommitted { return nil }
         backendReads += 1
         guard let encoded = try backend.value(for: key, in: identifier)
@@ -35,9 +37,10 @@ final class Keyspace {
     }
 
     func set(_ value: StoredValue?, for key: [UInt8]) {
-        uncommittedBytes += value?.byteCount ?? 0
-        if let previous = pending.set(value, for: key) {
-            uncommittedBytes -= previous?.byteCount ?? 0
+        let encoded = value?.encoded
+        uncommittedBytes += encoded?.count ?? 0
+        if let previous = pending.set(encoded, for: key) {
+            uncommittedBytes -= previous?.count ?? 0
         } else {
             uncommittedBytes += key.count + Self.entryOverhead
         }
@@ -58,7 +61,10 @@ final class Keyspace {
             page.entries.append((entry.key, try decodeStoredValue(entry.value)))
         }
         if layers != .committed {
-            let writes = pending.entries(in: range, reversed: reversed, limit: limit)
+            var writes: [(key: [UInt8], value: StoredValue?)] = []
+            for write in pending.entries(in: range, reversed: reversed, limit: limit) {
+                writes.append((write.key, try decodeWrite(write.value)))
+            }
             page.overlay(writes, reversed: reversed, limit: limit)
         }
         return page
@@ -80,10 +86,10 @@ final class Keyspace {
     /// Adds the uncommitted writes in `range` to the batch of a commit.
     func appendUncommittedWrites(in range: ByteRange = ByteRange(), to batch: inout [StateMutation])
     {
-        for (key, value) in pending.entries(in: range) {
+        pending.forEach(in: range) { key, value in
             backendWrites += 1
             if let value {
-                batch.append(.put(keyspace: identifier, key: key, value: value.encoded))
+                batch.append(.put(keyspace: identifier, key: key, value: value))
             } else {
                 batch.append(.delete(keyspace: identifier, key: key))
             }
@@ -115,6 +121,11 @@ final class Keyspace {
             .corrupt,
             "The local state of store \(name) is corrupt. Delete the task's state directory to restore it from "
                 + "the changelog.")
+    }
+
+    private func decodeWrite(_ encoded: [UInt8]?) throws(StateStoreError) -> StoredValue? {
+        guard let encoded else { return nil }
+        return try decodeStoredValue(encoded)
     }
 
     private func decodeStoredValue(_ encoded: consuming [UInt8]) throws(StateStoreError)

@@ -5,10 +5,15 @@
 ///
 /// A hash table maps each key to a slot. Each used slot belongs to one of two lists. The dirty list is in the order of
 /// last updates, in which Kafka flushes entries. The clean list is in the order of last use.
+///
+/// The cache copies the keys and the written values that it keeps, so that a store can reuse its buffers.
 final class RecordCache: EvictableCache {
     private struct Entry {
         var key: [UInt8] = []
-        var value: StoredValue?
+        /// The start of `key`, with which a lookup compares a short key without reading the array.
+        var prefix = KeyPrefix([])
+        /// The value, which is a tombstone if the key was deleted.
+        var stored = StoredValue.deletion
         /// The record that caused the last update. Only a dirty entry uses the context.
         var context = RecordContext(timestamp: 0)
         /// The cache's `updateCount` after the last update of the entry, or zero if the entry is clean.
@@ -17,6 +22,8 @@ final class RecordCache: EvictableCache {
         var byteCount = 0
         var previous = 0
         var next = 0
+
+        var value: StoredValue? { stored.isTombstone ? nil : stored }
     }
 
     /// The two lists are circular. The raw value is the slot of the list's sentinel.
@@ -29,8 +36,9 @@ final class RecordCache: EvictableCache {
     private static var sentinels: [Entry] { [Entry(), Entry(previous: 1, next: 1)] }
 
     private let budget: CacheBudget
+    private var registration: CacheBudget.Registration?
     private var entries = RecordCache.sentinels
-    private var slots: [CacheKey: Int] = [:]
+    private var slots = HashIndex()
     private var freeSlots: [Int] = []
     /// The slot of the last read. A write usually follows a read of the same key, and then needs no hash lookup.
     private var lastRead = 0
@@ -44,7 +52,7 @@ final class RecordCache: EvictableCache {
 
     init(budget: CacheBudget) {
         self.budget = budget
-        budget.register(self)
+        registration = budget.register(self)
     }
 
     deinit { charge(dirty: -dirtyBytes, clean: -evictableBytes) }
@@ -56,10 +64,10 @@ final class RecordCache: EvictableCache {
 
     /// Returns nil if the cache has no entry for `key`. The inner optional is nil if the key was deleted.
     func value(for key: [UInt8]) -> StoredValue?? {
-        guard let slot = slots[CacheKey(key)] else { return .none }
+        guard let slot = findSlot(of: key) else { return .none }
         lastRead = slot
         if entries[slot].update == 0 { move(slot, toEndOf: .clean) }
-        return .some(entries[slot].value)
+        return .some(entries[slot].stored.isTombstone ? nil : entries[slot].stored)
     }
 
     /// Returns the first `limit` dirty entries of `range`. A nil value is a deletion.
@@ -80,8 +88,8 @@ final class RecordCache: EvictableCache {
 
     /// Adds a value that was read from the store, for a key that the cache does not contain.
     func insertClean(_ value: StoredValue, for key: [UInt8]) {
-        let slot = insertEntry(for: key)
-        entries[slot].value = value
+        let slot = insertEntry(for: key.compactCopy())
+        entries[slot].stored = value
         entries[slot].byteCount = key.count + value.byteCount + Self.entryOverhead
         charge(dirty: 0, clean: entries[slot].byteCount)
         lastRead = slot
@@ -89,19 +97,25 @@ final class RecordCache: EvictableCache {
     }
 
     /// Adds or updates a dirty entry. A nil value is a deletion.
-    func set(_ value: StoredValue?, for key: [UInt8], context: RecordContext) {
-        let isLastRead = entries[lastRead].byteCount > 0 && entries[lastRead].key == key
-        let slot = isLastRead ? lastRead : slots[CacheKey(key)] ?? insertEntry(for: key)
-        let byteCount = key.count + (value?.byteCount ?? 0) + Self.entryOverhead
+    func set(_ value: StoredValue?, for key: [UInt8], context: StoreContext) {
+        let isLastRead =
+            entries[lastRead].byteCount > 0 && hasKey(key, KeyPrefix(key), in: lastRead)
+        let slot = isLastRead ? lastRead : findSlot(of: key) ?? insertEntry(for: key.compactCopy())
+        var byteCount = key.count + Self.entryOverhead
+        if let value {
+            byteCount += value.byteCount
+            entries[slot].stored.copy(from: value)
+        } else {
+            entries[slot].stored = .deletion
+        }
         if entries[slot].update == 0 {
             charge(dirty: byteCount, clean: -entries[slot].byteCount)
-            orderedDirtySlots?.set(slot, for: key)
+            orderedDirtySlots?.set(slot, for: entries[slot].key)
         } else {
             charge(dirty: byteCount - entries[slot].byteCount, clean: 0)
         }
         updateCount += 1
-        entries[slot].value = value
-        entries[slot].context = context
+        entries[slot].context.copy(from: context)
         entries[slot].update = updateCount
         entries[slot].byteCount = byteCount
         move(slot, toEndOf: .dirty)
@@ -119,7 +133,7 @@ final class RecordCache: EvictableCache {
             let entry = entries[slot]
             entries[slot].update = 0
             // A clean entry must not keep the headers of an input record in memory.
-            entries[slot].context = RecordContext(timestamp: 0)
+            entries[slot].context.headers = []
             move(slot, toEndOf: .clean)
             orderedDirtySlots?.remove(entry.key)
             charge(dirty: -entry.byteCount, clean: entry.byteCount)
@@ -135,7 +149,7 @@ final class RecordCache: EvictableCache {
         while evictableBytes > target, let slot = first(in: .clean) {
             unlink(slot)
             let entry = exchange(&entries[slot], with: Entry())
-            slots[CacheKey(entry.key)] = nil
+            slots.remove(slot, for: HashIndex.hash(of: entry.key))
             freeSlots.append(slot)
             charge(dirty: 0, clean: -entry.byteCount)
         }
@@ -160,7 +174,7 @@ final class RecordCache: EvictableCache {
     }
 
     private func resetTables() {
-        (entries, slots, freeSlots, lastRead) = (Self.sentinels, [:], [], 0)
+        (entries, slots, freeSlots, lastRead) = (Self.sentinels, HashIndex(), [], 0)
         orderedDirtySlots = nil
     }
 
@@ -173,12 +187,23 @@ final class RecordCache: EvictableCache {
 
     // MARK: Slots and lists
 
+    private func findSlot(of key: [UInt8]) -> Int? {
+        let prefix = KeyPrefix(key)
+        return slots.position(for: HashIndex.hash(of: key)) { hasKey(key, prefix, in: $0) }
+    }
+
+    private func hasKey(_ key: [UInt8], _ prefix: KeyPrefix, in slot: Int) -> Bool {
+        if let order = entries[slot].prefix.compare(to: prefix) { return order == 0 }
+        return entries[slot].key == key
+    }
+
     /// Adds an empty entry at the end of the clean list, and returns its slot.
     private func insertEntry(for key: [UInt8]) -> Int {
         let slot = freeSlots.popLast() ?? entries.count
         if slot == entries.count { entries.append(Entry()) }
         entries[slot].key = key
-        slots[CacheKey(key)] = slot
+        entries[slot].prefix = KeyPrefix(key)
+        slots.insert(slot, for: HashIndex.hash(of: key))
         link(slot, toEndOf: .clean)
         return slot
     }
@@ -210,5 +235,12 @@ final class RecordCache: EvictableCache {
         entries[slot].next = list.rawValue
         entries[last].next = slot
         entries[list.rawValue].previous = slot
+    }
+}
+
+extension StoredValue {
+    /// The value of a deleted key. Only versioned stores write tombstones, and they do not use the cache.
+    fileprivate static var deletion: StoredValue {
+        StoredValue(bytes: [], timestamp: 0, isTombstone: true)
     }
 }

@@ -21,6 +21,16 @@ package struct RecordContext: Sendable {
         self.timestamp = timestamp
         self.headers = headers
     }
+
+    /// Copies the current record's context. The topic and the headers rarely change, and comparing them is cheaper
+    /// than a retain and a release.
+    mutating func copy(from context: StoreContext) {
+        if topic != context.record.topic { topic = context.record.topic }
+        partition = context.record.partition
+        offset = context.record.offset
+        timestamp = context.record.timestamp
+        if !headers.isEmpty || !context.record.headers.isEmpty { headers = context.record.headers }
+    }
 }
 
 /// A record of a changelog topic, in Kafka's layout for the kind of store.

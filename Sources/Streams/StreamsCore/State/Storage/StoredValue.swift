@@ -22,6 +22,11 @@ struct StoredValue {
     var encoded: [UInt8] {
         var result: [UInt8] = []
         result.reserveCapacity(bytes.count + 9)
+        appendEncoded(to: &result)
+        return result
+    }
+
+    func appendEncoded(to result: inout [UInt8]) {
         result.append(contentsOf: bytes)
         for header in headers {
             result.append(sized: Array(header.key.utf8))
@@ -31,7 +36,18 @@ struct StoredValue {
         result.append(int64: timestamp)
         result.append(
             (headers.isEmpty ? 0 : Self.headersFlag) | (isTombstone ? Self.tombstoneFlag : 0))
-        return result
+    }
+
+    /// Copies `other` into this value, and reuses the memory of `bytes` if the size is unchanged.
+    mutating func copy(from other: StoredValue) {
+        if bytes.count == other.bytes.count {
+            bytes.replaceSubrange(bytes.indices, with: other.bytes)
+        } else {
+            bytes = other.bytes.compactCopy()
+        }
+        timestamp = other.timestamp
+        if !headers.isEmpty || !other.headers.isEmpty { headers = other.headers }
+        isTombstone = other.isTombstone
     }
 
     /// Decodes a value that was read from the backend. Returns nil if the bytes are malformed.
@@ -63,6 +79,13 @@ struct StoredValue {
         return StoredValue(
             bytes: encoded, timestamp: timestamp, headers: headers,
             isTombstone: flags & tombstoneFlag != 0)
+    }
+}
+
+extension StoredValue? {
+    /// True if the value is nil. A comparison with nil would copy the value, which is measurable on the write path.
+    var isDeletion: Bool {
+        if case .none = self { true } else { false }
     }
 }
 

@@ -80,7 +80,7 @@ public final class KeyValueStore<Key, Value> {
     package func update(
         _ key: Key, _ transform: (Timestamped<Value>?) throws -> Timestamped<Value?>?
     ) throws {
-        let bytes = try codec.encode(key: key)
+        let bytes = try codec.encodeReusingBuffer(key: key)
         guard let new = try transform(codec.timestamped(access.value(for: bytes))) else { return }
         try access.requireWritableStore().set(
             codec.encode(new.value, timestamp: new.timestamp, headers: new.headers), for: bytes)

@@ -54,7 +54,7 @@ package struct StoreAccess {
     /// Returns the unexpired windows of `key` that start from `earliest` through `latest`, in time order. Returns nil
     /// if the store's cache cannot serve the query.
     func cachedWindows(of key: [UInt8], from earliest: Int64, through latest: Int64)
-        -> [RecentWindowCache.Entry]?
+        -> [RecentWindowCache.Match]?
     {
         let first = max(earliest, store.firstReadableTime(committedOnly: false))
         guard !isCommittedOnly, first <= latest else { return nil }
@@ -122,6 +122,9 @@ final class StoreCodec<Key, Value> {
     private let keyContext: SerializationContext
     private let valueContext: SerializationContext
     private let store: ByteStore
+    /// The buffers that a store with a record cache reuses. The cache copies the bytes that it keeps.
+    private var keyBuffer: [UInt8]?
+    private var valueBuffer: [UInt8]?
 
     init(_ keySerde: Serde<Key>, _ valueSerde: Serde<Value>, store: ByteStore) {
         self.keySerde = keySerde
@@ -134,11 +137,25 @@ final class StoreCodec<Key, Value> {
     func encode(key: Key) throws -> [UInt8] { try keySerde.serialize(key, context: keyContext) }
     func decode(key: [UInt8]) throws -> Key { try keySerde.deserialize(key, context: keyContext) }
 
+    /// Serializes the key of a single read or write. The key needs no allocation if the store has a record cache.
+    func encodeReusingBuffer(key: Key) throws -> [UInt8] {
+        guard store.cache != nil else { return try encode(key: key) }
+        try keySerde.serialize(.some(key), into: &keyBuffer, context: keyContext)
+        return keyBuffer ?? []
+    }
+
     func encode(_ value: Value?, timestamp: Int64?, headers: [RecordHeader]?) throws -> StoredValue?
     {
         guard let value else { return nil }
         var stored = store.storedValue([], timestamp: timestamp, headers: headers)
-        stored.bytes = try valueSerde.serialize(value, context: serializationContext(for: stored))
+        if store.cache == nil {
+            stored.bytes = try valueSerde.serialize(
+                value, context: serializationContext(for: stored))
+        } else {
+            try valueSerde.serialize(
+                .some(value), into: &valueBuffer, context: serializationContext(for: stored))
+            stored.bytes = valueBuffer ?? []
+        }
         return stored
     }
 

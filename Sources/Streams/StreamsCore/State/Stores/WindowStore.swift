@@ -59,7 +59,7 @@ public final class WindowStore<Key, Value> {
         let bytes = try codec.encode(key: key)
         if let cached = access.cachedWindows(of: bytes, from: earliest, through: latest) {
             return StoreIterator(cached: reversed ? cached.reversed() : cached) { [self] entry in
-                try codec.entry(windowedKey(key, start: entry.key.time), entry.value)
+                try codec.entry(windowedKey(key, start: entry.time), entry.value)
             }
         }
         return access.scan(keys: (bytes, bytes), times: (earliest, latest), reversed: reversed) {
@@ -88,7 +88,8 @@ public final class WindowStore<Key, Value> {
         _ key: Key, windowStart: Int64,
         _ transform: (Timestamped<Value>?) throws -> Timestamped<Value?>
     ) throws {
-        let key = SegmentedKey(key: try codec.encode(key: key), time: windowStart, suffix: 0)
+        let key = SegmentedKey(
+            key: try codec.encodeReusingBuffer(key: key), time: windowStart, suffix: 0)
         let localKey = key.encoded(in: access.store.segments)
         let new = try transform(codec.timestamped(access.value(for: key, localKey: localKey)))
         try access.requireWritableStore().set(
