@@ -24,7 +24,6 @@ extension DifferentialCase {
         {
             return found
         }
-        if let found = try copartitionDifference(topology) { return found }
         let driver = try TopologyTestDriver(
             topology, options: ProcessingOptions(applicationID: "app"),
             cacheBytes: cache ? 1 << 20 : 0, throttlesWindows: throttle == true)
@@ -33,22 +32,29 @@ extension DifferentialCase {
             if let found = Self.describeDifference("Step \(index)", ours, theirs) { return found }
         }
         try driver.close()
-        return nil
+        return try copartitionDifference(topology)
     }
 
-    /// Compares the copartition groups and their order, except where Martlet deliberately requires more than Kafka.
+    /// Compares the copartition groups and their order. If Kafka Streams omits a requirement, Martlet's groups must
+    /// instead imply the groups of Kafka Streams.
     private func copartitionDifference(_ topology: Topology) throws -> String? {
-        guard let groups = expected.copartitionGroups, !operators.contains(where: { $0.pattern == true })
+        // Kafka's groups do not contain a pattern that has not matched a topic yet.
+        guard let theirs = expected.copartitionGroups,
+            !operators.contains(where: { $0.pattern == true })
         else { return nil }
-        let repartitionTopics = groups.joined().filter { $0.hasPrefix("app-") }
-        let names = operators.map { $0.op.lowercased() }
-        let mayJoinUncheckedTable = names.drop { !$0.hasPrefix("suppress") && !$0.hasSuffix("cogroup") }
-            .contains { $0.hasSuffix("join") }
-        guard Set(repartitionTopics).count == repartitionTopics.count, !mayJoinUncheckedTable else { return nil }
-        return Self.describeDifference(
-            "The list of copartition groups",
-            try TopologyPlan(topology, applicationID: "app").merged.copartitionGroups.map { "\($0)" },
-            groups.map { "\($0.map { SourceTopics.names([$0]) })" })
+        let ours = try topology.copartitionedTopics()
+        let omissions = CopartitionOmissions(operators: operators, kafkaGroups: theirs)
+        let connected = ours.reduce(into: [Set<String>]()) { sets, group in
+            let overlapping = sets.filter { !$0.isDisjoint(with: group) }
+            sets.removeAll(where: overlapping.contains)
+            sets.append(Set(overlapping.joined()).union(group))
+        }
+        let notImplied = theirs.count { group in !connected.contains { $0.isSuperset(of: group) } }
+        // Each cogroup that repartitions an input adds the wrong topics to one group of Kafka Streams.
+        let matches =
+            omissions.isEmpty ? ours == theirs : notImplied <= omissions.repartitioningCogroups
+        return matches
+            ? nil : "The copartition groups differ.\n  Martlet: \(ours)\n  Kafka:   \(theirs)"
     }
 
     /// Sorts the neighbors of each node, because the order in which Kafka prints them is not consistent.

@@ -45,6 +45,7 @@ import Testing
                 "cache": test.cache, "no cache": !test.cache, "headers": test.headers,
                 "optimize": test.optimize, "throttle": test.throttle == true,
                 "persistent": !test.inMemory, "in memory": test.inMemory,
+                "copartition groups": test.expected.copartitionGroups?.isEmpty == false,
             ]
             covered.formUnion(settings.filter(\.value).keys)
             for op in test.operators {
@@ -80,6 +81,7 @@ import Testing
             "suppress",
             "suppressFinal", "windowedJoin", "windowedToStream",
             "cache", "no cache", "headers", "optimize", "throttle", "persistent", "in memory",
+            "copartition groups",
         ])
     }
 }
