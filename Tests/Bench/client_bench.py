@@ -1,7 +1,7 @@
 """Compares the records per CPU-second of MartletClient and librdkafka, as producers and as consumers.
 
 Both programs use their library's public API with the same settings. The CPU time is that of the whole client process,
-including start-up. The required ratio is 0.6, and the aim is 1.2.
+including start-up.
 """
 
 import os
@@ -21,6 +21,7 @@ SETTINGS = {
     "produce": ["acks=all", "enable.idempotence=true", "linger.ms=5", "batch.size=131072"],
     "fetch": ["check.crcs=true"],
 }
+TARGETS = {"produce": ">= 0.6", "fetch": ">= 1"}
 
 
 def cpu_seconds(command):
@@ -64,4 +65,4 @@ def measure(report, runs):
                 )
                 report.row(f"{way} {size} B: MartletClient", ours, "k/CPU-s", digits=0)
                 report.row(f"{way} {size} B: librdkafka", theirs, "k/CPU-s", digits=0)
-                report.row(f"{way} {size} B: ratio", [a / b for a, b in zip(ours, theirs)], "x", ">= 0.6")
+                report.row(f"{way} {size} B: ratio", [a / b for a, b in zip(ours, theirs)], "x", TARGETS[way])
