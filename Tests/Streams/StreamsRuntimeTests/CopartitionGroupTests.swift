@@ -13,7 +13,8 @@ import WireMessages
         try topology.addRepartitionTopic("rep")
         for topic in Set(declared.joined()).sorted() {
             _ = try topology.addSource(
-                "source-\(topic)", topics: [topic], key: Serde<String>.string, value: Serde<String>.string)
+                "source-\(topic)", topics: [topic], key: Serde<String>.string,
+                value: Serde<String>.string)
         }
         for topics in declared { try topology.copartition(sources: topics.map { "source-\($0)" }) }
         let part = try TopologyPlan(topology, applicationID: "app").merged

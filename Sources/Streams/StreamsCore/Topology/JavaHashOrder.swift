@@ -14,7 +14,9 @@ enum JavaHashOrder {
         var capacity = 16
         while count * 4 > capacity * 3 { capacity *= 2 }
         let buckets = elements.map(hashCode).map { Int($0 ^ $0 >> 16) & (capacity - 1) }
-        return elements.indices.sorted { (buckets[$0], $0) < (buckets[$1], $1) }.map { elements[$0] }
+        return elements.indices.sorted { (buckets[$0], $0) < (buckets[$1], $1) }.map {
+            elements[$0]
+        }
     }
 
     /// Computes Java's `String.hashCode()`.

@@ -25,7 +25,8 @@ enum PostgresText {
         else { return text }
         guard year < 1 else { return "\(year)\(text[yearEnd...])" }
         let digits = String(1 - Int(year))
-        return String(repeating: "0", count: max(4 - digits.count, 0)) + "\(digits)\(text[yearEnd...]) BC"
+        return String(repeating: "0", count: max(4 - digits.count, 0))
+            + "\(digits)\(text[yearEnd...]) BC"
     }
 
     static func interval(microseconds: Int64) -> String {
