@@ -69,6 +69,47 @@ struct SourceConventionTests {
             "this prevents specialization for the application's types (decision 0112)")
     }
 
+    /// With optimization, Swift 6.3 can lose the elements of a tuple that were written before a suspension
+    /// (swiftlang/swift#91911). A debug build does not show that fault.
+    @Test func `no tuple expression awaits after its first element`() {
+        for file in tree.sources where file.text.containsBytes(of: "await ") {
+            for line in Self.tuplesThatAwait(in: file.lines) {
+                Issue.record("\(file.path):\(line): store the awaited value in a constant first")
+            }
+        }
+    }
+
+    @Test(arguments: [
+        ("return (id, .success(try await read()))", [1]), ("{\n(\nid,\nawait read())\n}", [4]),
+        ("return (await read(), id)", []), ("send(id, await read())", []),
+    ])
+    func `the tuple scanner finds an await after the first element`(code: String, lines: [Int]) {
+        #expect(Self.tuplesThatAwait(in: code.split(separator: "\n")) == lines)
+    }
+
+    /// Returns the numbers of the lines on which a tuple expression has an `await` after a comma.
+    private static func tuplesThatAwait(in lines: [Substring]) -> [Int] {
+        var open: [(isTuple: Bool, hasComma: Bool)] = []
+        var found: [Int] = []
+        for (number, line) in zip(1..., lines) {
+            let code = line.code
+            var previous: Character = " "
+            for (index, character) in zip(code.indices, code) {
+                switch character {
+                // The parenthesis of a call follows its callee without a space.
+                case "(", "[", "{": open.append((character == "(" && previous == " ", false))
+                case ")", "]", "}": _ = open.popLast()
+                case "," where !open.isEmpty: open[open.count - 1].hasComma = true
+                case "a" where code[index...].hasPrefix("await "):
+                    if open.contains(where: { $0.isTuple && $0.hasComma }) { found.append(number) }
+                default: break
+                }
+                previous = character
+            }
+        }
+        return found
+    }
+
     @Test func `tests do not sleep`() {
         expectNone(
             of: [" sleep(", "\tsleep(", "usleep(", "Task.sleep", ".sleep(for"], in: tree.tests,

@@ -171,7 +171,10 @@ struct MirrorCluster {
                 { group in
                     for item in batch {
                         group.addTask {
-                            do { return (item, .success(try await body(admin, item))) } catch {
+                            do {
+                                let output = try await body(admin, item)
+                                return (item, .success(output))
+                            } catch {
                                 return (item, .failure(error))
                             }
                         }

@@ -58,7 +58,8 @@ final class EvidenceCollector: Sendable {
                     found[key] = output
                 }
                 group.addTask {
-                    (key, await self.fetchOrRecordMissing(what) { try await body(key) })
+                    let output = await self.fetchOrRecordMissing(what) { try await body(key) }
+                    return (key, output)
                 }
             }
             for await (key, output) in group { found[key] = output }

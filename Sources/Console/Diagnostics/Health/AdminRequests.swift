@@ -14,10 +14,10 @@ package func concurrently<Input: Sendable, Output: Sendable>(
     let results = await withTaskGroup(of: (Int, Result<Output, ClientError>).self) { group in
         for (index, input) in inputs.enumerated() {
             group.addTask {
-                (
-                    index,
-                    await Result(of: { () async throws(ClientError) in try await operation(input) })
-                )
+                let result = await Result(of: { () async throws(ClientError) in
+                    try await operation(input)
+                })
+                return (index, result)
             }
         }
         return await group.reduce(into: []) { $0.append($1) }

@@ -47,7 +47,8 @@ extension APICall {
     }
 
     func listSubjects() async throws -> JSONValue {
-        let (registry, topology) = (try configuredRegistry(), try await view.topology.value())
+        let registry = try configuredRegistry()
+        let topology = try await view.topology.value()
         let subjects = try await registry.call { client throws(RegistryClientError) in
             try client.subjects()
         }
@@ -70,9 +71,8 @@ extension APICall {
     }
 
     func describeSchemaVersion() async throws -> JSONValue {
-        let (registry, subject) = (
-            try configuredRegistry(), try await visibleSubject(in: parameters)
-        )
+        let registry = try configuredRegistry()
+        let subject = try await visibleSubject(in: parameters)
         func fetchSchemaVersion(_ number: Int32) async throws -> RegisteredSchema {
             try await registry.call { client throws(RegistryClientError) in
                 try client.version(number, of: subject)

@@ -10,12 +10,10 @@ extension APICall {
         func sortKeyWithOpenTransactionsFirst(_ listing: TransactionListing) -> (Int, Identifier) {
             (listing.state == "Ongoing" || listing.state.hasPrefix("Prepare") ? 0 : 1, listing.id)
         }
-        let (admin, listed) = (
-            admin,
-            try await admin.listTransactions().sorted {
-                sortKeyWithOpenTransactionsFirst($0) < sortKeyWithOpenTransactionsFirst($1)
-            }
-        )
+        let admin = admin
+        let listed = try await admin.listTransactions().sorted {
+            sortKeyWithOpenTransactionsFirst($0) < sortKeyWithOpenTransactionsFirst($1)
+        }
         let details = await concurrently(Array(listed.prefix(Self.describedTransactionsMax))) {
             listing throws(ClientError) in try await admin.describeTransaction(listing.id)
         }

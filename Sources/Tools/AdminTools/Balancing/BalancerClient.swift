@@ -145,10 +145,10 @@ extension BalancerClient {
     func layout(excluding excluded: Set<Identifier>) async throws(ToolFailure) -> ClusterLayout {
         let topics = try await topics()
         let (reassignments, minInSync) = try await mapClientError { () async throws(ClientError) in
-            (
-                try await admin.listReassignments(),
-                try await admin.topicConfig("min.insync.replicas", of: topics.map(\.name))
-            )
+            let reassignments = try await admin.listReassignments()
+            let minInSync = try await admin.topicConfig(
+                "min.insync.replicas", of: topics.map(\.name))
+            return (reassignments, minInSync)
         }
         let ongoing = Dictionary(reassignments.map { ($0.partition, $0) }) { first, _ in first }
         let later = Dictionary(try await self.topics().map { ($0.id, $0.partitions) }) { first, _ in

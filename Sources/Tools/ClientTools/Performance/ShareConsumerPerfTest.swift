@@ -117,7 +117,8 @@ struct ShareConsumerPerfRun: Sendable {
             for member in members {
                 group.addTask {
                     do throws(ClientError) {
-                        return (member.number, .success(try await read(member)))
+                        let totals = try await read(member)
+                        return (member.number, .success(totals))
                     } catch { return (member.number, .failure(error)) }
                 }
             }

@@ -149,7 +149,10 @@ struct MigrationObserver: Sendable {
             for id in quorum.voters.map(\.id) where !brokers.contains(id) {
                 guard let endpoint = quorum.endpoints[id]?.first else { continue }
                 let address = ServerAddress(host: endpoint.host, port: endpoint.port)
-                group.addTask { (id, await implementation(ofControllerAt: address)) }
+                group.addTask {
+                    let found = await implementation(ofControllerAt: address)
+                    return (id, found)
+                }
             }
             var found: [BrokerID: NodeImplementation] = [:]
             for await (id, implementation) in group { found[id] = implementation }

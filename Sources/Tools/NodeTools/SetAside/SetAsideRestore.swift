@@ -87,7 +87,9 @@ enum SetAsideRestore {
     ) async throws(ToolFailure) -> Int32? {
         let admin = try await host.admin(arguments)
         let (cluster, described) = try await mapClientError { () async throws(ClientError) in
-            (try await admin.describeCluster(), try await admin.describeTopics([topic]))
+            let cluster = try await admin.describeCluster()
+            let described = try await admin.describeTopics([topic])
+            return (cluster, described)
         }
         await admin.close()
         guard cluster.clusterID == clusterID else {

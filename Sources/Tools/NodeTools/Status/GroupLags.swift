@@ -73,7 +73,12 @@ struct GroupLags: Sendable {
         _ nodes: [NodeDescription], _ body: @escaping @Sendable (NodeDescription) async -> R
     ) async -> [R] {
         await withTaskGroup(of: (BrokerID, R).self) { group in
-            for node in nodes { group.addTask { (node.id, await body(node)) } }
+            for node in nodes {
+                group.addTask {
+                    let result = await body(node)
+                    return (node.id, result)
+                }
+            }
             var results: [(BrokerID, R)] = []
             for await result in group { results.append(result) }
             return results.sorted { $0.0 < $1.0 }.map(\.1)
