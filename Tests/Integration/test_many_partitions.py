@@ -30,12 +30,15 @@ class ManyPartitions(unittest.TestCase):
         self.enterContext(unittest.mock.patch.object(tempfile, "tempdir", directory))
 
     def fetch(self, client, topic):
-        """Returns the encoded records of each partition, or None while any partition reports an error."""
+        """Returns the encoded records of each partition, or None while any partition reports an error or is empty.
+
+        After a kill, the high watermark advances only when the broker has synced the recovered records.
+        """
         wanted = [{"Partition": number, "FetchOffset": 0, "PartitionMaxBytes": 1024} for number in PARTITIONS]
         partitions = client.call("Fetch", 4, Topics=[{"Topic": topic, "Partitions": wanted}])["Responses"][0][
             "Partitions"
         ]
-        if any(partition["ErrorCode"] for partition in partitions):
+        if any(partition["ErrorCode"] or not partition["Records"] for partition in partitions):
             return None
         return {partition["PartitionIndex"]: partition["Records"][FIRST_RECORD:] for partition in partitions}
 
@@ -50,7 +53,7 @@ class ManyPartitions(unittest.TestCase):
         cluster.kill_and_restart(TIMEOUT)
         with RawClient(cluster.port(1), timeout=TIMEOUT) as client:
             for topic in TOPICS:
-                stored = until(lambda: self.fetch(client, topic), f"every partition of {topic} has a leader", TIMEOUT)
+                stored = until(lambda: self.fetch(client, topic), f"every partition of {topic} has a record", TIMEOUT)
                 self.assertEqual(stored, {number: record_of(topic, number) for number in PARTITIONS})
 
 
