@@ -24,7 +24,7 @@ final class Segment {
     var size = 0
     /// The offset after the last batch. For a sealed segment, the base offset of the next segment.
     var nextOffset: Offset
-    /// The offset after the last batch, also for a sealed segment.
+    /// The offset after this segment's last batch. In a sealed segment, an offset gap can follow this offset.
     var recordsEnd: Offset
     /// The producer state at `baseOffset` if the segment is a placeholder for missing records, and nil otherwise.
     var producersBeforeLoss: ProducerStateTable?

@@ -50,7 +50,7 @@ enum StreamsTopologyDescriptionHandler {
         }
     }
 
-    /// Returns an error message if a node has a type that the clients that read the description would reject.
+    /// Returns an error message if a topology node has a type that clients cannot read.
     private static func validationError(in description: Request.TopologyDescription) -> String? {
         let nodes = description.subtopologies.flatMap(\.nodes)
         if let node = nodes.first(where: { TopologyNodeType(rawValue: $0.nodeType) == nil }) {
