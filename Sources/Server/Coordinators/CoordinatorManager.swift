@@ -219,10 +219,11 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
                 onRejection(.notCoordinator)
                 return
             }
-            let begin = { (rejection: ErrorCode?) in
-                if let rejection { onRejection(rejection) } else { body(coordinator) }
+            guard let rejection = coordinator.rejection else { return body(coordinator) }
+            guard waitsForLoad else { return onRejection(rejection) }
+            coordinator.whenLoaded { error in
+                if let error { onRejection(error) } else { body(coordinator) }
             }
-            if waitsForLoad { coordinator.whenLoaded(begin) } else { begin(coordinator.rejection) }
         }
     }
 }

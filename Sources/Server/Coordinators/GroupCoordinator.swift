@@ -16,7 +16,7 @@ internal import Wire
 package final class GroupCoordinator: Coordinator {
     let key: PartitionKey
     package unowned let coordinatorManager: CoordinatorManager
-    package var context: ShardContext { coordinatorManager.context }
+    package let context: ShardContext
     private let runtime: CoordinatorRuntime<GroupReply>
     package private(set) var stateMachine: GroupCoordinatorShard
     let streamsTopics: StreamsTopicCreator
@@ -24,6 +24,7 @@ package final class GroupCoordinator: Coordinator {
 
     init(_ partition: Partition, epoch: LeaderEpoch, coordinatorManager: CoordinatorManager) {
         self.coordinatorManager = coordinatorManager
+        context = coordinatorManager.context
         key = partition.key
         streamsTopics = StreamsTopicCreator(context: coordinatorManager.context)
         runtime = CoordinatorRuntime(
@@ -169,8 +170,10 @@ package final class GroupCoordinator: Coordinator {
 
     // MARK: Effects
 
-    private func perform(_ effects: [GroupEffect]) {
-        for effect in effects {
+    private func perform(_ effects: consuming [GroupEffect]) {
+        // Moving the effects out of the array is cheaper than iterating, which copies each effect.
+        effects.reverse()
+        while let effect = effects.popLast() {
             switch effect {
             case .reply(let ticket, let reply): runtime.completeWhenCommitted(ticket, reply)
             case .write(let records, let producer, let then): write(records, by: producer, then)
@@ -181,8 +184,9 @@ package final class GroupCoordinator: Coordinator {
             case .warmupIsSlow(let group, let warmup): report(group, warmup)
             }
         }
-        runtime.arm(at: stateMachine.nextDeadline) { [weak self] in
-            self?.handle { stateMachine, now, time in stateMachine.timePassed(now: now, time: time)
+        runtime.arm(at: stateMachine.nextDeadline, for: self) { coordinator in
+            coordinator.handle { stateMachine, now, time in
+                stateMachine.timePassed(now: now, time: time)
             }
         }
     }

@@ -62,7 +62,8 @@ final class GroupMetrics {
     func recordWrite(_ records: [GroupRecord]) {
         for record in records {
             guard case .offset(_, let value) = record else { continue }
-            if value == nil { deletions.add() } else { commits.add() }
+            // Pattern matching is cheaper than a comparison with nil.
+            if case .some = value { commits.add() } else { deletions.add() }
         }
     }
 

@@ -105,11 +105,13 @@ final class ShareCoordinator: Coordinator {
             case .prune(let offset): prune(below: offset)
             }
         }
-        runtime.arm(at: stateMachine.nextDeadline) { [weak self] in
-            guard let self, self.runtime.isActive else { return }
-            let (now, time) = (self.context.loop.now, self.context.loop.wallTime)
-            self.perform(self.stateMachine.timePassed(now: now, time: time, exists: self.exists))
-        }
+        runtime.arm(at: stateMachine.nextDeadline, for: self) { $0.timePassed() }
+    }
+
+    private func timePassed() {
+        guard runtime.isActive else { return }
+        let (now, time) = (context.loop.now, context.loop.wallTime)
+        perform(stateMachine.timePassed(now: now, time: time, exists: exists))
     }
 
     /// Sends a response that is based on in-memory state. This requires the broker's lease, because another broker may

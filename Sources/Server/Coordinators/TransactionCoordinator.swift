@@ -199,12 +199,12 @@ package final class TransactionCoordinator: Coordinator {
                 coordinatorManager.transactions.markers.send(order, for: self)
             }
         }
-        runtime.arm(at: stateMachine.nextDeadline) { [weak self] in
-            guard let self, self.runtime.isActive else { return }
-            self.perform(
-                self.stateMachine.timePassed(
-                    now: self.context.loop.now, time: self.context.loop.wallTime))
-        }
+        runtime.arm(at: stateMachine.nextDeadline, for: self) { $0.timePassed() }
+    }
+
+    private func timePassed() {
+        guard runtime.isActive else { return }
+        perform(stateMachine.timePassed(now: context.loop.now, time: context.loop.wallTime))
     }
 
     /// Sends a response that the transaction coordinator can build from its in-memory state, without a write.

@@ -31,6 +31,9 @@ final class CoordinatorLog {
     /// The maximum size of a coordinator's batch, regardless of `max.message.bytes`. A small request can expand to
     /// gigabytes of records.
     static let batchBytesMax = 64 << 20
+    /// The initial buffer size for each record of a batch. Most batches hold one small record, and the allocator serves
+    /// small buffers faster.
+    private static let bufferBytesPerRecord = 256
 
     /// The coordinator's partition. The reference is strong because a load or a write may still be in flight when the
     /// partition is deleted.
@@ -201,9 +204,10 @@ final class CoordinatorLog {
             // Kafka also writes 0. Sequence numbers of coordinator writes are not validated.
             options.baseSequence = 0
         }
-        var builder = RecordBatchBuilder(options)
         let limit = min(
             partition.settings.validation(produceVersion: 13).sizeMax, Self.batchBytesMax)
+        var builder = RecordBatchBuilder(
+            options, capacity: min(records.count * Self.bufferBytesPerRecord, limit))
         for record in records {
             let encoded: (key: SharedBytes, value: SharedBytes?)
             do throws(EncodeError) {

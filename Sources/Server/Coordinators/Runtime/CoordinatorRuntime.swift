@@ -130,8 +130,9 @@ final class CoordinatorRuntime<Reply> {
 
     /// Sends the response once the last write to the request's key is committed.
     func completeWhenCommitted(_ ticket: RequestTicket, _ reply: Reply) {
-        guard let key = pendingRequests[ticket]?.key else { return }
-        guard !commits.isCommitted(key) else {
+        guard !commits.areAllWritesCommitted, let key = requestKey(of: ticket),
+            !commits.isCommitted(key)
+        else {
             complete(ticket, reply)
             return
         }
@@ -147,16 +148,19 @@ final class CoordinatorRuntime<Reply> {
     // MARK: Time
 
     /// Sets the coordinator's timer to run `body` at the time `next`, unless the timer is already set for that time or
-    /// earlier.
-    func arm(at next: Instant?, _ body: @escaping () -> Void) {
+    /// earlier. The timer holds `owner` weakly and passes it to `body`. A `body` that captures nothing needs no
+    /// allocation, which matters because coordinators call this method after every event.
+    func arm<Owner: AnyObject>(
+        at next: Instant?, for owner: Owner, _ body: @escaping (Owner) -> Void
+    ) {
         guard isActive, let next else { return }
         if let timer {
             guard next < timer.due else { return }
             loop.cancelTimer(timer.id)
         }
-        let id = loop.scheduleTimer(at: next) { [weak self] in
+        let id = loop.scheduleTimer(at: next) { [weak self, weak owner] in
             self?.timer = nil
-            body()
+            if let owner { body(owner) }
         }
         timer = (id, next)
     }

@@ -40,6 +40,12 @@ final class DeferredEventQueue {
         self.writeTimeout = writeTimeout
     }
 
+    /// The current write timeout, which is longer than the configured timeout while commits are slow.
+    private var timeout: Duration {
+        guard slowLatency > .zero else { return writeTimeout }
+        return max(writeTimeout, min(slowLatency * 2, Self.timeoutMax))
+    }
+
     /// Records that a write to `key` was appended and ends at offset `end`.
     func recordWrite(_ key: Identifier, upTo end: Offset) {
         lastWrites[key] = end
@@ -51,13 +57,13 @@ final class DeferredEventQueue {
     func wait(
         for required: Offset, waitsIndefinitely: Bool = false, _ done: @escaping (ErrorCode) -> Void
     ) {
-        let timeout = max(writeTimeout, min(slowLatency * 2, Self.timeoutMax))
-        let deadline = waitsIndefinitely ? Instant.distantFuture : loop.now + timeout
+        let now = loop.now
+        let deadline = waitsIndefinitely ? Instant.distantFuture : now + timeout
         // The entry usually belongs at the end, but a read may wait for an earlier write than the last one.
         var position = waiting.count
         while position > 0, waiting[position - 1].required > required { position -= 1 }
         waiting.insert(
-            Entry(required: required, since: loop.now, deadline: deadline, done: done), at: position
+            Entry(required: required, since: now, deadline: deadline, done: done), at: position
         )
         armTimer()
         if required <= log.highWatermark { highWatermarkMoved() }
@@ -73,6 +79,9 @@ final class DeferredEventQueue {
         }
     }
 
+    /// True if all writes to all keys are committed.
+    var areAllWritesCommitted: Bool { lastWrite <= log.highWatermark }
+
     /// Returns true if all writes to `key` are committed.
     func isCommitted(_ key: Identifier) -> Bool {
         lastWrites[key].map { $0 <= log.highWatermark } ?? true
@@ -82,7 +91,7 @@ final class DeferredEventQueue {
     func highWatermarkMoved() {
         guard !isDrainArmed, !waiting.isEmpty || overdue != nil else { return }
         isDrainArmed = true
-        loop.atEndOfIteration { [weak self] in self?.drain() }
+        loop.atEndOfIteration { self.drain() }
     }
 
     private func drain() {
