@@ -44,14 +44,9 @@ enum OffsetCommitHandler {
         commit.supportsMemberEpoch = version >= epochsFrom
         if wire.retentionTimeMs >= 0 { commit.retention = .milliseconds(wire.retentionTimeMs) }
         for topic in wire.topics {
-            let known =
-                version >= topicIDsFrom
-                ? image.topic(TopicID(topic.topicID)) : image.topic(named: topic.name)
-            for partition in topic.partitions {
-                var entry = OffsetCommitEntry(partition, of: known, named: topic.name)
-                if known == nil, version >= topicIDsFrom { entry.error = .unknownTopicId }
-                commit.entries.append(entry)
-            }
+            commit.add(
+                topic.partitions, topicName: topic.name,
+                topicID: version >= topicIDsFrom ? TopicID(topic.topicID) : nil, in: image)
         }
         return commit
     }
@@ -84,16 +79,32 @@ protocol OffsetCommitPartitionFields {
 extension OffsetCommitRequest.OffsetCommitRequestPartition: OffsetCommitPartitionFields {}
 extension TxnOffsetCommitRequest.TxnOffsetCommitRequestPartition: OffsetCommitPartitionFields {}
 
-extension OffsetCommitEntry {
-    /// Creates the entry for a partition of a commit request. `topic` is nil if the topic does not exist.
-    init(_ wire: some OffsetCommitPartitionFields, of topic: TopicImage?, named name: Identifier) {
-        self.init(
-            topic: topic?.name ?? name, topicID: topic?.id ?? .zero,
-            partition: wire.partitionIndex)
-        offset = Offset(wire.committedOffset)
-        leaderEpoch = LeaderEpoch(wire.committedLeaderEpoch)
-        metadata = wire.committedMetadata
-        if topic?.partition(wire.partitionIndex) == nil { error = .unknownTopicOrPartition }
+extension OffsetCommit {
+    /// Adds an entry for each partition of one topic in a commit request. The entry has an error if the topic or the
+    /// partition does not exist.
+    ///
+    /// - Parameter topicID: The topic's ID, or nil if the request version identifies topics by name.
+    mutating func add(
+        _ partitions: [some OffsetCommitPartitionFields], topicName: Identifier, topicID: TopicID?,
+        in image: MetadataImage
+    ) {
+        var (name, id, partitionCount) = (topicName, TopicID.zero, 0)
+        var notFound = ErrorCode.unknownTopicOrPartition
+        if let knownID = topicID ?? image.topicID(named: topicName),
+            let topic = image.topic(knownID)
+        {
+            (name, id, partitionCount) = (topic.name, topic.id, topic.partitionCount)
+        } else if topicID != nil {
+            notFound = .unknownTopicId
+        }
+        for wire in partitions {
+            var entry = OffsetCommitEntry(topic: name, topicID: id, partition: wire.partitionIndex)
+            entry.offset = Offset(wire.committedOffset)
+            entry.leaderEpoch = LeaderEpoch(wire.committedLeaderEpoch)
+            entry.metadata = wire.committedMetadata
+            if !(0..<partitionCount).contains(Int(wire.partitionIndex)) { entry.error = notFound }
+            entries.append(entry)
+        }
     }
 }
 

@@ -77,13 +77,9 @@ enum TxnOffsetCommitHandler {
         let usesTopicIDs = version >= topicIDVersion
         commit.supportsTransactionalEpochErrors = usesTopicIDs
         for topic in wire.topics {
-            let known =
-                usesTopicIDs ? image.topic(TopicID(topic.topicID)) : image.topic(named: topic.name)
-            for partition in topic.partitions {
-                var entry = OffsetCommitEntry(partition, of: known, named: topic.name)
-                if known == nil, usesTopicIDs { entry.error = .unknownTopicId }
-                commit.entries.append(entry)
-            }
+            commit.add(
+                topic.partitions, topicName: topic.name,
+                topicID: usesTopicIDs ? TopicID(topic.topicID) : nil, in: image)
         }
         return commit
     }
