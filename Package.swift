@@ -75,7 +75,8 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("Shares", uses: "Configuration", "InternalRecords"),
     ],
     "Sources/IO": [
-        module("LogStorage", uses: "LogCompaction", "Ports", "TextFormats", for: .dataPath),
+        module("LogDirectories", uses: "Ports", "ProducerState", "TextFormats", for: .dataPath),
+        module("LogStorage", uses: "LogCompaction", "LogDirectories", for: .dataPath),
         module("Platform", uses: "CPlatform", "Ports", for: .dataPath),
         module("Networking", uses: "CTLS", "Platform", for: .dataPath),
         module("HTTP", uses: "Ports", "Telemetry", for: .size),
@@ -97,9 +98,10 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("LogManager", uses: "ServerCore"),
         module("RequestPipeline", uses: "ServerCore", for: .dataPath),
         module("Replicas", uses: "LogManager", "Transactions", for: .dataPath),
+        module("LogCleaning", uses: "Replicas"),
         module("Coordinators", uses: "Groups", "Replicas"),
         module("ClusterMembership", uses: "KRaftServer", "LogManager", "RequestPipeline"),
-        module("RequestDispatch", uses: "ClusterMembership", "Coordinators"),
+        module("RequestDispatch", uses: "ClusterMembership", "Coordinators", "LogCleaning"),
         module("KafkaAPIs", uses: "RequestDispatch"),
         module("Broker", uses: "HTTP", "KafkaAPIs"),
     ],
@@ -115,7 +117,8 @@ let sources: KeyValuePairs<String, [Target]> = [
     ],
     "Sources/Simulation": [
         module("SimulatedIO", uses: "Ports", "Wire"),
-        module("Simulation", uses: "Broker", "ClientRuntime", "SimulatedIO"),
+        module("InvariantChecking", uses: "Broker", "ClientRuntime", "SimulatedIO"),
+        module("Simulation", uses: "InvariantChecking"),
     ],
     "Sources/Streams": [
         module("StreamsCore", uses: "Serialization"),

@@ -85,6 +85,7 @@ enum ModuleLayers {
         "ClientMetrics": ModuleSet(modules: ["Compression", "Patterns"]),
         "ProducerState": ModuleSet(modules: ["Records"]),
         "LogCompaction": ModuleSet(modules: ["Records", "Compression", "ProducerState"]),
+        "LogDirectories": ModuleSet(modules: ["Records", "ProducerState"]),
         "LogStorage": ModuleSet(
             modules: ["Records", "Compression", "ProducerState", "LogCompaction"]),
         "HTTP": ModuleSet(modules: ["Telemetry"]),
@@ -215,7 +216,7 @@ enum ModuleLayers {
     /// The modules that may bypass `Sendable` checks. `LoopBound` in `Ports` relies on confinement to one event loop,
     /// and the simulator runs on one thread.
     static let uncheckedSendableModules = unsafeModules.union([
-        "Ports", "SimulatedIO", "Simulation", "MartletStreamsSimulation", "simulate/Registry",
-        "simulate/Connect", "simulate/Hosts",
+        "Ports", "SimulatedIO", "InvariantChecking", "Simulation", "MartletStreamsSimulation",
+        "simulate/Registry", "simulate/Connect", "simulate/Hosts",
     ])
 }

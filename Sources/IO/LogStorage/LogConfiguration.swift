@@ -55,8 +55,6 @@ enum LogLimits {
     static let reserveStepMax = 16 << 20
     /// The segment size at which preallocation starts, so that idle partitions stay small.
     static let reserveFrom = 1 << 20
-    /// The maximum size in bytes of a checkpoint or properties file that can be read.
-    static let textFile = 64 << 20
     /// The number of bytes scanned below a producer snapshot to restore duplicate detection. It covers five batches
     /// each for a few producers at typical batch sizes.
     static let duplicateScanBytes = 256 << 10

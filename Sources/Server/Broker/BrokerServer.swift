@@ -3,6 +3,7 @@ public import Configuration
 internal import Controller
 internal import KRaftServer
 internal import KafkaAPIs
+internal import LogCleaning
 internal import LogManager
 internal import Metadata
 internal import Model

@@ -1,5 +1,6 @@
 package import ClusterMembership
 package import Coordinators
+package import LogCleaning
 package import LogManager
 package import Model
 package import Ports

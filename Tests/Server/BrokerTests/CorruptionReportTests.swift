@@ -1,4 +1,5 @@
 import Bytes
+import LogCleaning
 import LogStorage
 import Model
 import TestSupport

@@ -1,3 +1,4 @@
+import LogCleaning
 import LogStorage
 import Model
 import Ports

@@ -3,6 +3,7 @@ import SimulatedIO
 import TestSupport
 import Testing
 
+@testable import InvariantChecking
 @testable import Simulation
 
 @Suite("Share group seeds")

@@ -87,7 +87,7 @@ public struct ReadOnlyLog {
             let file = try open(name)
             defer { file.close() }
             let entries = try file.readExactly(
-                at: 0, count: min(Int(try file.sizeOnDisk()), LogLimits.textFile))
+                at: 0, count: min(Int(try file.sizeOnDisk()), AtomicFile.textFileBytesMax))
             for index in 0..<entries.count / entrySize {
                 let relative: Int32 = entries.integer(at: index * entrySize + position)
                 if relative > 0 { end = max(end, base + Int64(relative) + 1) }

@@ -2,25 +2,6 @@ public import Model
 public import Ports
 
 extension SetAsideStore {
-    /// Returns the names in the store's directory, except those of deleted topics. The result changes whenever such an
-    /// entry is added or removed, and computing it reads no entry.
-    public func faultEntryNames() throws(FileError) -> [String] {
-        let deleted = "-\(SetAsideReason.deletedTopic.rawValue)"
-        return try listIfPresent(path).map(\.name).filter { name in
-            !name[..<(name.lastIndex(of: "-") ?? name.endIndex)].hasSuffix(deleted)
-        }
-    }
-
-    /// Returns the entries that a fault caused, oldest first. These are all entries except the logs of deleted topics.
-    public func faultEntries() throws(FileError) -> [StoredEntry] {
-        var entries: [StoredEntry] = []
-        for name in try faultEntryNames() where !name.hasSuffix(Self.removalSuffix) {
-            guard SetAsideEntry(id: name, partition: .metadata) != nil else { continue }
-            if let stored = try storedEntry(name) { entries.append(stored) }
-        }
-        return entries.sorted { ($0.entry.time, $0.entry.id) < ($1.entry.time, $1.entry.id) }
-    }
-
     /// Moves the stray logs of the log directory into the store, and returns their entries.
     public func moveStrayLogsIn(
         now: Timestamp, uniqueID: () -> UInt64

@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Model
+package import Model
 internal import Ports
 internal import Records
 internal import Replication
@@ -12,7 +12,7 @@ internal import Telemetry
 ///
 /// The leader stays if no replica is intact, if the controller rejects the change (as Kafka's controllers do), or on
 /// timeout.
-final class LeadershipTransfer {
+package final class LeadershipTransfer {
     /// The timeout for the proposed leader change to appear in the metadata.
     private static let timeout = Duration.seconds(5)
 
@@ -28,7 +28,7 @@ final class LeadershipTransfer {
     private let completion: () -> Void
     private var isDone = false
 
-    init(
+    package init(
         _ partition: Partition, at offset: Offset, replicaManager: ReplicaManager,
         completion: @escaping () -> Void
     ) {
@@ -44,7 +44,7 @@ final class LeadershipTransfer {
     }
 
     /// Fetches the corrupt range from the next candidate to check whether its copy is intact.
-    func begin() {
+    package func begin() {
         guard partition.leader != nil, let candidate = candidates.popLast() else { return end() }
         reader.read(from: offset, at: candidate) { [weak self] result in
             guard let self, !self.isDone else { return }

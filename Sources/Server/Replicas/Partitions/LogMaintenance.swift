@@ -144,7 +144,7 @@ package final class LogMaintenance: LogMaintainer {
         return true
     }
 
-    func removeOldSegments(of partition: Partition) {
+    package func removeOldSegments(of partition: Partition) {
         guard partition.role != .idle else { return }
         do throws(LogError) {
             removeSegmentsBelowStart(of: partition)
@@ -187,7 +187,7 @@ package final class LogMaintenance: LogMaintainer {
     }
 
     /// Renames the files of deleted segments now, and removes them after `file.delete.delay.ms`.
-    func remove(_ removal: SegmentRemoval, of partition: Partition) {
+    package func remove(_ removal: SegmentRemoval, of partition: Partition) {
         let (fileSystem, log) = (context.node.world.fileSystem, context.node.log)
         let (directory, name, me) = (
             partition.directory, partition.name, LoopBound(self, on: context.loop)

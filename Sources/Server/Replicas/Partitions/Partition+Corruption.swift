@@ -11,16 +11,23 @@ package struct CorruptRange: Equatable {
     package let to: Offset
     /// True if no repair is in progress: no other replica has the records, or the repair is blocked until the next
     /// scrub round.
-    package var isUnrepaired = false
+    package var isUnrepaired: Bool
     /// True if the log scrubber still has to check the range, because a read found it corrupt or a repair may have
     /// become possible.
-    var isSuspected = false
+    var isSuspected: Bool
+
+    package init(from: Offset, to: Offset, isUnrepaired: Bool = false, isSuspected: Bool = false) {
+        self.from = from
+        self.to = to
+        self.isUnrepaired = isUnrepaired
+        self.isSuspected = isSuspected
+    }
 }
 
 extension Partition {
     /// Adds a corrupt offset range to the partition. An existing range with the same start offset is replaced only if
     /// its repair has failed and `corruptRange` is marked as suspected, which requests a new check.
-    func addCorruptRange(_ corruptRange: CorruptRange) {
+    package func addCorruptRange(_ corruptRange: CorruptRange) {
         if let known = corruptRanges.firstIndex(where: { $0.from == corruptRange.from }) {
             guard corruptRange.isSuspected, corruptRanges[known].isUnrepaired else { return }
             corruptRanges[known] = corruptRange
@@ -32,7 +39,7 @@ extension Partition {
 
     /// Makes the log scrubber retry the repair of the unrepaired corrupt ranges. Called when the leader changes or a
     /// replica comes back.
-    func retryUnrepairedRanges() {
+    package func retryUnrepairedRanges() {
         for corruptRange in corruptRanges where corruptRange.isUnrepaired {
             replicaManager.corruptionListener?.reportCorruption(
                 in: key, corruptRange.from..<corruptRange.to)
@@ -48,10 +55,12 @@ extension Partition {
         return !assigned.inSyncReplicas.contains(context.nodeID)
     }
 
-    func removeCorruptRange(at offset: Offset) { corruptRanges.removeAll { $0.from == offset } }
+    package func removeCorruptRange(at offset: Offset) {
+        corruptRanges.removeAll { $0.from == offset }
+    }
 
     /// Marks the corrupt range that starts at `offset` as unrepaired because no replica could supply its records.
-    func markUnrepaired(at offset: Offset) {
+    package func markUnrepaired(at offset: Offset) {
         for index in corruptRanges.indices where corruptRanges[index].from == offset {
             corruptRanges[index].isUnrepaired = true
         }
@@ -66,7 +75,7 @@ extension Partition {
 
     /// Removes the suspected corrupt ranges in `range` once the scrubber has checked it or it is no longer part of the
     /// log.
-    func clearSuspectedRanges(in range: Range<Offset>) {
+    package func clearSuspectedRanges(in range: Range<Offset>) {
         corruptRanges.removeAll { $0.isSuspected && range.contains($0.from) }
     }
 

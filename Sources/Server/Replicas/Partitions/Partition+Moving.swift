@@ -41,7 +41,7 @@ extension Partition {
     /// Rebuilds the log, fetching the section that may have been compacted from the leader. Fetching only the corrupt
     /// range could resurrect deleted keys, because each replica compacts independently. If the replica is being moved,
     /// the new log is built in the target directory. Returns false if the resync cannot start now.
-    func beginResync() -> Bool {
+    package func beginResync() -> Bool {
         if future?.resync != nil { return true }
         let target = future?.directory ?? directory
         guard case .follower(let leader) = role, hasSpaceForCopy(in: target),

@@ -14,7 +14,7 @@ internal import Telemetry
 /// appends, reads and truncations, and completes waiting requests. The shard's `GroupCommit` batches the syncs.
 package final class Partition {
     /// The replica's role in the current leader epoch.
-    enum RoleKind: Equatable {
+    package enum RoleKind: Equatable {
         case leader
         case follower(of: BrokerID)
         /// The partition has no leader, or the log is offline.
@@ -63,9 +63,9 @@ package final class Partition {
     /// True while the `flush.ms` timer is scheduled.
     private var isFlushArmed = false
     /// The corrupt ranges found in this log that have not been repaired.
-    var corruptRanges: [CorruptRange] = []
+    package var corruptRanges: [CorruptRange] = []
     /// The leadership transfer in progress, if this leader has a corrupt range and is looking for a successor.
-    var leadershipTransfer: LeadershipTransfer?
+    package var leadershipTransfer: LeadershipTransfer?
     /// True after the log directory has failed. Reads and writes then return KAFKA_STORAGE_ERROR.
     package private(set) var isOffline = false
 
@@ -94,9 +94,9 @@ package final class Partition {
 
     /// True while appends are temporarily blocked: after a truncation until the checkpoint is written, or during a log
     /// swap.
-    var areAppendsBlocked: Bool { isSwappingLog || log.isRecoveryPointLowered }
+    package var areAppendsBlocked: Bool { isSwappingLog || log.isRecoveryPointLowered }
 
-    var role: RoleKind {
+    package var role: RoleKind {
         if leader != nil { return .leader }
         if let follower { return .follower(of: follower.leader) }
         return .idle
@@ -381,7 +381,7 @@ package final class Partition {
 
     /// Handles a storage error. A full disk blocks writes until space is freed, and a lost segment is repaired.
     /// Any other error fails the log directory, and the replica stays offline until the broker restarts.
-    func storageFailed(_ error: LogError) {
+    package func storageFailed(_ error: LogError) {
         if !handleLostSegments(after: error) { replicaManager.storageFailed(error, in: self) }
     }
 

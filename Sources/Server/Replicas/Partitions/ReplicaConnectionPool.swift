@@ -2,14 +2,14 @@ internal import Configuration
 internal import Metadata
 internal import Model
 internal import Ports
-internal import ServerCore
+package import ServerCore
 
 /// A pool of connections to other replicas, one per broker, opened on first use. Confined to one event loop.
-final class ReplicaConnectionPool {
+package final class ReplicaConnectionPool {
     private let context: ShardContext
     private var peers: [BrokerID: PeerConnection] = [:]
 
-    init(_ context: ShardContext) { self.context = context }
+    package init(_ context: ShardContext) { self.context = context }
 
     /// Returns the connection to `replica`, or nil if the metadata has no endpoint for it.
     func peer(of replica: BrokerID) -> PeerConnection? {
@@ -30,7 +30,7 @@ final class ReplicaConnectionPool {
         return peer
     }
 
-    func close() {
+    package func close() {
         let all = peers
         peers = [:]
         // Close in broker ID order to keep the simulation deterministic.

@@ -64,7 +64,7 @@ package final class ReplicaManager {
     }
 
     /// All partitions sorted by name, for code that must not depend on hash order.
-    var partitionsInOrder: [Partition] { partitions.values.sorted { $0.name < $1.name } }
+    package var partitionsInOrder: [Partition] { partitions.values.sorted { $0.name < $1.name } }
 
     /// Reads the memory limits of the registered brokers from the current metadata image.
     package func brokerRegistrationsChanged() {

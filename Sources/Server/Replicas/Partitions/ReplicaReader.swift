@@ -1,8 +1,8 @@
-internal import Bytes
+package import Bytes
 internal import Configuration
 internal import LogStorage
 internal import Metadata
-internal import Model
+package import Model
 internal import Ports
 internal import Records
 internal import Replication
@@ -12,12 +12,12 @@ internal import WireMessages
 
 /// A client that fetches a partition's records from other replicas, to verify or repair the local log. Confined to the
 /// partition's event loop.
-final class ReplicaReader {
+package final class ReplicaReader {
     /// The reason why a replica did not return records.
-    struct FetchFailure: Error {
-        let cause: String
+    package struct FetchFailure: Error {
+        package let cause: String
         /// True if a retry may succeed, for example because the leader was just elected or the broker is starting.
-        let isRetriable: Bool
+        package let isRetriable: Bool
 
         init(_ cause: String, isRetriable: Bool = false) {
             self.cause = cause
@@ -43,7 +43,7 @@ final class ReplicaReader {
     private let connections: ReplicaConnectionPool
 
     /// - Parameter connections: Connections shared by successive readers. The caller is responsible for closing them.
-    init(
+    package init(
         _ partition: Partition, replicaManager: ReplicaManager,
         over connections: ReplicaConnectionPool? = nil
     ) {
@@ -53,7 +53,7 @@ final class ReplicaReader {
     }
 
     /// Fetches about 1 MiB from `replica`, starting at `offset`.
-    func read(
+    package func read(
         from offset: Offset, at replica: BrokerID,
         completion: @escaping (Result<SharedBytes, FetchFailure>) -> Void
     ) {
@@ -70,7 +70,7 @@ final class ReplicaReader {
         }
     }
 
-    func close() { connections.close() }
+    package func close() { connections.close() }
 
     /// Builds a sessionless Fetch request that reads from another replica.
     ///

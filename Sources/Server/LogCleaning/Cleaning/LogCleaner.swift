@@ -1,0 +1,287 @@
+internal import Configuration
+internal import LogManager
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import Replicas
+internal import ServerCore
+internal import Telemetry
+
+/// The log compactor of one event loop, like Kafka's `LogCleaner`. It selects the log that most needs compaction,
+/// compacts it on the directory's background thread in 1 MiB steps, and swaps in the new segments. Confined to the
+/// loop.
+///
+/// Each loop compacts one log per directory at a time and selects the next as soon as that one is done. If no log needs
+/// compaction, it checks again after `log.cleaner.backoff.ms`.
+final class LogCleaner {
+    /// One compaction in progress.
+    private final class Compaction {
+        let partition: Partition
+        /// The directory of the log being compacted. The partition may move to another one in the meantime.
+        let directory: LogDirectoryHandle
+        private let log: PartitionLog
+        let job: SegmentRewriteJob
+        let dirtiness: LogToClean
+        /// The number of bytes that this compaction has reserved from the node's `CleanerMemoryPool`.
+        let memory: Int
+        let began: Instant
+
+        init(
+            _ partition: Partition, _ job: SegmentRewriteJob, _ dirtiness: LogToClean, memory: Int,
+            now: Instant
+        ) {
+            self.partition = partition
+            directory = partition.directory
+            log = partition.log
+            self.job = job
+            self.dirtiness = dirtiness
+            self.memory = memory
+            began = now
+        }
+
+        /// True if the partition still uses the log that is being compacted. Otherwise the compaction's files were
+        /// removed, and its errors do not indicate a disk failure.
+        var isCurrent: Bool { !partition.isOffline && partition.log === log }
+    }
+
+    private static let backoffMin = Duration.milliseconds(10)
+
+    private unowned let replicaManager: ReplicaManager
+    private var context: ShardContext { replicaManager.context }
+    private var metrics: CleanerMetrics
+    private var runs: [DirectoryID: Compaction] = [:]
+    /// The logs that contain a corrupt batch, with their directories. They are skipped until they are repaired.
+    private var uncleanable: [PartitionKey: DirectoryID] = [:]
+
+    init(replicaManager: ReplicaManager) {
+        self.replicaManager = replicaManager
+        metrics = CleanerMetrics(
+            registry: replicaManager.context.node.metrics,
+            directories: replicaManager.storage.directories)
+    }
+
+    func start() {
+        guard context.node.configuration.settings.flag("log.cleaner.enable") else { return }
+        let backoff = max(
+            context.brokerSettings.duration("log.cleaner.backoff.ms"), Self.backoffMin)
+        context.loop.scheduleTimer(at: context.loop.now + backoff) { [weak self] in
+            guard let self, !self.context.isClosed else { return }
+            for directory in self.replicaManager.storage.directories {
+                self.cleanDirtiestLog(in: directory)
+            }
+            self.start()
+        }
+    }
+
+    // MARK: Selecting a log
+
+    private func cleanDirtiestLog(in directory: LogDirectoryHandle) {
+        guard runs[directory.id] == nil, !context.isClosed else { return }
+        guard !directory.isOffline, !directory.isFull else { return }
+        // Drop the entries of replicas that were deleted or moved.
+        uncleanable = uncleanable.filter { replicaManager.partitions[$0]?.directory.id == $1 }
+        var best: (partition: Partition, dirtiness: LogToClean)?
+        var (dirtiest, longest) = (0.0, Duration.zero)
+        for partition in replicaManager.partitionsInOrder where partition.directory === directory {
+            guard let dirtiness = measureDirtiness(of: partition) else { continue }
+            dirtiest = max(dirtiest, dirtiness.ratio)
+            longest = max(longest, dirtiness.overdue)
+            guard let rules = partition.settings.cleaning, dirtiness.isDue(rules) else { continue }
+            if let known = best?.dirtiness, !Self.isMoreUrgent(dirtiness, than: known) { continue }
+            best = (partition, dirtiness)
+        }
+        metrics.recordCheck(
+            in: directory.id, dirtiest: dirtiest, longest: longest,
+            uncleanable: uncleanable.values.count { $0 == directory.id })
+        if let best { begin(best.partition, best.dirtiness) }
+    }
+
+    /// Orders logs by how overdue their compaction is, then by dirty ratio.
+    private static func isMoreUrgent(_ a: LogToClean, than b: LogToClean) -> Bool {
+        (a.overdue, a.ratio) > (b.overdue, b.ratio)
+    }
+
+    private func measureDirtiness(of partition: Partition) -> LogToClean? {
+        guard let rules = partition.settings.cleaning, partition.role != .idle else { return nil }
+        guard !partition.log.isCleaning, uncleanable[partition.key] == nil else { return nil }
+        // Do not compact during a move. The copy could already contain a value whose tombstone would be dropped now.
+        guard partition.future == nil else { return nil }
+        do throws(LogError) {
+            let log = partition.log
+            return try log.logToClean(
+                rules,
+                lastStableOffset: log.lastStableOffset(highWatermark: partition.highWatermark),
+                now: context.loop.wallTime)
+        } catch {
+            handleFailure(partition, error)
+            return nil
+        }
+    }
+
+    private func begin(_ partition: Partition, _ dirtiness: LogToClean) {
+        guard let rules = partition.settings.cleaning else { return }
+        let settings = context.brokerSettings
+        let entropy = context.node.world.entropy
+        let loadFactor = settings.number("log.cleaner.io.buffer.load.factor")
+        let share = context.node.cleaningMemory.reserve(
+            dirtiness.mapBytes(loadFactor: loadFactor),
+            of: min(
+                settings.int("log.cleaner.dedupe.buffer.size"), context.node.memory.cleanerBytes))
+        // No memory is available. A later check selects the log again.
+        guard let share else { return }
+        let resources = CleanerResources(
+            mapBytes: share, loadFactor: loadFactor,
+            secret: (entropy.next(), entropy.next()))
+        do throws(LogError) {
+            let job = try partition.log.beginCleaning(
+                dirtiness, rules, resources, now: context.loop.wallTime)
+            let run = Compaction(partition, job, dirtiness, memory: share, now: context.loop.now)
+            runs[partition.directory.id] = run
+            step(run)
+        } catch {
+            context.node.cleaningMemory.release(share)
+            handleFailure(partition, error)
+        }
+    }
+
+    /// Allows a log to be compacted again after its corrupt segments were repaired.
+    func markRepaired(_ key: PartitionKey) { uncleanable[key] = nil }
+
+    // MARK: Compacting
+
+    private func step(_ run: Compaction) {
+        let job = run.job
+        let bound = LoopBound((self, run), on: context.loop)
+        run.directory.background.perform {
+            let outcome: Result<SegmentRewriteJob.Progress, LogError>
+            do throws(LogError) {
+                outcome = .success(try job.step())
+            } catch {
+                outcome = .failure(error)
+            }
+            let result = outcome
+            bound.post { cleaner, run in cleaner.handleStepResult(run, result) }
+        }
+    }
+
+    private func handleStepResult(
+        _ run: Compaction, _ outcome: Result<SegmentRewriteJob.Progress, LogError>
+    ) {
+        guard !context.isClosed else { return }
+        switch outcome {
+        case .success(.inProgress(let bytes)): scheduleNextStep(run, after: bytes)
+        case .success(.ready(let group, let bytes)):
+            guard swapIn(group, run) else { return }
+            scheduleNextStep(run, after: bytes)
+        case .success(.done(let outcome)): finish(run, outcome)
+        case .success(.needsBatches): preconditionFailure("compaction never fetches from replicas")
+        case .success(.closed): abort(run)
+        case .failure(let error):
+            let isCurrent = run.isCurrent
+            abort(run)
+            if isCurrent { handleFailure(run.partition, error, at: run.job.verifiedUpTo) }
+        }
+    }
+
+    private func scheduleNextStep(_ run: Compaction, after bytes: Int) {
+        guard !run.partition.isOffline, !run.directory.isOffline else {
+            abort(run)
+            return
+        }
+        let rate = context.brokerSettings.number("log.cleaner.io.max.bytes.per.second")
+        let next = context.node.cleaningRate.recordBytes(bytes, at: context.loop.now, rate: rate)
+        guard next > context.loop.now else {
+            step(run)
+            return
+        }
+        context.loop.scheduleTimer(at: next) { [weak self] in
+            guard let self, !self.context.isClosed else { return }
+            self.step(run)
+        }
+    }
+
+    private func swapIn(_ group: CleanedSegment, _ run: Compaction) -> Bool {
+        let partition = run.partition
+        guard !partition.isOffline else {
+            abort(run)
+            return false
+        }
+        do throws(LogError) {
+            let removal = try partition.log.replaceSegments(
+                group, of: run.job, now: context.loop.wallTime)
+            guard let removal else {
+                abort(run)
+                return false
+            }
+            replicaManager.maintenance.remove(removal, of: partition)
+            return true
+        } catch {
+            abort(run)
+            partition.storageFailed(error)
+            return false
+        }
+    }
+
+    private func finish(_ run: Compaction, _ outcome: CleanerStats) {
+        let partition = run.partition
+        partition.log.cleaningEnded(run.job, outcome)
+        runs[run.directory.id] = nil
+        context.node.cleaningMemory.release(run.memory)
+        let took = context.loop.now - run.began
+        metrics.recordCompaction(outcome, took: took, at: context.loop.now)
+        context.node.log.info(
+            "logCompacted",
+            [
+                "partition": partition.name, "from": run.dirtiness.firstDirty.rawValue,
+                "upTo": outcome.cleanedUpTo.rawValue, "keys": outcome.keys,
+                "bytesRead": outcome.bytesRead, "bytesWritten": outcome.bytesWritten,
+                "milliseconds": took.inMilliseconds,
+            ])
+        context.controlPlane?.run { $0.requestCheckpoints() }
+        // Retention skips a log during compaction, so apply it now, before the next compaction can start.
+        replicaManager.maintenance.removeOldSegments(of: partition)
+        cleanDirtiestLog(in: run.directory)
+    }
+
+    /// Aborts a compaction and deletes its output files.
+    private func abort(_ run: Compaction) {
+        do throws(LogError) {
+            try run.partition.log.cleaningFailed(run.job)
+        } catch {
+            run.partition.storageFailed(error)
+        }
+        runs[run.directory.id] = nil
+        context.node.cleaningMemory.release(run.memory)
+        let (job, log) = (run.job, context.node.log)
+        let path = run.directory.path
+        run.directory.background.perform {
+            do throws(LogError) {
+                try job.discard()
+            } catch {
+                // The next startup deletes the leftover files.
+                log.warn("compactionCleanupFailed", ["directory": path, "cause": error])
+            }
+        }
+    }
+
+    /// - Parameter offset: The offset up to which the log was read without error.
+    private func handleFailure(_ partition: Partition, _ error: LogError, at offset: Offset? = nil)
+    {
+        switch error {
+        case .closed: break
+        case .file where error.isNoSpace:
+            // The partial output is deleted. The compaction is retried when there is free space.
+            context.node.log.write(
+                .warn, "logCompactionFailed", peer: partition.name.description, ["cause": error])
+        case .file: partition.storageFailed(error)
+        default:
+            uncleanable[partition.key] = partition.directory.id
+            context.node.log.error(
+                "logCompactionFailed", ["partition": partition.name, "cause": error])
+            if let offset, error.isCorruption {
+                replicaManager.corruptionListener?.reportCorruption(
+                    in: partition.key, offset..<offset.next)
+            }
+        }
+    }
+}

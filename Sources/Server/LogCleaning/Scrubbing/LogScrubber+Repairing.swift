@@ -1,0 +1,168 @@
+internal import LogManager
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import Replicas
+internal import Replication
+internal import ServerCore
+internal import Telemetry
+
+/// Handles corruption: records the corrupt range, transfers leadership to an intact replica if possible, and rewrites
+/// the segment.
+extension LogScrubber {
+    func handleCorruption(_ corruption: SegmentIntegrityScan.Corruption, _ run: SegmentScrub) {
+        let partition = run.partition
+        clearSuspectedRanges(run)
+        guard !partition.isOffline, partition.log.containsSegment(run.scan) else {
+            scrubNext(in: partition.directory)
+            return
+        }
+        let isFirstReport = corruptSegments.insert(segmentKey(of: run)).inserted
+        metrics.setCorruptSegments(corruptSegments.count)
+        // The event `recordsMissing` reports a missing segment.
+        if isFirstReport, !run.scan.isMissing {
+            logCorruption("segmentCorrupt", run, corruption, corruption.reason)
+        }
+        guard corruption.isInRecords else {
+            return repair(run, corruption, isFirstReport: isFirstReport)
+        }
+        partition.addCorruptRange(CorruptRange(from: corruption.offset, to: corruption.end))
+        guard partition.assigned.replicas.count > 1 else {
+            return repairHeader(run, corruption, isFirstReport: isFirstReport)
+        }
+        guard partition.leader != nil, partition.leadershipTransfer == nil else {
+            return repair(run, corruption, isFirstReport: isFirstReport)
+        }
+        let handover = LeadershipTransfer(
+            partition, at: corruption.offset, replicaManager: replicaManager
+        ) {
+            [weak self] in self?.repair(run, corruption, isFirstReport: isFirstReport)
+        }
+        partition.leadershipTransfer = handover
+        handover.begin()
+    }
+
+    /// Tries to correct a flipped bit in a batch header, for a partition that has no other replica to repair from.
+    private func repairHeader(
+        _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption, isFirstReport: Bool
+    ) {
+        let (bound, scan) = (LoopBound((self, run), on: context.loop), run.scan)
+        run.partition.directory.background.perform {
+            let result = Result { () throws(LogError) in try scan.repairHeader() }
+            bound.post { scrubber, run in
+                guard !scrubber.context.isClosed else { return }
+                if case .success(true) = result {
+                    return scrubber.finishRepair(
+                        run, corruption, .repaired, isFirstReport: isFirstReport)
+                }
+                if case .failure(let error) = result, !error.isNotFound {
+                    run.partition.storageFailed(error)
+                }
+                scrubber.repair(run, corruption, isFirstReport: isFirstReport)
+            }
+        }
+    }
+
+    private func logCorruption(
+        _ event: StaticString, _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption,
+        _ cause: String
+    ) {
+        context.node.log.error(
+            "\(event)",
+            [
+                "partition": run.partition.name, "file": corruption.path,
+                "from": corruption.offset.rawValue, "cause": cause,
+            ])
+    }
+
+    private func repair(
+        _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption, isFirstReport: Bool
+    ) {
+        let partition = run.partition
+        guard !context.isClosed else { return }
+        guard !partition.isOffline else {
+            return finishRepair(run, corruption, .closed, isFirstReport: isFirstReport)
+        }
+        run.leaderEpoch = partition.assigned.leaderEpoch
+        do throws(LogError) {
+            let now = context.loop.wallTime
+            // The first attempt always tries the other replicas.
+            let acceptsLoss = !isFirstReport && partition.log.isLossAccepted(at: corruption.offset)
+            // No repair starts while a compaction is running. The compaction hits the corruption too, and the next
+            // round retries.
+            let job = try partition.log.beginRepair(
+                run.scan, isCompacted: isCompacted(run), acceptsLoss: acceptsLoss, now: now)
+            guard let job else {
+                return finishRepair(run, corruption, .closed, isFirstReport: isFirstReport)
+            }
+            if acceptsLoss {
+                logCorruption("recordLossAccepted", run, corruption, corruption.reason)
+            }
+            // Repairs are not throttled, because the partition has one intact replica fewer until they finish.
+            let repair = SegmentRepair(partition, job, replicaManager: replicaManager) {
+                [weak self] outcome in
+                self?.finishRepair(
+                    run, corruption, outcome, isFirstReport: isFirstReport, acceptsLoss: acceptsLoss
+                )
+            }
+            run.repair = repair
+            repair.step()
+        } catch {
+            finishRepair(
+                run, corruption, .failed(error.description, isLost: false),
+                isFirstReport: isFirstReport)
+        }
+    }
+
+    private func finishRepair(
+        _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption,
+        _ outcome: SegmentRepair.Outcome, isFirstReport: Bool, acceptsLoss: Bool = false
+    ) {
+        run.repair = nil
+        let partition = run.partition
+        switch outcome {
+        case .repaired:
+            clearCorruption(run)
+            partition.removeCorruptRange(at: corruption.offset)
+            metrics.recordRepair()
+            replicaManager.corruptionListener?.corruptionRepaired(in: partition.key)
+            context.node.log.info(
+                acceptsLoss ? "lostRecordsSkipped" : "segmentRepaired",
+                ["partition": partition.name, "file": corruption.path])
+            watchMissingRecords(of: partition.key)
+        case .failed(let cause, let isLost):
+            if isFirstReport { logCorruption("segmentRepairFailed", run, corruption, cause) }
+            guard !isLost || !beginResync(run, corruption) else { break }
+            partition.markUnrepaired(at: corruption.offset)
+            // The leader changed during the repair, so another attempt may succeed.
+            if run.leaderEpoch != partition.assigned.leaderEpoch {
+                partition.retryUnrepairedRanges()
+            }
+        case .closed:
+            if partition.log.containsSegment(run.scan) {
+                partition.markUnrepaired(at: corruption.offset)
+            } else {
+                partition.removeCorruptRange(at: corruption.offset)
+            }
+        }
+        scrubNext(in: partition.directory)
+    }
+
+    /// Starts to refetch the log from the leader if the corrupt range is missing or in a compacted segment.
+    /// Called after an in-place repair has failed because no replica had identical batches.
+    private func beginResync(_ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption)
+        -> Bool
+    {
+        guard corruption.isInRecords, !run.partition.isOffline,
+            isCompacted(run) || run.scan.isMissing
+        else {
+            return false
+        }
+        return run.partition.beginResync()
+    }
+
+    private func isCompacted(_ run: SegmentScrub) -> Bool {
+        run.partition.settings.cleaning != nil
+            || run.partition.log.cleanedUpTo > run.scan.baseOffset
+    }
+}

@@ -1,0 +1,312 @@
+internal import Configuration
+internal import LogManager
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import Replicas
+internal import Replication
+internal import ServerCore
+internal import Telemetry
+
+/// A background verifier for the logs of one event loop. It rereads inactive segments at a limited rate, one at a time
+/// per directory, compares follower segments with the leader's, and repairs corrupt segments from an intact replica.
+/// Confined to the loop, with disk I/O on each directory's background thread.
+///
+/// A leader with a corrupt range first transfers leadership to an intact ISR member. A follower repairs from its
+/// leader, and a leader that could not transfer repairs from the other replicas. If no replica has the records, the
+/// error is logged once and the log stays in use.
+final class LogScrubber {
+    /// The state of the scrubber's integrity check of one log segment.
+    final class SegmentScrub {
+        let partition: Partition
+        var scan: SegmentIntegrityScan
+        var repair: SegmentRepair?
+        /// The leader epoch in which the repair began.
+        var leaderEpoch = LeaderEpoch.none
+        var comparison: SegmentComparison?
+
+        init(_ partition: Partition, _ scan: SegmentIntegrityScan) {
+            self.partition = partition
+            self.scan = scan
+        }
+    }
+
+    /// The progress of one pass over a directory's logs.
+    private struct ScrubRound {
+        /// The partitions whose logs remain to be scrubbed. The current one is the last element.
+        var partitions: [PartitionKey]
+        /// The offset of the next segment to read in the current log.
+        var offset = Offset.zero
+    }
+
+    /// The key that identifies one segment of a partition's log.
+    struct SegmentKey: Hashable {
+        let key: PartitionKey
+        let baseOffset: Offset
+    }
+
+    unowned let replicaManager: ReplicaManager
+    var context: ShardContext { replicaManager.context }
+    let metrics: ScrubMetrics
+    private var rounds: [DirectoryID: ScrubRound] = [:]
+    private var runs: [DirectoryID: SegmentScrub] = [:]
+    /// The connections used for segment comparisons, by directory. They stay open until the round ends.
+    private var connections: [DirectoryID: ReplicaConnectionPool] = [:]
+    /// The segments in which reads found corruption. The scrubber checks them before it continues its periodic pass.
+    private var urgent: [SegmentKey] = []
+    /// The maximum number of queued urgent checks. Further corrupt positions wait for the next scrub round.
+    private static let urgentMax = 64
+    private static let recheckDelay = Duration.seconds(1)
+    private var isRecheckScheduled = false
+    /// The corrupt segments that have been logged and are not repaired yet.
+    var corruptSegments: Set<SegmentKey> = []
+    var missingRecordsWatches: [PartitionKey: MissingRecordsWatch] = [:]
+    /// The corrupt offsets that the health reports list. A partition has an entry while its report timer runs.
+    var reportedCorruption: [PartitionKey: [Range<Offset>]] = [:]
+    /// The segments with valid checksums that differ from the leader's and have already been logged.
+    private var differing: Set<SegmentKey> = []
+
+    init(replicaManager: ReplicaManager) {
+        self.replicaManager = replicaManager
+        metrics = ScrubMetrics(registry: replicaManager.context.node.metrics)
+    }
+
+    /// Starts a scrub round every `log.scrub.interval.ms`.
+    func start() {
+        let interval = context.brokerSettings.duration("log.scrub.interval.ms")
+        // If scrubbing is disabled, check hourly whether it has been enabled.
+        let delay = interval > .zero ? interval : .hours(1)
+        context.loop.scheduleTimer(at: context.loop.now + delay) { [weak self] in
+            guard let self, !self.context.isClosed else { return }
+            if interval > .zero { self.beginRounds() }
+            self.start()
+        }
+    }
+
+    private func beginRounds() {
+        for directory in replicaManager.storage.directories where rounds[directory.id] == nil {
+            let keys = replicaManager.partitionsInOrder.filter { $0.directory === directory }.map(
+                \.key)
+            rounds[directory.id] = ScrubRound(partitions: keys.reversed())
+            // An urgent check may already be running in this directory.
+            if runs[directory.id] == nil { scrubNext(in: directory) }
+        }
+    }
+
+    /// Schedules an urgent check of the segment that contains `range`. The range is not served until it has been
+    /// checked.
+    func scheduleUrgentCheck(at key: PartitionKey, _ range: Range<Offset>) {
+        guard !context.isClosed, let partition = replicaManager.partitions[key] else { return }
+        let segment = SegmentKey(key: key, baseOffset: range.lowerBound)
+        guard urgent.count < Self.urgentMax, !urgent.contains(segment) else { return }
+        partition.addCorruptRange(
+            CorruptRange(from: range.lowerBound, to: range.upperBound, isSuspected: true))
+        urgent.append(segment)
+        if runs[partition.directory.id] == nil { scrubNext(in: partition.directory) }
+    }
+
+    /// Returns the next urgent check in `directory`. Data written since the last checkpoint cannot be checked until the
+    /// next checkpoint.
+    private func nextUrgent(in directory: LogDirectoryHandle) -> SegmentScrub? {
+        for segment in urgent where replicaManager.partitions[segment.key]?.directory === directory
+        {
+            guard let partition = replicaManager.partitions[segment.key] else { continue }
+            let (log, offset) = (partition.log, segment.baseOffset)
+            guard offset >= log.logStartOffset, offset < log.logEndOffset else {
+                urgent.removeAll { $0 == segment }
+                partition.clearSuspectedRanges(in: offset..<offset.next)
+                continue
+            }
+            // A leader scans up to the log end, because its high watermark may be waiting for followers that the
+            // corruption blocks.
+            let bound = partition.leader == nil ? partition.highWatermark : log.logEndOffset
+            guard let scan = log.scan(at: offset, below: bound) else {
+                closeSegment(of: partition, at: offset)
+                scheduleRecheck()
+                continue
+            }
+            urgent.removeAll { $0 == segment }
+            return SegmentScrub(partition, scan)
+        }
+        return nil
+    }
+
+    private func closeSegment(of partition: Partition, at offset: Offset) {
+        guard !partition.isOffline, !partition.areAppendsBlocked else { return }
+        do throws(LogError) {
+            try partition.log.close(segmentAt: offset, now: context.loop.wallTime)
+        } catch {
+            partition.storageFailed(error)
+        }
+    }
+
+    private func scheduleRecheck() {
+        guard !isRecheckScheduled else { return }
+        isRecheckScheduled = true
+        context.loop.scheduleTimer(at: context.loop.now + Self.recheckDelay) { [weak self] in
+            guard let self, !self.context.isClosed else { return }
+            self.isRecheckScheduled = false
+            // Drop the positions of partitions that have been removed.
+            self.urgent.removeAll { self.replicaManager.partitions[$0.key] == nil }
+            for directory in self.replicaManager.storage.directories
+            where self.runs[directory.id] == nil {
+                self.scrubNext(in: directory)
+            }
+        }
+    }
+
+    /// Starts the next urgent check in `directory`, or else scrubs the next segment of the regular round.
+    func scrubNext(in directory: LogDirectoryHandle) {
+        runs[directory.id] = nil
+        guard !context.isClosed, !directory.isOffline, !directory.isFull else {
+            endRound(in: directory)
+            if directory.isFull, !urgent.isEmpty { scheduleRecheck() }
+            return
+        }
+        if let run = nextUrgent(in: directory) {
+            runs[directory.id] = run
+            return step(run)
+        }
+        while let round = rounds[directory.id], let key = round.partitions.last {
+            if let partition = replicaManager.partitions[key], !partition.isOffline,
+                let scan = partition.log.scan(
+                    from: round.offset, below: partition.highWatermark)
+            {
+                rounds[directory.id]?.offset = scan.nextOffset
+                let run = SegmentScrub(partition, scan)
+                runs[directory.id] = run
+                step(run)
+                return
+            }
+            rounds[directory.id]?.partitions.removeLast()
+            rounds[directory.id]?.offset = .zero
+        }
+        endRound(in: directory)
+    }
+
+    private func endRound(in directory: LogDirectoryHandle) {
+        rounds[directory.id] = nil
+        connections.removeValue(forKey: directory.id)?.close()
+    }
+
+    // MARK: Reading
+
+    private func step(_ run: SegmentScrub) {
+        let bound = LoopBound((self, run), on: context.loop)
+        let scan = run.scan
+        run.partition.directory.background.perform {
+            var read = scan
+            let outcome: Result<SegmentIntegrityScan.Progress, LogError>
+            do throws(LogError) {
+                outcome = .success(try read.step())
+            } catch {
+                outcome = .failure(error)
+            }
+            let (result, after) = (outcome, read)
+            bound.post { scrubber, run in scrubber.handleStepResult(run, after, result) }
+        }
+    }
+
+    private func handleStepResult(
+        _ run: SegmentScrub, _ scan: SegmentIntegrityScan,
+        _ outcome: Result<SegmentIntegrityScan.Progress, LogError>
+    ) {
+        guard !context.isClosed else { return }
+        run.scan = scan
+        switch outcome {
+        case .success(.inProgress(let bytes)): throttle(run, after: bytes) { $0.step($1) }
+        case .success(.intact(let bytes)):
+            clearSuspectedRanges(run)
+            clearCorruption(run)
+            throttle(run, after: bytes) { $0.compare($1) }
+        case .success(.deleted):
+            clearSuspectedRanges(run)
+            if run.partition.log.containsSegment(run.scan) {
+                _ = run.partition.handleLostSegments()
+            }
+            scrubNext(in: run.partition.directory)
+        case .success(.corrupt(let corruption)): handleCorruption(corruption, run)
+        case .failure(let error):
+            // A read error fails the directory, so that it is not written to either.
+            run.partition.storageFailed(error)
+            scrubNext(in: run.partition.directory)
+        }
+    }
+
+    /// Clears the suspected corrupt ranges in a segment that the scrubber has scanned.
+    func clearSuspectedRanges(_ run: SegmentScrub) {
+        run.partition.clearSuspectedRanges(in: run.scan.baseOffset..<run.scan.nextOffset)
+    }
+
+    /// Calls `next` after the delay that the node-wide `log.scrub.io.max.bytes.per.second` requires.
+    private func throttle(
+        _ run: SegmentScrub, after bytes: Int, _ next: @escaping (LogScrubber, SegmentScrub) -> Void
+    ) {
+        metrics.read(bytes)
+        let rate = context.brokerSettings.number("log.scrub.io.max.bytes.per.second")
+        let after = context.node.scrubbingRate.recordBytes(bytes, at: context.loop.now, rate: rate)
+        context.loop.scheduleTimer(at: after) { [weak self] in
+            guard let self, !self.context.isClosed else { return }
+            next(self, run)
+        }
+    }
+
+    // MARK: Comparing
+
+    private func compare(_ run: SegmentScrub) {
+        let partition = run.partition
+        // Compacted logs are not compared, because each replica compacts independently.
+        guard case .follower(let leader) = partition.role, partition.settings.cleaning == nil,
+            partition.log.cleanedUpTo <= run.scan.baseOffset
+        else { return scrubNext(in: partition.directory) }
+        let connections =
+            connections[partition.directory.id] ?? ReplicaConnectionPool(replicaManager.context)
+        self.connections[partition.directory.id] = connections
+        let comparison = SegmentComparison(
+            partition, run.scan, leader: leader, replicaManager: replicaManager, over: connections
+        ) { [weak self] outcome in
+            self?.handleComparisonResult(run, with: leader, outcome)
+        } throttle: { [weak self] bytes, next in
+            self?.throttle(run, after: bytes) { _, _ in next() }
+        }
+        run.comparison = comparison
+        comparison.step()
+    }
+
+    private func handleComparisonResult(
+        _ run: SegmentScrub, with leader: BrokerID, _ outcome: SegmentComparison.Outcome
+    ) {
+        run.comparison = nil
+        switch outcome {
+        case .same: differing.remove(segmentKey(of: run))
+        case .unknown: break
+        case .differs(let from, let end):
+            guard run.partition.log.containsSegment(run.scan) else { break }
+            guard differing.insert(segmentKey(of: run)).inserted else { break }
+            context.node.log.error(
+                "replicasDiffer",
+                [
+                    "partition": run.partition.name, "leader": leader.rawValue,
+                    "from": from.rawValue, "below": end.rawValue,
+                ])
+        }
+        metrics.setDifferingSegments(differing.count)
+        scrubNext(in: run.partition.directory)
+    }
+
+    func segmentKey(of run: SegmentScrub) -> SegmentKey {
+        SegmentKey(key: run.partition.key, baseOffset: run.scan.baseOffset)
+    }
+
+    /// Removes a segment from `corruptSegments` because it is intact again.
+    func clearCorruption(_ run: SegmentScrub) {
+        guard corruptSegments.remove(segmentKey(of: run)) != nil else { return }
+        metrics.setCorruptSegments(corruptSegments.count)
+    }
+
+    /// Removes all of a partition's segments from `corruptSegments` because its log was replaced.
+    func clearCorruption(_ key: PartitionKey) {
+        corruptSegments = corruptSegments.filter { $0.key != key }
+        metrics.setCorruptSegments(corruptSegments.count)
+    }
+}

@@ -1,0 +1,234 @@
+internal import Bytes
+internal import LogManager
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import Replicas
+internal import Replication
+internal import ServerCore
+internal import Telemetry
+
+/// The rewrite of one corrupt segment. Intact batches come from the local file, and the rest are fetched from the other
+/// replicas, which are tried in turn. Confined to the partition's event loop, with disk I/O on the directory's
+/// background thread.
+final class SegmentRepair {
+    enum Outcome {
+        case repaired
+        /// - Parameter isLost: True if no available replica has the original batches.
+        case failed(String, isLost: Bool)
+        /// The log was closed or truncated.
+        case closed
+    }
+
+    /// How long the repair keeps retrying replicas that return retriable errors. It waits `retryBackoff` between
+    /// attempts.
+    private static let retryTimeout = Duration.seconds(10)
+    private static let retryBackoff = Duration.milliseconds(200)
+
+    private let partition: Partition
+    private let job: SegmentRewriteJob
+    private unowned let replicaManager: ReplicaManager
+    private var context: ShardContext { replicaManager.context }
+    /// The replicas from which the repair can still fetch intact batches. The last element is tried next.
+    private var sources: [BrokerID]
+    /// The leader epoch in which `sources` was chosen.
+    private var epoch: LeaderEpoch
+    private let reader: ReplicaReader
+    /// The deadline for retries, or nil if the last fetch succeeded.
+    private var retryDeadline: Instant?
+    /// True if the last replica tried has different batches in the corrupt range.
+    private var isLost = false
+    private let completion: (Outcome) -> Void
+
+    init(
+        _ partition: Partition, _ job: SegmentRewriteJob, replicaManager: ReplicaManager,
+        completion: @escaping (Outcome) -> Void
+    ) {
+        self.partition = partition
+        self.job = job
+        self.replicaManager = replicaManager
+        self.completion = completion
+        reader = ReplicaReader(partition, replicaManager: replicaManager)
+        sources = Self.sources(for: partition)
+        epoch = partition.assigned.leaderEpoch
+    }
+
+    /// Returns the replicas to fetch from, in reverse order. A follower uses its leader. A leader tries the ISR first
+    /// and out-of-sync replicas last. Their batches are accepted only if the leader epochs match the local log's.
+    private static func sources(for partition: Partition) -> [BrokerID] {
+        switch partition.role {
+        case .leader:
+            let state = partition.assigned
+            let others = state.replicas.filter { $0 != partition.context.nodeID }.sorted()
+            let inSync = others.filter(state.inSyncReplicas.contains)
+            return (inSync + others.filter { !inSync.contains($0) }).reversed()
+        case .follower(let leader): return [leader]
+        case .idle: return []
+        }
+    }
+
+    /// Runs the next step of the repair job on the background thread.
+    func step() {
+        let job = job
+        runInBackground { () throws(LogError) in
+            try job.step()
+        } then: { repair, outcome in
+            repair.handleStepResult(outcome)
+        }
+    }
+
+    private func runInBackground<Value: Sendable>(
+        _ work: @escaping @Sendable () throws(LogError) -> Value,
+        then: @escaping @Sendable (SegmentRepair, Result<Value, LogError>) -> Void
+    ) {
+        let bound = LoopBound(self, on: context.loop)
+        partition.directory.background.perform {
+            let outcome: Result<Value, LogError>
+            do throws(LogError) {
+                outcome = .success(try work())
+            } catch {
+                outcome = .failure(error)
+            }
+            let result = outcome
+            bound.post { repair in
+                guard !repair.context.isClosed else { return }
+                then(repair, result)
+            }
+        }
+    }
+
+    private func handleStepResult(_ outcome: Result<SegmentRewriteJob.Progress, LogError>) {
+        switch outcome {
+        case .success(.inProgress): step()
+        case .success(.needsBatches(let offset, _)): fetch(from: offset)
+        case .success(.ready(let group, _)): swapIn(group)
+        case .success(.done(let outcome)):
+            partition.log.cleaningEnded(job, outcome)
+            end(.repaired)
+        case .success(.closed):
+            discard()
+            end(.closed)
+        case .failure(let error):
+            if case .corruptFile = error { isLost = true }
+            abort(because: error.description)
+            if case .file = error { partition.storageFailed(error) }
+        }
+    }
+
+    // MARK: Other replicas
+
+    private func fetch(from offset: Offset) {
+        guard !partition.isOffline else { return abort(because: "the replica is offline") }
+        if partition.assigned.leaderEpoch != epoch, partition.role != .idle {
+            epoch = partition.assigned.leaderEpoch
+            sources = Self.sources(for: partition)
+        }
+        guard let replica = sources.last else {
+            return job.endEarly() ? step() : abort(because: "no other replica has the records")
+        }
+        reader.read(from: offset, at: replica) { [weak self] result in
+            switch result {
+            case .success(let bytes): self?.supply(bytes, by: replica, from: offset)
+            case .failure(let rejection) where rejection.isRetriable:
+                self?.retryLater(replica, rejection.cause, from: offset)
+            case .failure(let rejection):
+                self?.dropSource(by: replica, rejection.cause, from: offset)
+            }
+        }
+    }
+
+    /// Handles a retriable error by moving the replica behind the other sources and retrying after a backoff.
+    private func retryLater(_ replica: BrokerID, _ cause: String, from offset: Offset) {
+        let now = context.loop.now
+        let end = retryDeadline ?? now + Self.retryTimeout
+        retryDeadline = end
+        guard now < end else { return dropSource(by: replica, cause, from: offset) }
+        sources.insert(sources.removeLast(), at: 0)
+        context.loop.scheduleTimer(at: now + Self.retryBackoff) { [weak self] in
+            guard let self, !self.context.isClosed else { return }
+            self.fetch(from: offset)
+        }
+    }
+
+    private func supply(_ bytes: SharedBytes, by replica: BrokerID, from offset: Offset) {
+        retryDeadline = nil
+        isLost = false
+        let job = job
+        runInBackground { () throws(LogError) in
+            try job.supply(bytes)
+        } then: { repair, outcome in
+            switch outcome {
+            case .success: repair.step()
+            case .failure(.file(let error)):
+                repair.abort(because: error.description)
+                repair.partition.storageFailed(.file(error))
+            case .failure(let error):
+                if case .unexpectedOffset = error { repair.isLost = true }
+                // The leader epochs that began among missing records may be unknown.
+                if case .unexpectedEpoch = error, !repair.partition.log.missingRecords.isEmpty {
+                    repair.isLost = true
+                }
+                repair.dropSource(by: replica, error.description, from: offset)
+            }
+        }
+    }
+
+    /// Removes `replica` from the repair sources. The next source continues from the same offset.
+    private func dropSource(by replica: BrokerID, _ cause: String, from offset: Offset) {
+        context.node.log.warn(
+            "repairFetchFailed",
+            [
+                "partition": partition.name, "replica": replica.rawValue,
+                "from": offset.rawValue, "cause": cause,
+            ])
+        sources.removeLast()
+        step()
+    }
+
+    // MARK: Completion
+
+    private func swapIn(_ group: CleanedSegment) {
+        guard !partition.isOffline else { return abort(because: "the replica is offline") }
+        do throws(LogError) {
+            let removal = try partition.log.replaceSegments(
+                group, of: job, now: context.loop.wallTime)
+            guard let removal else {
+                discard()
+                return end(.closed)
+            }
+            replicaManager.maintenance.remove(removal, of: partition)
+            step()
+        } catch {
+            abort(because: error.description)
+            partition.storageFailed(error)
+        }
+    }
+
+    /// Aborts the repair, deletes its output and leaves the log unchanged.
+    private func abort(because cause: String) {
+        discard()
+        end(.failed(cause, isLost: isLost))
+    }
+
+    private func discard() {
+        do throws(LogError) {
+            try partition.log.cleaningFailed(job)
+        } catch {
+            partition.storageFailed(error)
+        }
+        let (job, log, path) = (job, context.node.log, partition.directory.path)
+        partition.directory.background.perform {
+            do throws(LogError) {
+                try job.discard()
+            } catch {
+                // The next startup deletes the leftover files.
+                log.warn("repairCleanupFailed", ["directory": path, "cause": error])
+            }
+        }
+    }
+
+    private func end(_ outcome: Outcome) {
+        reader.close()
+        completion(outcome)
+    }
+}

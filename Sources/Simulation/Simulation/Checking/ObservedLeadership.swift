@@ -1,9 +1,0 @@
-internal import Model
-
-/// A partition's leader and leader epoch, as observed by the invariant checker. The node's leader epoch for the
-/// partition never falls below this one afterwards.
-public struct ObservedLeadership: Sendable {
-    let topicPartition: TopicPartition
-    let node: BrokerID
-    let epoch: LeaderEpoch
-}
