@@ -141,6 +141,8 @@ class WorkerTakeover(unittest.TestCase):
         }
         self.assertEqual(check(kafka.url, "--worker-config", kafka.config), (3, expected))
         self.assertEqual(check(kafka.url)[1]["provider"], ["unchecked", "not-checked"])
+        rejected = run("connect", "--url", kafka.url, "status", "a b/ü%2F+?", check=False)
+        self.assertIn("A Java worker cannot address", rejected.stderr)
 
         kafka.terminate()
         self.start(martlet).request("PUT", "/connectors/stopped/resume")

@@ -103,22 +103,18 @@ extension ConnectCommand {
         else {
             throw .failed("\(cluster.url) did not return a list of connectors. Check the URL.")
         }
-        var results: [ConnectorCompatibility] = []
-        for name in names.sorted() {
-            guard let settings = try await cluster.find(["connectors", name, "config"])?.settings
-            else {
-                results.append(
-                    ConnectorCompatibility(
-                        unreadable: name, origin: cluster.url,
-                        cause: "the worker has returned no configuration",
-                        remedy: "run the check again"))
-                continue
+        // The settings are read from the list, because a Java worker rejects paths with some connector names.
+        let connectors = try await cluster.send("GET", ["connectors"], query: "expand=info")
+        return names.sorted().map { name in
+            guard let settings = connectors[name]?["info"]?["config"]?.settings else {
+                return ConnectorCompatibility(
+                    unreadable: name, origin: cluster.url,
+                    cause: "the worker has returned no configuration",
+                    remedy: "run the check again")
             }
-            results.append(
-                ConnectorCompatibility(
-                    name, origin: cluster.url, settings: settings, worker: offlineWorker))
+            return ConnectorCompatibility(
+                name, origin: cluster.url, settings: settings, worker: offlineWorker)
         }
-        return results
     }
 
     /// Returns `path` if it is a file. For a folder, the method returns the configuration files in the folder and its

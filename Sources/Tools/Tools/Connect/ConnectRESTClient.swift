@@ -99,6 +99,7 @@ struct ConnectRESTClient {
                     : "Check --url, and that the worker is running."
                 throw .failed("The request to the worker at \(url) failed: \(error). \(remedy)")
             case .success(let response):
+                try Self.checkNameWasAccepted(in: path, by: response)
                 // For a new connector, 409 means that the name is in use. For other requests, 409 means that a
                 // rebalance is in progress.
                 let isTransient =
@@ -108,6 +109,19 @@ struct ConnectRESTClient {
                 attempt += 1
             }
         }
+    }
+
+    /// Throws if the HTTP server of a Java worker has rejected a path as ambiguous, although the path was encoded.
+    private static func checkNameWasAccepted(in path: [String], by response: HTTPClientResponse)
+        throws(ToolFailure)
+    {
+        guard response.status == 400, JSONValue(bytes: response.body) == nil,
+            let name = path.first(where: { $0.contains(where: #"/%\"#.contains) })
+        else { return }
+        throw .failed(
+            "The worker rejected the name '\(name)' in the request's path. A Java worker cannot address a "
+                + #"connector whose name contains /, % or \. Send the request to a Martlet worker."#
+        )
     }
 
     private func document(in response: HTTPClientResponse) throws(ToolFailure) -> JSONValue {
