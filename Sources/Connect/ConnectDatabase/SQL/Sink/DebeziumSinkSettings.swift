@@ -31,10 +31,11 @@ struct DebeziumSinkSettings {
     ).nonEmpty()
     private static let quotes = ConfigKey.boolean(
         "quote.identifiers", default: false,
-        "Whether PostgreSQL table and column names keep their case instead of becoming lower case.")
+        "Whether column names and PostgreSQL table names keep their case instead of becoming lower case."
+    )
     private static let timeZone = ConfigKey.string(
         "use.time.zone", default: "UTC",
-        "The time zone of columns of the type timestamp without time zone. The deprecated name is database.time_zone."
+        "The time zone in which a column without a zone stores zoned values. The deprecated name is database.time_zone."
     )
     private static let included = ConfigKey.list(
         "field.include.list", default: [],
@@ -117,6 +118,9 @@ struct DebeziumSinkSettings {
         usesSource = tableFormat.contains("${source.")
     }
 
+    /// False if new columns have lower-case names.
+    var quotesNames: Bool { config[Self.quotes] }
+
     /// These settings, translated to the names and values of `SinkSettings`.
     var translated: [String: String] {
         var result: [String: String] = [:]
@@ -134,7 +138,7 @@ struct DebeziumSinkSettings {
         let derived = [
             DatabaseSettings.timeZone.name: config.value(
                 Self.timeZone, deprecatedName: "database.time_zone"),
-            DatabaseSettings.quoting.name: config[Self.quotes] ? "always" : "never",
+            DatabaseSettings.quoting.name: quotesNames ? "always" : "never",
             SinkSettings.keyMode.name: config[Self.keyMode].rawValue,
             SinkSettings.keyFields.name:
                 config[Self.keyMode] == .kafka ? "" : config[Self.keyFields].joined(separator: ","),

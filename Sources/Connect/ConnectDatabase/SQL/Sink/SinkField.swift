@@ -114,7 +114,9 @@ struct SinkField {
                     .data, "The record's \(part) lacks a field of the primary key.",
                     remedy: "Correct \(settings.settingName(of: SinkSettings.keyFields)).")
             }
-            return fields.map {
+            // Debezium's sink orders the key's columns as the schema does, and Confluent's sink as the setting does.
+            let ordered = settings.debezium == nil ? fields : fields.sorted { $0.index < $1.index }
+            return ordered.map {
                 SinkField(
                     name: $0.name, schema: $0.schema,
                     origin: mode == .recordKey ? .keyField($0) : .valueField($0), isKey: true)

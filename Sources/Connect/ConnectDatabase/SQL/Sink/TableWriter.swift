@@ -274,7 +274,8 @@ final class TableWriter {
             remedy: "Use shorter table and field names.")
     }
 
-    /// Returns the SQL definition of a column. A column that is added to an existing table is always nullable.
+    /// Returns the SQL definition of a column. A column that is added to an existing table is nullable, except that
+    /// Debezium's sink adds a required field with a default as NOT NULL.
     private func columnDefinition(of field: SinkField, isNewTable: Bool) throws(ConnectError)
         -> String
     {
@@ -288,18 +289,22 @@ final class TableWriter {
             )
         }
         var sql = "\(quotedName(field)) \(type.sql)"
+        var canBeRequired = isNewTable
         if let value = encoder.statementParameter(
             field.schema.defaultValue, schema: field.schema, kind: type.kind,
             typeName: type.sql.lowercased()), value != .null
         {
             sql += " DEFAULT \(encoder.sqlLiteral(value))"
+            canBeRequired = isNewTable || settings.debezium != nil
         }
         return sql
-            + (isNewTable && (field.isKey || !field.schema.isOptional) ? " NOT NULL" : "")
+            + (canBeRequired && (field.isKey || !field.schema.isOptional) ? " NOT NULL" : "")
     }
 
     private func quotedName(_ field: SinkField) -> String {
-        connection.product.quoted(settings.database.columnName(field.name))
+        let name = settings.database.columnName(field.name)
+        let isLowercase = connection.product == .mariaDB && settings.debezium?.quotesNames == false
+        return connection.product.quoted(isLowercase ? name.lowercased() : name)
     }
 }
 

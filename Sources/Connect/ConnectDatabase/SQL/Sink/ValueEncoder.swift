@@ -20,11 +20,13 @@ struct ValueEncoder {
         "date": .date, "time without time zone": .time, "timestamp without time zone": .timestamp,
         "timestamp with time zone": .zonedTimestamp,
     ]
+    private static let bits = "io.debezium.data.Bits"
+    private static let zonedTime = "io.debezium.time.ZonedTime"
     static let json = "io.debezium.data.Json"
     static let zonedTimestamp = "io.debezium.time.ZonedTimestamp"
 
     let calendar: DatabaseCalendar
-    /// True for Debezium's sink, which has its own column types and does not apply the time zone to times of day.
+    /// True for Debezium's sink, which has its own column types and applies the time zone only to zoned values.
     let isDebeziumSink: Bool
     /// True if the sink shifts dates from UTC to `db.timezone`, as `date.timezone=DB_TIMEZONE` specifies.
     let shiftsDates: Bool
@@ -41,7 +43,9 @@ struct ValueEncoder {
         func typeNameForDialect(_ postgres: String, _ mariaDB: String, _ sqlite: String) -> String {
             product == .postgres ? postgres : product == .mariaDB ? mariaDB : sqlite
         }
-        if isDebeziumSink, let type = debeziumColumnType(schema) { return type }
+        if isDebeziumSink, let type = DebeziumColumnTypes.type(for: schema, in: product) {
+            return type
+        }
         let number = SQLColumn.Kind.decimal(precision: 0, scale: 0)
         switch schema.logicalType {
         case .decimal(let scale):
@@ -100,17 +104,27 @@ struct ValueEncoder {
     func statementParameter(_ value: Value, schema: Schema, kind: SQLColumn.Kind, typeName: String)
         -> SQLValue?
     {
+        if let time = zonedValue(value, schema: schema, kind: kind) {
+            return formatDateTime(time, kind: kind)
+        }
         if product == .postgres,
             let text = Self.postgresText(value, schema: schema, typeName: typeName)
         {
             return .text(text)
         }
+        if product == .mariaDB, let number = Self.mariaDBNumber(value, schema: schema, kind: kind) {
+            return number
+        }
         if [.date, .time, .timestamp, .zonedTimestamp].contains(kind) {
             if let infinity = Self.postgresInfinityText(value, schema: schema) {
                 return product == .postgres ? .text(infinity) : nil
             }
-            if let time = debeziumTime(value, schema: schema, kind: kind) {
-                return formatDateTime(time, kind: kind)
+            if let time = debeziumTime(value, schema: schema) {
+                // MySQL's TIME can be negative or exceed one day. The target database stores or rejects such a value.
+                guard kind == .time, time.days != 0, schema.name?.hasSuffix("Time") == true else {
+                    return formatDateTime(time, kind: kind)
+                }
+                return time.epochMicroseconds.map { .text(PostgresText.interval(microseconds: $0)) }
             }
         }
         let holdsText = kind == .text || kind == .other
@@ -155,6 +169,8 @@ struct ValueEncoder {
                 ? product.literal("\\x" + bytes.hexadecimal) : "x'\(bytes.hexadecimal)'"
         }
         guard let text = value.text else { return "NULL" }
+        // MariaDB reads the string '0' as the year 2000, but the number 0 as the year 0000.
+        if case .integer = value, product == .mariaDB { return text }
         // A MariaDB text with a backslash is written in hexadecimal. The literal needs CONVERT, because MariaDB
         // corrupts a column default that is a hexadecimal literal with a character set prefix.
         guard product == .mariaDB, text.utf8.contains(UInt8(ascii: "\\")) else {
@@ -163,27 +179,17 @@ struct ValueEncoder {
         return "(CONVERT(x'\(Array(text.utf8).hexadecimal)' USING utf8mb4))"
     }
 
-    private func debeziumColumnType(_ schema: Schema) -> (sql: String, kind: SQLColumn.Kind)? {
-        let prefix = "io.debezium."
-        guard product != .sqlite, let name = schema.name, name.hasPrefix(prefix) else { return nil }
-        let isPostgres = product == .postgres
-        switch name.dropFirst(prefix.count) {
-        case "time.Date": return ("DATE", .date)
-        case "time.Time", "time.MicroTime", "time.NanoTime": return ("TIME(6)", .time)
-        case "time.Timestamp", "time.MicroTimestamp", "time.NanoTimestamp":
-            return (isPostgres ? "TIMESTAMP" : "DATETIME(6)", .timestamp)
-        case "time.ZonedTimestamp":
-            return isPostgres ? ("TIMESTAMPTZ", .zonedTimestamp) : ("DATETIME(6)", .timestamp)
-        case "data.Json": return ("JSON", .text)
-        case "time.ZonedTime" where isPostgres: return ("TIMETZ", .text)
-        case "time.MicroDuration" where isPostgres: return ("INTERVAL", .text)
-        case "data.Uuid" where isPostgres: return ("UUID", .text)
-        case "data.Ltree" where isPostgres: return ("LTREE", .text)
-        case "data.Tsvector" where isPostgres: return ("TSVECTOR", .text)
-        case "data.Xml" where isPostgres: return ("XML", .text)
-        case "data.Bits" where isPostgres: return ("BIT VARYING", .text)
-        default: return nil
+    /// Converts Debezium's bit strings and unsigned integers, which MariaDB would otherwise store as different numbers.
+    private static func mariaDBNumber(_ value: Value, schema: Schema, kind: SQLColumn.Kind)
+        -> SQLValue?
+    {
+        if case .bytes(let littleEndian) = value, case .bits = kind, schema.name == bits {
+            return .bytes([0] + littleEndian.reversed())
         }
+        guard case .int64(let number) = value, number < 0, schema.isUnsignedInt64 else {
+            return nil
+        }
+        return .text(String(UInt64(bitPattern: number)))
     }
 
     /// Converts Debezium's intervals, ISO 8601 dates, bit strings and hstores to PostgreSQL's text format.
@@ -196,7 +202,8 @@ struct ValueEncoder {
         {
             return PostgresText.date(iso8601: text)
         }
-        if case .bytes(let bytes) = value, schema.name == "io.debezium.data.Bits",
+        if case .boolean(let flag) = value, typeName == "bit" { return flag ? "1" : "0" }
+        if case .bytes(let bytes) = value, schema.name == bits,
             typeName.hasPrefix("bit")
         {
             let length = schema.parameter("length").flatMap { UInt16($0) } ?? 1
@@ -242,7 +249,8 @@ struct ValueEncoder {
             return kind == .year ? .text(String((date.text ?? "").prefix(4))) : date
         }
         guard valueKind == .time else {
-            return formatDateTime(calendar.localDateTime(time, for: kind), kind: .timestamp)
+            return formatDateTime(
+                isDebeziumSink ? time : calendar.localDateTime(time, for: kind), kind: .timestamp)
         }
         let keepsUTC = isDebeziumSink || !calendar.holdsLocalTime(kind)
         return formatDateTime(
@@ -260,20 +268,34 @@ struct ValueEncoder {
         return .text(time.sqlText(hasDate: kind != .time, hasTime: kind != .date))
     }
 
-    /// Decodes Debezium's numeric dates and times, which are local times. For MariaDB, this method also parses zoned
-    /// timestamps, because that server does not accept their ISO 8601 format.
-    private func debeziumTime(_ value: Value, schema: Schema, kind: SQLColumn.Kind) -> SQLDateTime?
-    {
-        if product == .mariaDB, schema.name == Self.zonedTimestamp {
-            let instant = value.string.flatMap { SQLDateTime(timestamp: Array($0.utf8)[...]) }
-            let zone = DatabaseCalendar(zone: calendar.zone, isLegacy: false, product: product)
-            return kind == .zonedTimestamp
-                ? instant : instant.map { zone.localDateTime($0, for: kind) }
+    /// Converts Debezium's zoned times and timestamps to the sink's time zone, for columns that cannot apply an offset.
+    /// MariaDB rejects the offset in ISO 8601 text, and PostgreSQL ignores the offset for a `timestamp` column.
+    private func zonedValue(_ value: Value, schema: Schema, kind: SQLColumn.Kind) -> SQLDateTime? {
+        let needsConversion =
+            product == .mariaDB
+            ? [.date, .time, .timestamp, .zonedTimestamp].contains(kind)
+            : product == .postgres && isDebeziumSink && kind == .timestamp
+        guard needsConversion, case .string(let text) = value else { return nil }
+        if schema.name == Self.zonedTime, kind == .time {
+            return SQLDateTime(time: Array(text.utf8)[...]).map {
+                calendar.convertTimeOfDay(SQLDateTime(microseconds: $0.microseconds), toUTC: false)
+            }
         }
+        guard schema.name == Self.zonedTimestamp,
+            let instant = SQLDateTime(timestamp: Array(text.utf8)[...])
+        else { return nil }
+        let zone = DatabaseCalendar(zone: calendar.zone, isLegacy: false, product: product)
+        return kind == .zonedTimestamp ? instant : zone.localDateTime(instant, for: kind)
+    }
+
+    /// Decodes Debezium's numeric dates and times, which are local times. Like the JDBC drivers of PostgreSQL and
+    /// MySQL, this method rounds nanoseconds to the nearest microsecond.
+    private func debeziumTime(_ value: Value, schema: Schema) -> SQLDateTime? {
         guard let unit = schema.name.flatMap({ Self.debeziumUnits[$0] }), let number = value.integer
         else { return nil }
-        let (days, rest) = (Int128(number) * unit.multiplier / unit.divisor).quotientAndRemainder(
-            dividingBy: 86_400_000_000)
+        let scaled = Int128(number) * unit.multiplier + unit.divisor / 2
+        let microseconds = scaled / unit.divisor - (scaled % unit.divisor < 0 ? 1 : 0)
+        let (days, rest) = microseconds.quotientAndRemainder(dividingBy: 86_400_000_000)
         return Int32(exactly: days).map { SQLDateTime(days: Int64($0), microseconds: Int64(rest)) }
     }
 
