@@ -239,11 +239,12 @@ class PgBouncer(Server):
 
 
 class MariaDB(Server):
-    """A MariaDB server with the database `test` and the user `martlet`."""
+    """A MariaDB server with the database `test` and the user `martlet`. `server_options` are passed to mariadbd."""
 
-    def __init__(self, port):
+    def __init__(self, port, *server_options):
         super().__init__(port, "mysql")
         self.socket = os.path.join(self.directory, "socket")
+        self.server_options = server_options
         self.options = [
             "--no-defaults",
             f"--datadir={self.directory}/data",
@@ -275,6 +276,7 @@ class MariaDB(Server):
             "--bind-address=127.0.0.1",
             f"--socket={self.socket}",
             "--default-time-zone=+05:30",
+            *self.server_options,
         )
 
     def client(self, database):
@@ -299,9 +301,9 @@ class MariaDB(Server):
     def sql(self, statements, database="test"):
         return self.rows(self.client(database), f"SET time_zone = '+00:00'; {statements}")
 
-    def jdbc_settings(self):
+    def jdbc_settings(self, database="test"):
         return {
-            "connection.url": f"jdbc:mariadb://127.0.0.1:{self.port}/test",
+            "connection.url": f"jdbc:mariadb://127.0.0.1:{self.port}/{database}",
             "connection.user": "martlet",
             "connection.password": PASSWORD,
         }

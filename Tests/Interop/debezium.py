@@ -1,12 +1,13 @@
-"""Runs Debezium's PostgreSQL connector in Apache Kafka's standalone worker.
+"""Runs Debezium's PostgreSQL connector and JDBC sink in Apache Kafka's standalone worker.
 
-DEBEZIUM_HOME is a directory for `plugin.path` that contains the connector. As a script, this module records Debezium's
-events for Tests/Integration/test_postgres_events.py.
+DEBEZIUM_HOME is a directory for `plugin.path` that contains both connectors. As a script, this module records
+Debezium's events for Tests/Integration/test_postgres_events.py.
 """
 
 import json
 import os
 import tempfile
+import unittest
 
 import debezium_cases
 import distribution
@@ -16,6 +17,7 @@ from standalone_worker import StandaloneWorker, TopicReader
 
 HOME = os.environ.get("DEBEZIUM_HOME", "")
 MAIN_CLASS = "org.apache.kafka.connect.cli.ConnectStandalone"
+required = unittest.skipUnless(HOME, "DEBEZIUM_HOME is not set")
 
 
 def worker(cluster, directory, command=None, **properties):

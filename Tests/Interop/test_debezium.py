@@ -8,10 +8,8 @@ import debezium_cases
 import test_postgres_capture
 from databases import eventually
 
-needs_debezium = unittest.skipUnless(debezium.HOME, "DEBEZIUM_HOME is not set")
 
-
-@needs_debezium
+@debezium.required
 class Events(unittest.TestCase):
     def test_real_debezium_produces_the_same_change_events_as_the_recorded_fixture(self):
         """Tests/Integration/test_postgres_events.py compares Martlet with the same recording."""
@@ -19,7 +17,7 @@ class Events(unittest.TestCase):
             self.assertEqual(list(debezium_cases.differences(json.load(file), debezium.capture_all())), [])
 
 
-@needs_debezium
+@debezium.required
 class Takeover(test_postgres_capture.CaptureTestCase):
     def test_martlet_and_debezium_resume_from_each_others_offsets_without_a_new_snapshot(self):
         self.prepare("takeover", rows=50)
