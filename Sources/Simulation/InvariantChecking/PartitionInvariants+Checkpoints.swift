@@ -81,11 +81,16 @@ extension PartitionInvariants {
             "\(prefix), which leaves \(left) of the \(kept) bytes to retain")
     }
 
-    /// Checks that a replica leaves a reassignment's adding replicas only if it is in the ISR or is being removed.
+    /// Checks that a replica leaves a reassignment's adding replicas only if it is in the ISR or is being removed. That
+    /// includes a new replica whose reassignment starts and completes in a single change.
     func checkAddedReplicas(
         from before: PartitionImage, to state: PartitionImage, _ track: PartitionCheckState
     ) {
-        let late = before.addingReplicas.first {
+        var added = before.addingReplicas
+        if state.partitionEpoch == before.partitionEpoch.next, !track.isDeleted {
+            added += state.replicas.filter { !before.replicas.contains($0) }
+        }
+        let late = added.first {
             state.replicas.contains($0) && !state.addingReplicas.contains($0)
                 && !state.removingReplicas.contains($0) && !state.isr.contains($0)
         }

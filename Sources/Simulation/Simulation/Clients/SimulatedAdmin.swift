@@ -51,11 +51,14 @@ public final class SimulatedAdmin: @unchecked Sendable {
         }
     }
 
-    public func deleteTopic(_ name: Identifier, then: @escaping () -> Void = {}) {
+    /// Deletes a topic. The request goes to `node` if one is given, and otherwise to any broker.
+    public func deleteTopic(
+        _ name: Identifier, through node: BrokerID? = nil, then: @escaping () -> Void = {}
+    ) {
         let topic = DeleteTopicsRequest.DeleteTopicState(name: name)
         let request = DeleteTopicsRequest(
             topics: [topic], topicNames: [name], timeoutMs: Self.serverTimeout)
-        perform("delete \(name)", request) { [self] response in
+        perform("delete \(name)", request, to: node.map { .node($0) } ?? .any) { [self] response in
             let error = response.responses.first?.errorCode ?? .unknownServerError
             guard error == .none || error == .unknownTopicOrPartition else { return error }
             topics.remove(name)
@@ -93,11 +96,13 @@ public final class SimulatedAdmin: @unchecked Sendable {
         perform("upgrade \(feature) to \(level)", request) { $0.errorCode }
     }
 
-    /// Sets one configuration value of a topic or, if `isGroup` is true, of a group.
+    /// Sets one configuration value of a topic or, if `isGroup` is true, of a group. The request goes to `node` if one
+    /// is given, and otherwise to any broker.
     public func configure(
-        _ name: Identifier, _ setting: String, _ value: String, isGroup: Bool = false
+        _ name: Identifier, _ setting: String, _ value: String, isGroup: Bool = false,
+        through node: BrokerID? = nil
     ) {
-        configure(resourceType: isGroup ? 32 : 2, name, setting, value)
+        configure(resourceType: isGroup ? 32 : 2, name, setting, value, through: node)
     }
 
     /// Sets one configuration value for all brokers.
@@ -106,13 +111,15 @@ public final class SimulatedAdmin: @unchecked Sendable {
     }
 
     private func configure(
-        resourceType: Int8, _ name: Identifier, _ setting: String, _ value: String
+        resourceType: Int8, _ name: Identifier, _ setting: String, _ value: String,
+        through node: BrokerID? = nil
     ) {
         let config = IncrementalAlterConfigsRequest.AlterableConfig(name: setting, value: value)
         let entry = IncrementalAlterConfigsRequest.AlterConfigsResource(
             resourceType: resourceType, resourceName: name, configs: [config])
         let request = IncrementalAlterConfigsRequest(resources: [entry])
-        perform("set \(setting)=\(value) of \(name)", request) { response in
+        let destination: RequestDestination = node.map { .node($0) } ?? .any
+        perform("set \(setting)=\(value) of \(name)", request, to: destination) { response in
             let error = response.responses.first?.errorCode ?? .unknownServerError
             return error == .unknownTopicOrPartition ? .none : error
         }

@@ -239,7 +239,7 @@ final class FaultInjector {
 
     /// The first byte of a batch that may be corrupted. The preceding bytes are the offset, length and epoch, which the
     /// CRC does not cover, and the magic byte, without which even the checker cannot parse the log.
-    private static let firstCorruptibleByte = 17
+    static let firstCorruptibleByte = 17
 
     /// With 50% probability, cuts a node's power shortly after it truncates a log, before later appends and checkpoints
     /// are durable.

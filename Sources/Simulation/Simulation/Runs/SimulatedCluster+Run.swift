@@ -6,6 +6,8 @@ internal import SimulatedIO
 extension SimulatedCluster {
     /// The maximum number of events in one simulation. It is ten times what a long simulation needs.
     private static let eventsMax = 4_000_000
+    /// The time within which `recoverAndCheck` expects the cluster to become healthy.
+    private static let recoveryTimeout = Duration.seconds(90)
 
     /// Configures the simulation to halt at the first invariant violation or when it exceeds its event limit.
     func beginRun(recordsTimeline: Bool) {
@@ -44,5 +46,19 @@ extension SimulatedCluster {
         if time.hasExceededEventLimit {
             checker.report(.noBusyLoop, "the event limit was exceeded, which indicates a busy loop")
         }
+    }
+
+    /// Heals all faults, waits until the cluster is healthy, and verifies the records of `workload`.
+    func recoverAndCheck(_ workload: Workload) {
+        healAllFaults()
+        let isHealthy = time.advance(atMost: Self.recoveryTimeout) {
+            nodes.allSatisfy(\.isServing) && checker.unhealthyReason == nil
+        }
+        guard !time.isHalted else { return }
+        guard isHealthy, workload.stop() else {
+            let reason = checker.unhealthyReason ?? "a node or a producer did not recover"
+            return checker.report(.clusterRecovers, reason)
+        }
+        workload.check()
     }
 }

@@ -40,6 +40,7 @@ public struct SimulationConfig: Equatable, Sendable {
         case .slow: SlowClusterScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .wipedVoters: WipedVotersScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .balancer: BalancerScenario(seed: seed, recordsTimeline: recordsTimeline)
+        case .targeted: TargetedFaultScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .streams: ConsumerGroupScenario(seed: seed, .streams, recordsTimeline: recordsTimeline)
         }
     }

@@ -24,6 +24,7 @@ extension RestoredDiskScenario: SimulationRun {}
 extension SlowClusterScenario: SimulationRun {}
 extension WipedVotersScenario: SimulationRun {}
 extension BalancerScenario: SimulationRun {}
+extension TargetedFaultScenario: SimulationRun {}
 
 /// The kind of simulation that a seed executes. The raw values are the command-line flags.
 public enum SimulationKind: String, Sendable {
@@ -42,6 +43,8 @@ public enum SimulationKind: String, Sendable {
     case wipedVoters = "--wiped"
     /// The self-balancing simulation. It runs only when requested explicitly.
     case balancer = "--balancer"
+    /// The simulation of scripted sequences of faults. It runs only when requested explicitly.
+    case targeted = "--targeted"
 
     /// Derives the simulation kind from a seed. Of every eight seeds, one tests consumer groups, one transactions and
     /// one share groups.

@@ -11,15 +11,15 @@ public struct SimulatorOptions: Equatable, Sendable {
 
     public static let usage = """
         usage: simulate [SEED | FIRST-LAST | regressions] [--faults | --groups | --transactions |
-                        --shares | --streams | --restores | --slow | --wiped | --balancer] [--timeline]
-                        [--twice] [--until-failure] [--nodes N] [--seconds N]
+                        --shares | --streams | --restores | --slow | --wiped | --balancer | --targeted]
+                        [--timeline] [--twice] [--until-failure] [--nodes N] [--seconds N]
 
         Runs the given seeds (default: 1-200) and prints one line for each. `regressions` selects
         the seeds that failed in the past. For a failing seed, the output shows the violated
         invariant, the preceding events and the command to reproduce it. The exit code is then 1.
 
         By default, five of every eight seeds test general faults, one tests consumer groups, one
-        transactions and one share groups. The first eight options select one kind for all seeds:
+        transactions and one share groups. The first ten options select one kind for all seeds:
 
         --faults     producers, standalone consumers and admin operations under all faults
         --groups     consumer groups
@@ -30,6 +30,7 @@ public struct SimulatorOptions: Equatable, Sendable {
         --slow       all disks or all links are slow at once, and the cluster must stay available
         --wiped      a majority of the voters is wiped and formatted again
         --balancer   self-balancing while brokers join and die and controllers fail over
+        --targeted   scripted sequences of faults that random faults rarely produce
         --timeline   print every event
         --twice      run each seed twice and check that the traces match
         --until-failure  stop after the first failing seed
@@ -57,7 +58,7 @@ public struct SimulatorOptions: Equatable, Sendable {
                 }
                 size.faultTime = .seconds(count)
             case "--faults", "--groups", "--transactions", "--shares", "--streams", "--slow",
-                "--wiped", "--balancer", "--restores":
+                "--wiped", "--balancer", "--restores", "--targeted":
                 kind = SimulationKind(rawValue: argument)
             case "--until-failure": stopsAtFailure = true
             case "regressions": wantsRegressions = true

@@ -7,8 +7,6 @@ internal import SimulatedIO
 /// at a random time. The wiped voters restart at random, possibly with only a part of the log. They must not form a new
 /// cluster, and the cluster must recover with all acknowledged records.
 public final class WipedVotersScenario {
-    private static let recoveryTimeout = Duration.seconds(90)
-
     public let cluster: SimulatedCluster
     private let workload: Workload
 
@@ -36,7 +34,7 @@ public final class WipedVotersScenario {
                 // Only the wiped voters are killed, because only their restarts are under test.
                 if wiped.contains(where: { $0 === node }) { node.kill() }
                 node.start()
-            }, recover: recover)
+            }, recover: { cluster.recoverAndCheck(workload) })
     }
 
     /// Produces records, and then wipes and starts all voters except the leader. Returns the wiped voters.
@@ -50,18 +48,5 @@ public final class WipedVotersScenario {
         cluster.time.advance(.milliseconds(cluster.randomInt(0...3_000)))
         for node in followers { node.start() }
         return followers
-    }
-
-    private func recover() {
-        cluster.healAllFaults()
-        let isHealthy = cluster.time.advance(atMost: Self.recoveryTimeout) {
-            cluster.nodes.allSatisfy(\.isServing) && cluster.checker.unhealthyReason == nil
-        }
-        guard !cluster.time.isHalted else { return }
-        guard isHealthy, workload.stop() else {
-            let reason = cluster.checker.unhealthyReason ?? "a node or a producer did not recover"
-            return cluster.checker.report(.clusterRecovers, reason)
-        }
-        workload.check()
     }
 }

@@ -1,0 +1,273 @@
+internal import Model
+internal import SimulatedIO
+
+/// The simulation for one seed that scripts a sequence of faults which random fault injection rarely produces.
+///
+/// The seed selects the sequence, the affected nodes and the timing. Each step waits until the previous step has taken
+/// effect. If a step has no effect, the seed fails, so a change to the broker cannot silently disable a sequence.
+public final class TargetedFaultScenario {
+    /// The sequences in the order of their seeds, starting at seed 1. Add new sequences at the end, so that the first
+    /// seed of each sequence replays unchanged.
+    private enum FaultSequence: String, CaseIterable {
+        case lowerMinISR = "a replaced leader learns of a lower minimum ISR"
+        case concurrentVoterChanges = "a voter change follows an uncommitted voter change"
+        case slowReassignment = "a partition is reassigned to a paused broker"
+        case staleRecoveryPoint = "compaction runs while checkpoints fail"
+        case failedDirectory = "the directory of an eligible replica fails"
+        case corruptLeader = "a consumer reads a corrupt batch of the leader"
+        case recreatedTopic = "a topic is recreated while a broker is paused"
+    }
+
+    /// The time within which each step of a sequence must take effect.
+    private static let stepTimeout = Duration.seconds(60)
+    /// The number of times that the sequence `recreatedTopic` creates its topic.
+    private static let topicCreationCount = 4
+
+    public let cluster: SimulatedCluster
+    private let sequence: FaultSequence
+    private let workload: Workload
+
+    public init(seed: UInt64, recordsTimeline: Bool) {
+        let sequences = FaultSequence.allCases
+        sequence = sequences[Int((seed &- 1) % UInt64(sequences.count))]
+        var plan = ClusterSpec.separate(controllers: 3, brokers: 3)
+        var settings: [(name: String, value: String)] = []
+        switch sequence {
+        case .failedDirectory: plan.directoryCount = 2
+        case .lowerMinISR: settings = [("min.insync.replicas", "3")]
+        case .concurrentVoterChanges:
+            plan = .combined(3)
+            plan.hasDynamicQuorum = true
+        case .slowReassignment: plan = .separate(controllers: 3, brokers: 4)
+        case .staleRecoveryPoint:
+            plan.settings = [
+                "log.cleaner.backoff.ms=300", "log.cleaner.dedupe.buffer.size=2097152",
+                "log.flush.offset.checkpoint.interval.ms=700",
+            ]
+            settings = [
+                ("cleanup.policy", "compact"), ("internal.segment.bytes", "2048"),
+                ("min.cleanable.dirty.ratio", "0.01"),
+            ]
+        case .corruptLeader:
+            plan.settings = ["log.flush.offset.checkpoint.interval.ms=500"]
+            settings = [("internal.segment.bytes", "2048")]
+        case .recreatedTopic: break
+        }
+        cluster = SimulatedCluster(seed: seed, plan)
+        workload = Workload(
+            on: cluster, partitionCount: 1, settings: settings,
+            keyCount: sequence == .staleRecoveryPoint ? 7 : nil)
+        cluster.beginRun(recordsTimeline: recordsTimeline)
+    }
+
+    deinit { cluster.end() }
+
+    var summary: String {
+        "\(cluster.verdict), \(sequence.rawValue), \(cluster.time.eventCount) events in "
+            + "\(cluster.timeline.elapsed) s, trace \(String(cluster.time.trace.hash, radix: 16))"
+    }
+
+    /// Runs the simulation until it completes or an invariant is violated.
+    public func execute() {
+        cluster.runScenario(
+            workload, faultTime: .zero, faultIntervals: 0...0, begin: runSequence, injectFault: {},
+            recover: { cluster.recoverAndCheck(workload) })
+    }
+
+    private func runSequence() {
+        workload.start(1, every: .milliseconds(30))
+        advance(milliseconds: 500...1_000)
+        waitUntil("all replicas are in sync") { inSync.count == 3 }
+        guard !cluster.time.isHalted else { return }
+        switch sequence {
+        case .failedDirectory: failDirectoryOfEligibleReplica()
+        case .lowerMinISR: lowerMinISRWhileLeaderIsReplaced()
+        case .concurrentVoterChanges: changeVotersConcurrently()
+        case .slowReassignment: reassignToPausedBroker()
+        case .staleRecoveryPoint: compactWhileCheckpointsFail()
+        case .corruptLeader: readCorruptBatchOfLeader()
+        case .recreatedTopic: recreateTopicWhileBrokerIsPaused()
+        }
+    }
+
+    // MARK: Sequences
+
+    /// Fails the directory of a replica while the ISR has its minimum size, so that the replica becomes an eligible
+    /// leader. The replica must keep its directory when it leaves the ELR again (decision 0023).
+    private func failDirectoryOfEligibleReplica() {
+        var replicas = inSync
+        let victim = replicas.remove(at: cluster.randomInt(0...2))
+        let other = replicas[cluster.randomInt(0...1)]
+        let directory = victim.directories[1]
+        workload.admin.move(topicPartition, of: victim.id, to: directory)
+        waitUntil("the replica is in \(directory)") {
+            victim.disk.paths.contains { $0.hasPrefix("\(directory)/\(topicPartition)/") }
+        }
+        advance(milliseconds: 500...1_000)
+        other.kill()
+        waitUntil("the killed broker has left the ISR") { inSync.count == 2 }
+        cluster.timeline.add("directory \(directory) of node \(victim.id.rawValue) is dead")
+        victim.disk.deadDirectories = [directory]
+        waitUntil("the offline replica has left the ISR") { inSync.count == 1 }
+        other.start()
+        waitUntil("the restarted broker has joined the ISR") { inSync.count == 2 }
+        victim.kill()
+        victim.start()
+        waitUntil("the broker serves without the directory") { victim.isServing }
+        advance(milliseconds: 200...1_000)
+        victim.kill()
+        victim.disk.recover()
+    }
+
+    /// Replaces a paused leader that has uncommitted records, and then lowers `min.insync.replicas`. The old leader
+    /// learns of both changes in one metadata update, and must not commit its records (decision 0027).
+    private func lowerMinISRWhileLeaderIsReplaced() {
+        var replicas = inSync
+        let successor = replicas.remove(at: cluster.randomInt(0...1))
+        workload.start(1, every: .milliseconds(60), kind: .acksOne)
+        // A killed broker would not be elected until its log had been compared with the logs of the paused brokers.
+        successor.pause()
+        waitUntil("the paused follower has left the ISR") { inSync.count == 2 }
+        advance(milliseconds: 200...500)
+        for node in replicas { node.pause() }
+        successor.resume()
+        waitUntil("the eligible replica leads") { inSync.last === successor }
+        workload.admin.configure(workload.topic, "min.insync.replicas", "2", through: successor.id)
+        waitUntil("the minimum is lowered") { workload.admin.isIdle }
+        for node in replicas { node.resume() }
+        advance(milliseconds: 500...1_000)
+    }
+
+    /// Isolates the quorum leader when it appends a voter set, and asks that leader for another change (KIP-853).
+    private func changeVotersConcurrently() {
+        guard let leader = cluster.controller else {
+            return cluster.checker.report(.clusterRecovers, "the quorum has no leader")
+        }
+        let voter = cluster.nodes.filter { $0 !== leader }[cluster.randomInt(0...1)].asVoter
+        let admin = workload.admin
+        cluster.checker.setVoterCount(cluster.nodes.count - 1)
+        admin.removeVoter(voter)
+        waitUntil("the voter is removed") { admin.isIdle }
+        advance(milliseconds: 200...1_000)
+        var appendingLeader: BrokerID?
+        cluster.checker.onVoterSetAppended { appendingLeader = $0 }
+        admin.addVoter(voter, waitsForCommit: false)
+        waitUntil("the leader has appended the voter set") { appendingLeader != nil }
+        guard let appendingLeader else { return }
+        cluster.isolate(cluster[Int(appendingLeader.rawValue)])
+        let secondAdmin = SimulatedAdmin(on: cluster.makeClient(), timeline: cluster.timeline)
+        secondAdmin.removeVoter(voter, through: appendingLeader, attemptsMax: 5)
+        advance(milliseconds: 500...3_000)
+        cluster.heal()
+        waitUntil("both voter changes have ended") { admin.isIdle && secondAdmin.isIdle }
+        admin.addVoter(voter)
+        waitUntil("the voter is added") { admin.isIdle }
+    }
+
+    /// Replaces a replica with a paused broker. The reassignment must not complete before that broker has caught up
+    /// (KIP-455).
+    private func reassignToPausedBroker() {
+        var target = inSync
+        let added = cluster.nodes.filter { node in
+            node.role.isBroker && !target.contains { $0 === node }
+        }
+        let removed = target.remove(at: cluster.randomInt(0...2))
+        for node in added { node.pause() }
+        workload.admin.assign((target + added).map(\.id), to: topicPartition)
+        waitUntil("the reassignment has started") { workload.admin.isIdle }
+        advance(milliseconds: 200...3_000)
+        for node in added { node.resume() }
+        waitUntil("the reassignment has completed") { !inSync.contains { $0 === removed } }
+    }
+
+    /// Makes the recovery point checkpoint fail while the log grows, and then kills the brokers. Compaction must stay
+    /// below the recovery point in the file (decision 0020).
+    private func compactWhileCheckpointsFail() {
+        advance(milliseconds: 1_000...2_000)
+        let brokers = inSync
+        let steps = FileReplacementFault.Step.allCases
+        for node in brokers {
+            let step = steps[cluster.randomInt(0...steps.count - 1)]
+            cluster.timeline.add("node \(node.id.rawValue): \(step.rawValue) of checkpoints fails")
+            node.disk.replacementFault = FileReplacementFault(
+                step, of: "recovery-point-offset-checkpoint")
+        }
+        advance(milliseconds: 3_000...4_000)
+        for node in brokers {
+            node.kill()
+            node.disk.recover()
+        }
+    }
+
+    /// Flips a bit in the leader's log and reads the batch before the scrubber finds it (decision 0031). After the
+    /// repair, the same broker leads again, so the final read must get the batch from that broker (decision 0030).
+    private func readCorruptBatchOfLeader() {
+        let (leader, checker) = (inSync[2], cluster.checker)
+        advance(milliseconds: 1_500...2_500)
+        // A consumer reports a corrupt batch immediately only if no records precede that batch.
+        guard let batch = checker.repairableBatches(topicPartition, on: leader.id).first else {
+            return checker.report(.clusterRecovers, "the leader has no closed segment to corrupt")
+        }
+        let byte = cluster.randomInt(FaultInjector.firstCorruptibleByte...batch.bytes.count - 1)
+        cluster.timeline.add("disk of node \(leader.id.rawValue) flips a bit of \(batch.path)")
+        checker.recordCorruption(of: topicPartition, on: leader.id)
+        leader.disk.flipBit(
+            cluster.randomInt(0...7), ofByte: batch.bytes.lowerBound + byte, in: batch.path)
+        workload.readAgain()
+        waitUntil("another replica leads") { inSync.last !== leader }
+        waitUntil("the batch is repaired") {
+            checker.unrepairedCorruption(of: [topicPartition]) == nil
+        }
+        advance(milliseconds: 500...1_000)
+        waitUntil("the repaired replica is in the ISR") { inSync.count == 3 }
+        workload.admin.electPreferredLeaders()
+        waitUntil("the repaired replica leads") { inSync.last === leader }
+    }
+
+    /// Deletes and recreates a topic while a broker is paused, so that the broker learns of both changes in one
+    /// metadata update. One event loop may then open a new replica before another loop has removed the old log
+    /// (KIP-516). The topic id determines the event loops, so the sequence recreates the topic several times.
+    private func recreateTopicWhileBrokerIsPaused() {
+        var brokers = inSync
+        let paused = brokers.remove(at: cluster.randomInt(0...1))
+        let (admin, running) = (workload.admin, brokers[0].id)
+        for round in 0..<Self.topicCreationCount {
+            let events = Workload(on: cluster, topic: "events", partitionCount: 4)
+            if round > 0 {
+                paused.pause()
+                // The broker's pending metadata fetch must end first, or its response would contain only the deletion.
+                advance(milliseconds: 600...900)
+                admin.deleteTopic(events.topic, through: running)
+                waitUntil("the topic is deleted") { admin.isIdle }
+            }
+            admin.createTopic(events.topic, partitionCount: events.partitionCount, through: running)
+            waitUntil("the topic is created") { admin.isIdle }
+            paused.resume()
+            events.start(1, every: .milliseconds(20))
+            advance(milliseconds: 300...600)
+            events.stopSending()
+            waitUntil("the records are acknowledged") { events.isIdle }
+            events.check()
+        }
+    }
+
+    // MARK: Steps
+
+    private var topicPartition: TopicPartition { TopicPartition(workload.topic, 0) }
+
+    /// The ISR members, with the leader last. Empty while the partition has no leader.
+    private var inSync: [SimulatedNode] {
+        cluster.checker.inSync(topicPartition).map { cluster[Int($0.rawValue)] }
+    }
+
+    private func advance(milliseconds range: ClosedRange<Int>) {
+        cluster.time.advance(.milliseconds(cluster.randomInt(range)))
+    }
+
+    /// Advances time until `condition` holds. Reports a violation, which halts the simulation, if the step times out.
+    private func waitUntil(_ expectation: String, _ condition: () -> Bool) {
+        let holds = cluster.time.advance(atMost: Self.stepTimeout, until: condition)
+        guard !holds, !cluster.time.isHalted else { return }
+        cluster.checker.report(.clusterRecovers, "timed out waiting until \(expectation)")
+    }
+}
