@@ -138,7 +138,7 @@ public final class TargetedFaultScenario {
         advance(milliseconds: 500...1_000)
     }
 
-    /// Isolates the quorum leader when it appends a voter set, and asks that leader for another change (KIP-853).
+    /// Isolates the quorum leader when it appends a voter set, and requests another change from it (KIP-853).
     private func changeVotersConcurrently() {
         guard let leader = cluster.controller else {
             return cluster.checker.report(.clusterRecovers, "the quorum has no leader")
