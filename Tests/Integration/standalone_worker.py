@@ -96,7 +96,7 @@ class StandaloneWorker:
         """Returns the error of the connector or its first failed task, or None."""
         status = self.request("GET", f"/connectors/{name}/status")[1]
         parts = [status.get("connector", {}), *status.get("tasks", [])]
-        return next((part["trace"] for part in parts if part.get("trace")), None)
+        return next((part["trace"] for part in parts if part.get("state") == "FAILED"), None)
 
     def warnings(self, name):
         """Returns the warnings of the connector and its tasks as one text."""

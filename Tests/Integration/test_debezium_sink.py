@@ -297,6 +297,7 @@ class UnchangedValues(SinkTestCase):
         self.wait_for_status("offset 1 of", "REPLICA IDENTITY FULL", name="absent-sink")
         self.assertEqual(self.target("SELECT id FROM items"), [["1"]])
         self.target("INSERT INTO items VALUES (2, '[]')")
+        self.worker.request("POST", "/connectors/absent-sink/tasks/0/restart")
         produce(3)
         self.assert_target(
             "SELECT id, body FROM items WHERE id > 1 ORDER BY id", [["2", "[]"], ["3", f'"{PLACEHOLDER}"']]

@@ -81,7 +81,7 @@ private struct SinkScript: Sendable, CustomTestStringConvertible {
         return steps.dropFirst().joined(separator: " ")
     }
 
-    private static func deliver(_ poll: Poll, to machine: inout SinkTaskStateMachine) {
+    static func deliver(_ poll: Poll, to machine: inout SinkTaskStateMachine) {
         let consumed = TopicPartition(partition)
         switch poll {
         case .assigned: machine.rebalanceOccurred(.assigned([consumed]))
@@ -235,5 +235,35 @@ struct SinkTaskStateMachineTests {
             }
         }
         #expect(skipped == [[.data, .config, .failed], []])
+    }
+}
+
+@Suite("The recovery of a sink task")
+struct SinkRecoveryTests {
+    @Test(arguments: [Int64(10), 11])
+    func
+        `a restarted sink task commits early, and has recovered only if preCommit advances an offset`(
+            safeOffset: Int64
+        )
+    {
+        var machine = SinkTaskStateMachine(
+            batchSize: 2, commitInterval: .seconds(60), isRecovering: true, now: .zero)
+        var polls: [SinkScript.Poll] = [.assigned, .records(10..<12)]
+        var (now, preCommits) = (Instant.zero, 0)
+        while now < Instant.zero + .seconds(10) {
+            switch machine.nextStep(TaskStopSignals(), now: now) {
+            case .beginIteration:
+                machine.iterationBegan(isPaused: false, isCommitRequested: false, now: now)
+            case .poll(let timeout, _) where polls.isEmpty: now = now + timeout
+            case .poll: SinkScript.deliver(polls.removeFirst(), to: &machine)
+            case .preCommit(let offsets):
+                preCommits += 1
+                machine.preCommitReturned(offsets.mapValues { _ in safeOffset })
+            default: break
+            }
+            machine.stepEnded(nil, now: now)
+        }
+        #expect(machine.isRecovering == (safeOffset == 10))
+        #expect(preCommits == (safeOffset == 10 ? 9 : 1))
     }
 }

@@ -96,6 +96,45 @@ struct WorkerDecisionTests {
         #expect(supervisor.reconcile([Job("c")], config, mayStart: true, now: now).count == 2)
     }
 
+    @Test(arguments: [true, false])
+    func
+        `a restarted job is reported as running only after it makes progress or outlasts the maximum backoff`(
+            makesProgress: Bool
+        ) throws
+    {
+        let (job, policy) = (Job("c"), RestartPolicy())
+        var (supervisor, config, now) = (
+            ConnectorAndTaskSupervisor(policy), ClusterConfigState(), Instant.zero
+        )
+        config.append([.connector("c", [:])])
+        func reconcile() -> [ConnectorAndTaskSupervisor.Effect] {
+            supervisor.reconcile([job], config, mayStart: true, now: now)
+        }
+        func startRun() throws -> RunID {
+            let started: RunID? =
+                if case .start(let run, _, _)? = reconcile().first { run } else { nil }
+            let run = try #require(started)
+            supervisor.stateChanged(run, isPaused: false)
+            return run
+        }
+        let first = try startRun()
+        #expect(reconcile() == [.report(job, .running, trace: nil)])
+        supervisor.runEnded(
+            first, ConnectorOrTaskFailure(trace: "t", isRestartable: true), now: now)
+        now = supervisor.nextDeadline(now: now)
+        let second = try startRun()
+        supervisor.runMadeProgress(first)
+        #expect(!first.followsFailure && second.followsFailure)
+        #expect(reconcile() == [.report(job, .restarting, trace: "t")])
+        #expect(supervisor.nextDeadline(now: now) == now + policy.backoffMax)
+        if makesProgress {
+            supervisor.runMadeProgress(second)
+        } else {
+            now = now + policy.backoffMax
+        }
+        #expect(reconcile() == [.report(job, .running, trace: nil)])
+    }
+
     @Test func `a source offset is committable only after all earlier records are acknowledged`() {
         let partition: SourcePartition = ["p": .int64(0)]
         func offset(_ number: Int64) -> [SourcePartition: SourceOffset] {

@@ -5,6 +5,9 @@ public import Model
 /// `reconcile` compares the running jobs with the config topic and the assignment, so the order and the batching of
 /// changes do not matter. A job has at most one run on a worker: a new run starts only after the previous run has
 /// ended.
+///
+/// A run that follows a failure is reported as `RESTARTING`, with the trace of that failure, until the run has made
+/// progress or has lasted for `RestartPolicy.backoffMax`. A job that keeps failing therefore does not show `RUNNING`.
 public struct ConnectorAndTaskSupervisor: Sendable {
     public enum Effect: Hashable, Sendable {
         /// Starts a connector or task. The driver must call `ended` when the run has ended.
@@ -37,6 +40,8 @@ public struct ConnectorAndTaskSupervisor: Sendable {
         var runState: ConnectorOrTaskStatus.State?
         var isRestartRequested = false
         var failures = 0
+        /// The trace of the latest failure, until a later run has recovered from that failure.
+        var unresolvedTrace: String?
         var reported: (state: ConnectorOrTaskStatus.State, trace: String?)?
         /// The task configurations that the running connector has generated.
         var proposedTasks: [JobSettings]?
@@ -61,8 +66,13 @@ public struct ConnectorAndTaskSupervisor: Sendable {
 
     /// Returns the time at which the driver must call `reconcile` again, unless an event occurs earlier.
     public func nextDeadline(now: Instant) -> Instant {
-        let deadlines = entries.values.map {
-            if case .failed(_, let time) = $0.phase { time } else { $0.publishAt }
+        let deadlines = entries.values.flatMap { entry -> [Instant] in
+            switch entry.phase {
+            case .failed(_, let restartAt): [restartAt]
+            case .active(_, let since) where entry.unresolvedTrace != nil:
+                [entry.publishAt, since + policy.backoffMax]
+            case .idle, .active, .stopping: [entry.publishAt]
+            }
         }
         return deadlines.filter { $0 > now }.min() ?? .distantFuture
     }
@@ -74,7 +84,14 @@ public struct ConnectorAndTaskSupervisor: Sendable {
         if isActive(run) { entries[run.job]?.runState = isPaused ? .paused : .running }
     }
 
+    /// Records that a task has delivered records, which shows that the task has recovered from any earlier failure.
+    public mutating func runMadeProgress(_ run: RunID) {
+        if isActive(run) { entries[run.job]?.unresolvedTrace = nil }
+    }
+
+    /// Records the task configurations of a connector. For a connector, generating them counts as progress.
     public mutating func tasksGenerated(_ run: RunID, _ tasks: [JobSettings]) {
+        runMadeProgress(run)
         if isActive(run) { entries[run.job]?.proposedTasks = tasks }
     }
 
@@ -95,6 +112,7 @@ public struct ConnectorAndTaskSupervisor: Sendable {
             let delay = policy.backoff.doubled(entry.failures, upTo: policy.backoffMax)
             entry.phase = .failed(failure, restartAt: restarts ? now + delay : .distantFuture)
             entry.failures += 1
+            entry.unresolvedTrace = failure.trace
         case .idle, .active, .stopping, .failed: return
         }
         entry.proposedTasks = nil
@@ -164,14 +182,18 @@ public struct ConnectorAndTaskSupervisor: Sendable {
         // As in Kafka, pausing stops the connector itself but keeps its tasks.
         let shouldRun = target == .started || (target == .paused && spec.job.isTask)
         let isOutdated = entry.isRestartRequested || entry.version != spec.version || !shouldRun
-        if isOutdated { entry.failures = 0 }
+        if isOutdated { (entry.failures, entry.unresolvedTrace) = (0, nil) }
+        if case .active(_, let since) = entry.phase, now - since >= policy.backoffMax {
+            entry.unresolvedTrace = nil
+        }
         if case .failed(_, let restartAt) = entry.phase, isOutdated || now >= restartAt {
             entry.phase = .idle
         }
         switch entry.phase {
         case .idle where shouldRun && mayStart:
             runCount += 1
-            let run = RunID(job: spec.job, number: runCount)
+            let run = RunID(
+                job: spec.job, number: runCount, followsFailure: entry.unresolvedTrace != nil)
             if entry.isRestartRequested { setStatus(&entry, spec.job, .restarting) }
             (entry.phase, entry.version, entry.runState) = (
                 .active(run, since: now), spec.version, nil
@@ -194,6 +216,8 @@ public struct ConnectorAndTaskSupervisor: Sendable {
         switch entry.phase {
         case .idle where target != .started && !job.isTask:
             setStatus(&entry, job, target == .paused ? .paused : .stopped)
+        case .active where entry.runState == .running && entry.unresolvedTrace != nil:
+            setStatus(&entry, job, .restarting, trace: entry.unresolvedTrace)
         case .active: if let state = entry.runState { setStatus(&entry, job, state) }
         case .stopping where entry.isRestartRequested: setStatus(&entry, job, .restarting)
         case .failed(let failure, _): setStatus(&entry, job, .failed, trace: failure.trace)

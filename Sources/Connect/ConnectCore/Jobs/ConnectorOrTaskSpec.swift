@@ -26,6 +26,9 @@ public struct ConnectorOrTaskSpec: Hashable, Sendable {
 public struct RunID: Hashable, Sendable {
     public let job: Job
     let number: Int
+    /// True if the supervisor has started this run automatically after a failure. Such a run is reported as
+    /// `RESTARTING` until it makes progress.
+    public let followsFailure: Bool
 }
 
 /// The reason why a connector or a task failed.

@@ -58,10 +58,15 @@ public struct SinkTaskStateMachine: Sendable {
     }
 
     private static let pollInterval = Duration.milliseconds(500)
+    /// The longest commit interval while `isRecovering` is true, so that a recovery is detected soon.
+    private static let recoveryCommitInterval = Duration.seconds(1)
 
     public private(set) var assignment: [SinkPartition] = []
     /// The consumed records of the current `put`, including the records that were filtered out or skipped.
     public private(set) var batch: [ConsumerRecord] = []
+    /// True from a restart after a failure until `preCommit` advances an offset. A successful `put` does not show that
+    /// the task has recovered, because the task may only have buffered the records.
+    public private(set) var isRecovering: Bool
     /// The seeks that the task has requested and that the consumer has not performed yet.
     public var requestedSeeks: Offsets = [:]
     /// The pauses and resumptions that the task has requested and that the consumer has not performed yet.
@@ -88,7 +93,9 @@ public struct SinkTaskStateMachine: Sendable {
     private var isShuttingDown = false
 
     /// - Parameter batchSize: The maximum number of records in one `put`.
-    public init(batchSize: Int, commitInterval: Duration, now: Instant) {
+    public init(batchSize: Int, commitInterval: Duration, isRecovering: Bool = false, now: Instant)
+    {
+        self.isRecovering = isRecovering
         (self.batchSize, self.commitInterval, lastCommit) = (batchSize, commitInterval, now)
     }
 
@@ -101,7 +108,9 @@ public struct SinkTaskStateMachine: Sendable {
 
     public mutating func iterationBegan(isPaused: Bool, isCommitRequested: Bool, now: Instant) {
         agenda.append(.applyTaskRequests)
-        if isCommitRequested || now - lastCommit >= commitInterval {
+        let interval =
+            isRecovering ? min(commitInterval, Self.recoveryCommitInterval) : commitInterval
+        if isCommitRequested || now - lastCommit >= interval {
             lastCommit = now
             agenda += [.preCommit(assignment), .applyTaskRequests]
         }
@@ -221,7 +230,10 @@ public struct SinkTaskStateMachine: Sendable {
                 for partition in partitions { current[partition] = positions[partition]?.consumed }
                 if !current.isEmpty, !signals.isAbandoned { prepend([.preCommit(current)]) }
             case .commitSafeOffsets:
-                for (partition, offset) in safeOffsets { positions[partition]?.safe = offset }
+                for (partition, offset) in safeOffsets {
+                    if offset > positions[partition]?.safe ?? offset { isRecovering = false }
+                    positions[partition]?.safe = offset
+                }
                 guard !safeOffsets.isEmpty, !signals.isAbandoned else { continue }
                 // Wait for the commit if partitions are being released, so that their next owner starts at the
                 // committed offsets.

@@ -113,7 +113,7 @@ extension RESTAPI {
         var activity =
             (current.assignedJobs.contains(job) ? metrics?.activity : status?.activity)
             ?? TaskActivity()
-        if status?.state != .running { activity.retryCause = nil }
+        if status?.state != .running, status?.state != .restarting { activity.retryCause = nil }
         let standard = JSONValue(fields: [
             "id": job.task.map { .integer($0) },
             "state": .string((isRestarting ? .restarting : status?.state ?? .unassigned).rawValue),

@@ -49,6 +49,10 @@ package final class TaskProducer: Sendable {
 
     var rejectedToken: UInt64? { state.withLock { $0.rejectedToken } }
     var unacknowledgedCount: Int { state.withLock { $0.batches.unacknowledgedCount } }
+    /// True if Kafka has acknowledged at least one of this producer's records.
+    var hasAcknowledgedRecords: Bool {
+        state.withLock { $0.batches.nextToken > $0.batches.unacknowledgedCount }
+    }
 
     /// The time since Kafka last acknowledged a record, or zero if no record is waiting.
     var stallTime: Duration {

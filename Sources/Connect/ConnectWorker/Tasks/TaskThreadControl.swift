@@ -11,6 +11,7 @@ final class TaskThreadControl: Sendable {
         var reportedPause: Bool?
         var isStopping = false
         var isAbandoned = false
+        var hasReportedProgress = false
     }
 
     let id: RunID
@@ -66,6 +67,13 @@ final class TaskThreadControl: Sendable {
             herder.post { [id] in $0.runChangedState(id, isPaused: isPaused) }
         }
         return isPaused
+    }
+
+    /// Reports that the task has delivered records. Only the first call after a failure has an effect.
+    func confirmProgress() {
+        guard id.followsFailure, state.withLock({ !exchange(&$0.hasReportedProgress, with: true) })
+        else { return }
+        herder.post { [id] in $0.runMadeProgress(id) }
     }
 
     /// Blocks until the connector or task is resumed or stopped, or until `timeout` has passed.

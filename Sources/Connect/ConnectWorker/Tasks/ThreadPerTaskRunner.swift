@@ -127,8 +127,13 @@ final class ThreadPerTaskRunner: ConnectorAndTaskRunner {
         } catch {
             if error.kind == .interrupted, control.interruption.isRequested { return nil }
             let trace = "\(error.javaClassName): \(error)".masking(secrets).prefix(traceLengthMax)
-            return ConnectorOrTaskFailure(
-                trace: String(trace), isRestartable: error.kind != .config && error.kind != .fatal)
+            let isRestartable =
+                switch error.kind {
+                // After a data error, a restart would fail on the same record.
+                case .config, .data, .fatal: false
+                case .retriable, .failed, .interrupted: true
+                }
+            return ConnectorOrTaskFailure(trace: String(trace), isRestartable: isRestartable)
         }
     }
 }

@@ -32,7 +32,7 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
         var (settings, batchSize) = try setup.clients.consumerConfiguration()
         stateMachine = SinkTaskStateMachine(
             batchSize: batchSize, commitInterval: worker.config[WorkerSetting.flushInterval],
-            now: SystemClock.monotonic())
+            isRecovering: control.id.followsFailure, now: SystemClock.monotonic())
         let client = try setup.clients.clientConfiguration(
             .consumer, id: "connector-consumer-\(services.job)")
         if setup.config[ConnectorSetting.topics].allSatisfy(\.isEmpty) {
@@ -82,6 +82,7 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
                 isPaused: control.confirmPauseState(),
                 isCommitRequested: exchange(&services.isCommitRequested, with: false),
                 now: SystemClock.monotonic())
+            if !stateMachine.isRecovering { control.confirmProgress() }
             services.set(.partitions, to: assignment.count)
             services.set(.uncommitted, to: Int(stateMachine.uncommittedCount))
         case .poll(let timeout, let takesRecords):

@@ -120,6 +120,9 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
                 now: SystemClock.monotonic())
             warnIfStalled()
             services.set(.unacknowledged, to: producer.unacknowledgedCount)
+            if stateMachine.boundary == nil, producer.hasAcknowledgedRecords {
+                control.confirmProgress()
+            }
         case .poll: if try waitForProducerCapacity() { try pollTask() }
         case .waitWhilePaused(let timeout):
             if try waitForProducerCapacity() { try keepAlive() }
@@ -151,6 +154,7 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
         case .commitTransaction:
             try endTransaction(.commit)
             services.record(.transactionSize, transactionSize)
+            control.confirmProgress()
         case .abortTransaction: try endTransaction(.abort)
         case .flushOnShutdown: _ = try producer.waitUntilAcknowledged(for: shutdownStepTimeout)
         case .abortOnShutdown:

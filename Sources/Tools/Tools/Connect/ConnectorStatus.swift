@@ -8,6 +8,9 @@ struct ConnectorStatus {
 
     init(_ response: JSONValue) { self.response = response }
 
+    /// The maximum number of characters of an error in the list of connectors.
+    private static let errorLengthMax = 200
+
     private var name: String { response["name"]?.string ?? "" }
     private var type: String { response["type"]?.string ?? "unknown" }
     private var connector: JSONValue { response["connector"] ?? .null }
@@ -38,21 +41,53 @@ struct ConnectorStatus {
         ])
     }
 
+    /// The displayed states of a task that should be running but makes no progress, with the most severe state first.
+    private static let stalledStates = ["FAILED", "RESTARTING", "RETRYING", "UNASSIGNED"]
+
+    /// Returns the state of a connector or task, or `RETRYING` for a running task whose last call has failed.
+    private static func displayedState(of job: JSONValue) -> String {
+        let state = job["state"]?.string ?? ""
+        return state == "RUNNING" && job["retrying"]?.string != nil ? "RETRYING" : state
+    }
+
+    /// The connector's state, unless the connector is running and none of its tasks is. The result is then the most
+    /// severe state of a task.
+    private var overallState: String {
+        let (own, states) = (Self.displayedState(of: connector), tasks.map(Self.displayedState))
+        guard own == "RUNNING", !states.contains("RUNNING") else { return own }
+        return Self.stalledStates.first { states.contains($0) } ?? own
+    }
+
+    /// The start of the first error of the connector or its tasks, or an empty array if there is no error.
+    private var errorSummary: [String] {
+        let errors = ([connector] + tasks).compactMap {
+            $0["retrying"]?.string ?? $0["trace"]?.string
+        }
+        guard var line = errors.first?.split(whereSeparator: \.isNewline).first else { return [] }
+        // A trace starts with the name of a Java exception class, which is omitted to save space.
+        let firstWord = line.prefix { $0 != " " }
+        if firstWord.hasSuffix("Exception:") { line = line.dropFirst(firstWord.count + 1) }
+        let ellipsis = line.count > Self.errorLengthMax ? "…" : ""
+        return ["error: \(line.prefix(Self.errorLengthMax))\(ellipsis)"]
+    }
+
     /// Returns a table with one row for each connector.
     static func overview(_ statuses: [ConnectorStatus]) -> [String] {
         let rows = statuses.map { status in
-            let running = status.tasks.count { $0["state"]?.string == "RUNNING" }
-            let failed = status.tasks.count { $0["state"]?.string == "FAILED" }
-            let retrying = status.tasks.count { $0["retrying"] != nil }
+            let states = status.tasks.map(displayedState(of:))
+            let running = states.count { $0 == "RUNNING" }
             let warned = status.tasks.count { $0["warnings"] != nil }
-            let counts = [(failed, "failed"), (retrying, "retrying"), (warned, "with warnings")]
-            let notes =
+            let counts =
+                stalledStates.map { state in (states.count { $0 == state }, state.lowercased()) }
+                + [(warned, "with warnings")]
+            let notes: [String] =
                 (status.connector["warnings"] == nil ? [] : ["connector has warnings"])
                 + counts.filter { $0.0 > 0 }.map { "\($0.0) \($0.1)" }
                 + status.tasks.compactMap(progress(of:)).prefix(1)
             return [
-                status.name, status.type, status.connector["state"]?.string ?? "",
-                "\(running)/\(status.tasks.count)", notes.joined(separator: ", "),
+                status.name, status.type, status.overallState,
+                "\(running)/\(status.tasks.count)",
+                (notes + status.errorSummary).joined(separator: ", "),
             ]
         }
         return TextTable.aligned([["NAME", "TYPE", "STATE", "RUNNING-TASKS", "DETAILS"]] + rows)
@@ -65,7 +100,7 @@ struct ConnectorStatus {
             + tasks.map { ("task \($0["id"]?.text() ?? "")", $0) }
         let rows = jobs.map { label, job in
             [
-                label, job["state"]?.string ?? "", job["worker_id"]?.string ?? "",
+                label, Self.displayedState(of: job), job["worker_id"]?.string ?? "",
                 Self.progress(of: job) ?? "",
             ]
         }

@@ -172,6 +172,7 @@ final class SimulatedWorker: ConnectorAndTaskRunner, HTTPTransport, @unchecked S
             }
             cluster.commitCount += 1
             runs[run]?.isWorking = true
+            if run.followsFailure { herder.runMadeProgress(run) }
             loop.scheduleTimer(at: loop.now + .milliseconds(700)) { self.writeTransaction(run) }
         }
     }

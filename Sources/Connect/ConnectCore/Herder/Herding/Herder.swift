@@ -127,6 +127,11 @@ public final class Herder {
         scheduleAdvance()
     }
 
+    public func runMadeProgress(_ run: RunID) {
+        supervisor.runMadeProgress(run)
+        scheduleAdvance()
+    }
+
     public func runGeneratedTasks(_ run: RunID, _ tasks: [JobSettings]) {
         supervisor.tasksGenerated(run, tasks)
         scheduleAdvance()

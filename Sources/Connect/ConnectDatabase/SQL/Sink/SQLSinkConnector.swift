@@ -97,6 +97,8 @@ final class SQLSinkTask: SinkTask {
             try write(Array(records[..<(records.count / 2)]), with: writer)
             return try write(Array(records[(records.count / 2)...]), with: writer)
         }
+        // A restart can resolve a foreign key violation, because another task may write the referenced row meanwhile.
+        let mayResolve = (cause as? SQLError)?.isForeignKeyViolation == true
         if let error = cause as? SQLError, settings[SinkSettings.hidesDatabaseMessages] {
             cause = SQLError(.data, "The database rejected the record", sqlState: error.sqlState)
         }
@@ -104,8 +106,18 @@ final class SQLSinkTask: SinkTask {
             "The record at offset \(records[0].offset) of \(records[0].origin) cannot be written. \(cause)"
         guard let reporter = context.errantRecordReporter else {
             throw ConnectError(
-                .failed, message, remedy: "To skip such records, configure a dead-letter topic.")
+                mayResolve ? .failed : .data, message,
+                remedy:
+                    "Correct the cause and restart the task, or configure a dead-letter topic to skip such records."
+            )
         }
         try reporter.report(records[0], error: ConnectError(.data, message))
+    }
+}
+
+extension SQLError {
+    /// True if a statement has violated a foreign key. Only PostgreSQL has a separate SQLSTATE for this error.
+    fileprivate var isForeignKeyViolation: Bool {
+        sqlState == "23503" || message.lowercased().contains("foreign key constraint fail")
     }
 }

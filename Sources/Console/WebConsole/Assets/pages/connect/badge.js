@@ -7,10 +7,12 @@ import { badge, stateBadge } from '../../ui/status.js';
 export function connectorBadge({ state, tasks, warnings }) {
   const tasksThat = (matches) => tasks.filter(matches).length;
   const failed = tasksThat((task) => task.state === 'FAILED');
+  const restarting = tasksThat((task) => task.state === 'RESTARTING');
   const retrying = tasksThat((task) => task.retrying);
   const warned = tasksThat((task) => task.warnings.length > 0);
   if (state !== 'RUNNING') return stateBadge(state);
   if (failed > 0) return badge('bad', `${plural(failed, 'task')} failed`);
+  if (restarting > 0) return badge('warning', `${plural(restarting, 'task')} restarting`);
   if (retrying > 0) return badge('warning', `${plural(retrying, 'task')} retrying`);
   return warned + warnings.length > 0 ? badge('warning', 'Running with warnings') : stateBadge(state);
 }
