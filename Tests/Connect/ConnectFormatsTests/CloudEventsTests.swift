@@ -119,4 +119,15 @@ struct CloudEventsTests {
     func `the CloudEvents converter rejects incomplete settings`(settings: [String: String]) {
         #expect(#expect(throws: ConnectError.self) { try converter(settings) }?.kind == .config)
     }
+
+    @Test(arguments: [
+        (["data.serializer.type": "avro"], "avro.schema.registry.url"),
+        (["json.schemas.enable": "maybe"], "json.schemas.enable"),
+    ])
+    func `the CloudEvents converter names a setting of its data converter with the prefix`(
+        settings: [String: String], name: String
+    ) {
+        let error = #expect(throws: ConnectError.self) { try converter(settings) }
+        #expect(error?.message.contains(name) == true)
+    }
 }

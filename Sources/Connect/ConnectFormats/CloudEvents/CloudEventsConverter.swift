@@ -52,25 +52,40 @@ final class CloudEventsConverter: Converter {
                 remedy: "Change key.converter.")
         }
         if config[Keys.dataSerializer] == .avro {
-            let avro = try AvroFormat.descriptor.config.parse(
-                config.properties(withPrefix: "avro."))
-            dataConverter = try RegistryConverter(AvroFormat(avro), config: avro, isKey: false)
+            let avro = try Self.dataConfig(AvroFormat.descriptor, prefix: "avro.", in: config)
             do {
+                dataConverter = try RegistryConverter(AvroFormat(avro), config: avro, isKey: false)
                 registryURL = try RegistryClientConfiguration(properties: avro.properties).urls
                     .first
             } catch {
-                throw ConnectError(error)
+                throw ConnectError(
+                    .config, "\(error)",
+                    remedy:
+                        "In CloudEventsConverter, the registry's settings have the prefix 'avro.'.")
             }
         } else if isAvroEvent {
             throw ConnectError(
                 .config, "An Avro event cannot contain JSON data.",
                 remedy: "Set data.serializer.type=avro.")
         } else {
-            let json = try JSONConverter.descriptor.config.parse(
-                config.properties(withPrefix: "json."))
+            let json = try Self.dataConfig(JSONConverter.descriptor, prefix: "json.", in: config)
             (dataConverter, registryURL) = (try JSONConverter(json), nil)
         }
         eventConverter = isAvroEvent ? dataConverter : JSONConverter(schemasEnabled: false)
+    }
+
+    /// Parses the settings of the converter for `data`. An error names each setting with its prefix.
+    private static func dataConfig(
+        _ descriptor: PluginDescriptor, prefix: String, in config: Config
+    )
+        throws(ConnectError) -> Config
+    {
+        let properties = config.properties(withPrefix: prefix)
+        let problems = descriptor.config.validate(properties).map {
+            ConfigProblem(prefix + $0.name, $0.message.replacing($0.name, with: prefix + $0.name))
+        }
+        guard problems.isEmpty else { throw ConnectError(problems) }
+        return try descriptor.config.parse(properties)
     }
 
     /// Returns the topic for registering the schema of `data`. An Avro CloudEvent uses `topic` for its own schema.

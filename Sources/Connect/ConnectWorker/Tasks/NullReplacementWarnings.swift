@@ -16,8 +16,7 @@ final class NullReplacementWarnings {
         ///   - settings: The plug-in's settings without the prefix.
         init(_ subject: String, _ plugin: Plugin, prefix: String, settings: JobSettings) {
             self.subject = subject
-            let names = plugin.descriptor.config.entries.map(\.name)
-            guard let setting = Self.nullSettings.first(where: { names.contains($0.name) }) else {
+            guard let setting = Self.nullSetting(of: plugin.descriptor, settings: settings) else {
                 remedy = "The plug-in has no setting that keeps NULL."
                 return
             }
@@ -30,6 +29,26 @@ final class NullReplacementWarnings {
 
         init(sink setup: ConnectorSetup) {
             self.init("The sink", setup.plugin, prefix: "", settings: setup.settings.values)
+        }
+
+        /// Returns the setting that controls the replacement in a plug-in. A plug-in that contains other converters
+        /// has such a setting under the prefix of each converter, and the result is the setting that has an effect.
+        private static func nullSetting(of descriptor: PluginDescriptor, settings: JobSettings)
+            -> (name: String, keepsNull: Bool)?
+        {
+            let listed = descriptor.config.entries.map(\.name)
+            if let own = nullSettings.first(where: { listed.contains($0.name) }) { return own }
+            let listedSettings = settings.filter { listed.contains($0.key) }
+            for name in descriptor.usage?.unlisted ?? [] {
+                guard
+                    let keepsNull = nullSettings.first(where: { name.hasSuffix($0.name) })?
+                        .keepsNull
+                else { continue }
+                let changed = listedSettings.merging([name: String(keepsNull)]) { $1 }
+                let ineffective = descriptor.warnings(about: changed, prefix: "", others: [])
+                if !ineffective.contains(where: { $0.name == name }) { return (name, keepsNull) }
+            }
+            return nil
         }
 
         /// The settings that control the replacement, each with the value that keeps NULL.
