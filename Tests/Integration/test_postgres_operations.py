@@ -53,6 +53,18 @@ class Settings(CaptureTestCase):
             self.assertIn(f"Warning: The setting {name} has no effect", report)
         self.assertNotIn("database.", report)
 
+    def test_validation_reports_a_failed_login_under_the_setting_that_caused_it(self):
+        self.prepare("login", ITEMS + "CREATE ROLE outsider LOGIN PASSWORD 'p'; REVOKE ALL ON DATABASE login FROM PUBLIC;")
+        for name, changes in (
+            ("database.dbname", {"database.dbname": "absent"}),
+            ("database.password", {"database.password": "wrong"}),
+            ("database.user", {"database.user": "outsider", "database.password": "p"}),
+            ("database.sslmode", {"database.sslmode": "require"}),
+        ):
+            config = {**self.config, "name": "login", **changes}
+            result = self.worker.request("PUT", "/connector-plugins/PostgresConnector/config/validate", config)[1]
+            self.assertEqual([each["value"]["name"] for each in result["configs"] if each["value"]["errors"]], [name])
+
     def test_connector_warns_while_an_entry_of_its_table_include_list_matches_no_table(self):
         self.prepare("unmatched", table_include_list="items,public.later")
         self.start_streaming()

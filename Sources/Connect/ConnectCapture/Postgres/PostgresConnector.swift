@@ -16,6 +16,7 @@ final class PostgresConnector: VerifiableSource {
         summary: "Captures the rows and changes of a PostgreSQL database.",
         config: PostgresKeys.definition, usage: PostgresKeys.usage)
     static let taskClassName = "io.debezium.connector.postgresql.PostgresConnectorTask"
+    private static let unknownDatabaseState = "3D000"
 
     private let config: Config
     private let settings: PostgresSettings
@@ -45,10 +46,19 @@ final class PostgresConnector: VerifiableSource {
                 "The server's wal_level is \(level ?? "unknown"). Set wal_level=logical and restart the server."
             return [ConfigProblem(PostgresKeys.host.name, message)]
         } catch {
-            let key =
-                error.kind == .authentication ? PostgresKeys.password.name : PostgresKeys.host.name
-            return error.isRetriable ? [] : [ConfigProblem(key, error.description)]
+            return error.isRetriable
+                ? [] : [ConfigProblem(Self.setting(causing: error), error.description)]
         }
+    }
+
+    /// Returns the name of the setting that has most likely caused a login to fail.
+    private static func setting(causing error: SQLError) -> String {
+        if error.sqlState == Self.unknownDatabaseState { return PostgresKeys.database.name }
+        let names: [SQLError.Kind: String] = [
+            .authentication: PostgresKeys.password.name, .permission: PostgresKeys.user.name,
+            .tls: PostgresKeys.tlsMode.name,
+        ]
+        return names[error.kind] ?? PostgresKeys.host.name
     }
 
     func taskConfigs(maxTasks: Int) -> [[String: String]] { [config.properties] }
