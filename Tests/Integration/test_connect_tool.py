@@ -51,6 +51,20 @@ class ConnectTool(WorkerTestCase):
     def values(self, topic):
         return [record.value().decode() for record in self.reader.read(topic)]
 
+    def test_a_sink_has_a_warning_until_each_of_its_topics_has_a_record(self):
+        self.produce("present", ["1"])
+        sink = {"connector.class": "FileStreamSink", "file": os.path.join(self.directory, "waiting"), **STRINGS}
+        self.create("created", {**sink, "topics": "present,late"})
+        self.create("missing", {**sink, "topics": "late2", "consumer.override.allow.auto.create.topics": "false"})
+        self.create("pattern", {**sink, "topics.regex": "late3"})
+        expected = {"created": "topic late does not", "missing": "topic late2 does not", "pattern": "No topic matches"}
+        for name, text in expected.items():
+            eventually(lambda: text in self.worker.warnings(name), text)
+        self.assertNotIn("present", self.worker.warnings("created"))
+        for topic in "late", "late2", "late3":
+            self.produce(topic, ["1"])
+        eventually(lambda: not any(map(self.worker.warnings, expected)), "the warnings to disappear")
+
     def test_a_connector_can_be_created_changed_and_deleted_with_the_connect_command(self):
         name, lines = "a b/c", self.write("lines", "one\ntwo\n")
         settings = {"name": name, "connector.class": "FileStreamSource", "file": lines, "topic": "lines", **STRINGS}

@@ -48,6 +48,9 @@ struct PatternSubscription {
                 .config, "The setting topics.regex cannot be applied to a topic's name: \(error).",
                 remedy: "Simplify the regular expression.")
         }
+        let warning =
+            "No topic matches topics.regex, so the sink receives no records. The pattern must match a whole topic name."
+        services.setWarnings(topics.isEmpty ? [warning] : [], about: "topics")
         let interval = max(admin.client.metadataMaxAge, .milliseconds(100))
         nextSearch =
             services.uptime + (topics.isEmpty ? min(interval, Self.retryInterval) : interval)

@@ -15,10 +15,13 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
     private let pipeline: RecordPipeline
     private let errors: RecordErrorHandler
     private let commitTimeout: Duration
+    private let topics: [Identifier]
     private let nullSource: NullReplacementWarnings.Source
     private var stateMachine: SinkTaskStateMachine
     /// The subscription of `topics.regex`, or nil if the setting `topics` names the topics.
     private var pattern: PatternSubscription?
+    /// The check of the setting `topics`. Only the first task runs the check, so that each warning appears once.
+    private var emptyTopicCheck: EmptyTopicCheck?
     private var commitStart = Instant.zero
     private var knownTopics: Set<Identifier> = []
 
@@ -35,12 +38,15 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
             isRecovering: control.id.followsFailure, now: SystemClock.monotonic())
         let client = try setup.clients.clientConfiguration(
             .consumer, id: "connector-consumer-\(services.job)")
-        if setup.config[ConnectorSetting.topics].allSatisfy(\.isEmpty) {
+        topics = setup.config[ConnectorSetting.topics].filter { !$0.isEmpty }.map { Identifier($0) }
+        if topics.isEmpty {
             pattern = try PatternSubscription(
                 setup.config[ConnectorSetting.topicsPattern], client: client, services)
             // A deleted topic stays subscribed until the next topic listing. Do not let the consumer recreate the
             // topic.
             settings.allowsAutoTopicCreation = false
+        } else if services.job.task == 0 {
+            emptyTopicCheck = EmptyTopicCheck(topics, client: client, services)
         }
         consumer = TaskConsumer(client, settings, runtime: worker.nextRuntime())
     }
@@ -59,8 +65,7 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
         defer { consumer.close(within: .seconds(1)) }
         let task = try type.makeTask(config: config, context: self)
         defer { task.stop() }
-        let topics = services.setup.config[ConnectorSetting.topics].filter { !$0.isEmpty }
-        if pattern == nil { try consumer.subscribe(.topics(topics.map { Identifier($0) })) }
+        if pattern == nil { try consumer.subscribe(.topics(topics)) }
         while true {
             let step = stateMachine.nextStep(control.stopSignals, now: SystemClock.monotonic())
             if case .finish(let failure) = step { if let failure { throw failure } else { return } }
@@ -78,6 +83,7 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
             if let topics = try pattern?.changedTopics(services) {
                 try consumer.subscribe(.topics(topics))
             }
+            try emptyTopicCheck?.runIfDue()
             stateMachine.iterationBegan(
                 isPaused: control.confirmPauseState(),
                 isCommitRequested: exchange(&services.isCommitRequested, with: false),
@@ -195,6 +201,7 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
             throw .failed("consume from Kafka", error)
         }
         stateMachine.recordsFetched(records, of: partition, from: first)
+        emptyTopicCheck?.recordsFetched(from: chunk.partition.topic)
         if knownTopics.insert(chunk.partition.topic).inserted,
             services.worker.config[WorkerSetting.tracksTopics]
         {
