@@ -35,7 +35,10 @@ class Folders(unittest.TestCase):
     def setUp(self):
         self.folder = self.enterContext(tempfile.TemporaryDirectory(prefix="martlet-check-"))
 
-    def write(self, name, content):
+    def write(self, name, content, adds_name=True):
+        """Writes a file. By default, a connector without a name gets the name of the file."""
+        if adds_name and isinstance(content, dict) and "connector.class" in content:
+            content = {"name": name, **content}
         path = os.path.join(self.folder, name)
         os.makedirs(os.path.dirname(path), exist_ok=True)
         if name.endswith(".properties"):
@@ -74,6 +77,13 @@ class Folders(unittest.TestCase):
             "1 would be rejected, 2 with a missing plug-in.",
             run("connect", "check", self.folder, check=False).stdout,
         )
+
+    def test_the_connect_check_command_rejects_the_files_that_apply_rejects(self):
+        self.write("unnamed.properties", DATAGEN, adds_name=False)
+        self.write("a.json", {"name": "two-names", "config": {"name": "other", **DATAGEN}})
+        self.write("b.json", {"name": "state", "config": DATAGEN, "initial_state": "ASLEEP"})
+        expected = dict.fromkeys(["unnamed.properties", "two-names", "state"], ["rejected", "invalid-file"])
+        self.assertEqual(check(self.folder), (3, expected))
 
     def test_the_connect_check_command_uses_only_the_config_providers_that_the_worker_properties_list(self):
         secrets = self.write("secrets.properties", {"count": "3"})

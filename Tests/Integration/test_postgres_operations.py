@@ -6,6 +6,7 @@ import subprocess
 
 from cluster import run
 from databases import eventually
+from test_connect_check import check
 from test_postgres_capture import ITEMS, CaptureTestCase
 
 
@@ -54,7 +55,9 @@ class Settings(CaptureTestCase):
         self.assertNotIn("database.", report)
 
     def test_validation_reports_a_failed_login_under_the_setting_that_caused_it(self):
-        self.prepare("login", ITEMS + "CREATE ROLE outsider LOGIN PASSWORD 'p'; REVOKE ALL ON DATABASE login FROM PUBLIC;")
+        self.prepare(
+            "login", ITEMS + "CREATE ROLE outsider LOGIN PASSWORD 'p'; REVOKE ALL ON DATABASE login FROM PUBLIC;"
+        )
         for name, changes in (
             ("database.dbname", {"database.dbname": "absent"}),
             ("database.password", {"database.password": "wrong"}),
@@ -190,6 +193,15 @@ class Slots(CaptureTestCase):
             self.assertIn("uses pgoutput", run(*command).stdout)
         self.worker.request("POST", f"/connectors/{self.name}/restart?includeTasks=true")
         self.assert_converges()
+
+    def test_the_connect_check_command_requests_a_conversion_only_while_the_slot_uses_another_plugin(self):
+        command = self.prepare_conversion("checked", ITEMS + "CREATE PUBLICATION dbz_publication FOR ALL TABLES;")
+        path = command[2]
+        self.assertEqual(check(path), (2, {"checked": ["differs", "replication-slot"]}))
+        run(*command)
+        self.assertEqual(check(path), (0, {"checked": ["runs"]}))
+        self.sql("SELECT pg_drop_replication_slot('checked')")
+        self.assertEqual(check(path), (0, {"checked": ["runs"]}))
 
     def test_converting_a_slot_to_pgoutput_is_refused_while_it_has_changes_that_predate_the_publication(self):
         command = self.prepare_conversion("pending", ITEMS)

@@ -39,6 +39,18 @@ package final class SlotConversion {
         catalog = try PostgresCatalog(settings, warnings: warnings, cancellation: SQLCancellation())
     }
 
+    /// Returns the plug-in of a connector's replication slot, or nil if the slot does not exist. The method changes
+    /// nothing in the database.
+    package static func currentPlugin(properties: [String: String]) throws -> String? {
+        let settings = PostgresSettings(try PostgresKeys.definition.parse(properties))
+        var address = settings.address
+        address.timeout = address.connectTimeout
+        let query: SQLStatement =
+            "SELECT plugin FROM pg_replication_slots WHERE slot_name = \(settings[PostgresKeys.slot])"
+        let connection = try PostgresConnection(address, cancellation: SQLCancellation())
+        return try connection.rows(query, count: 1).first?[0].text
+    }
+
     /// Advances the slot conversion as far as possible without waiting. Call this method until it returns `converted`.
     /// A new instance continues an interrupted conversion.
     package func advance() throws -> Progress {

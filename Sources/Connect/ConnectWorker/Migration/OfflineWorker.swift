@@ -2,6 +2,7 @@ package import ConnectAPI
 internal import ConnectCore
 internal import Model
 internal import Platform
+package import TextFormats
 
 /// A worker that only validates connectors, for `martlet connect check`. The worker opens no listener, does not contact
 /// Kafka, and stores nothing (decision 0218).
@@ -16,6 +17,8 @@ package struct OfflineWorker {
         /// The settings that refer to an undefined config provider. If this list is not empty, the check skipped the
         /// connector's own validation, which might have sent the unresolved variable to a database as the password.
         package var unresolvedSettings: [String] = []
+        /// The settings with their variables resolved, or nil unless the connector has passed the whole validation.
+        package var validSettings: [String: String]?
     }
 
     /// The worker properties that are assumed if the user supplies no worker file. They enable exactly-once support, so
@@ -69,10 +72,18 @@ package struct OfflineWorker {
                         && explained.contains { $0.hasPrefix(problem.name + ".") })
             }
             assessment.warnings = validation.warnings
+            if validation.problems.isEmpty, explained.isEmpty {
+                assessment.validSettings = validation.values
+            }
         } catch {
             assessment.problems = [ConfigProblem("connector.class", error.description)]
         }
         return assessment
+    }
+
+    /// Throws if a worker would reject this body of `POST /connectors` before it validates the connector's settings.
+    package static func checkCreationRequest(_ body: JSONValue) throws {
+        _ = try RESTAPI.parseCreationRequest(body)
     }
 
     /// Returns the provider of each variable of the form `${provider:…}` in a text.

@@ -9,7 +9,8 @@ struct ConnectorValidation {
     private let worker: any ConnectorHost
     private let plugin: Plugin
     private let raw: JobSettings
-    private var values: JobSettings
+    /// The settings with their config provider variables resolved.
+    private(set) var values: JobSettings
     private var entries: [Setting] = []
     private(set) var problems: [ConfigProblem] = []
     private(set) var warnings: [SettingWarning] = []

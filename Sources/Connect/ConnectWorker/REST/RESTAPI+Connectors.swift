@@ -10,7 +10,9 @@ extension RESTAPI {
         try createConnector(try call.jsonBody())
     }
 
-    func createConnector(_ body: JSONValue) throws -> HTTPResponse {
+    static func parseCreationRequest(_ body: JSONValue) throws
+        -> (name: String, settings: JobSettings, state: TargetState)
+    {
         let name = body["name"]?.string?.trimmedAsInJava ?? ""
         let settings = try Self.addingName(name, (body["config"] ?? .null).requireSettings())
         let states: [String: TargetState] = [
@@ -21,6 +23,11 @@ extension RESTAPI {
         else {
             throw RequestError(400, "The initial_state must be RUNNING, PAUSED or STOPPED.")
         }
+        return (name, settings, state)
+    }
+
+    func createConnector(_ body: JSONValue) throws -> HTTPResponse {
+        let (name, settings, state) = try Self.parseCreationRequest(body)
         let conflict = RequestError(409, "Connector \(name) already exists")
         guard try leaderSnapshot().config.connectors[name] == nil else { throw conflict }
         try requireValidSettings(settings)

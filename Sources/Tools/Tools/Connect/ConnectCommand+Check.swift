@@ -143,6 +143,18 @@ extension ConnectCommand {
         return paths
     }
 
+    /// Returns the reason why `apply` would reject a file although its settings are valid, such as a missing name.
+    private func fileProblem(_ path: String) -> String? {
+        do {
+            try OfflineWorker.checkCreationRequest(ConnectorFile(path).creationRequest)
+            return nil
+        } catch ToolFailure.failed(let message) {
+            return message
+        } catch {
+            return "\(error)"
+        }
+    }
+
     /// Checks the connector in a file, or returns nil if there is none. An unnamed connector gets the file's name.
     private func checkFile(_ path: String, with offlineWorker: OfflineWorker)
         -> ConnectorCompatibility?
@@ -158,9 +170,11 @@ extension ConnectCommand {
             if !path.hasSuffix(".yaml"), !path.hasSuffix(".yml") {
                 let request = try ConnectWorker.creationRequest(inFile: path)
                 if let settings = request["config"]?.settings, settings["connector.class"] != nil {
-                    let name = request["name"]?.string ?? settings["name"] ?? fileName
+                    let name = request["name"]?.string ?? settings["name"] ?? ""
                     return ConnectorCompatibility(
-                        name, origin: path, settings: settings, worker: offlineWorker)
+                        name.isEmpty ? fileName : name, origin: path, settings: settings,
+                        worker: offlineWorker,
+                        fileProblem: fileProblem(path))
                 }
             }
         } catch {

@@ -30,6 +30,14 @@ extension ConnectCommand {
             (self.name, initialState) = (name, request["initial_state"])
             self.settings = settings.merging(["name": name]) { own, _ in own }
         }
+
+        /// The body of the request `POST /connectors` that creates the connector.
+        var creationRequest: JSONValue {
+            JSONValue(fields: [
+                "name": .string(name), "config": JSONValue(settings: settings),
+                "initial_state": initialState,
+            ])
+        }
     }
 
     /// Creates or updates each connector. A connector whose settings are unchanged is not restarted.
@@ -64,10 +72,7 @@ extension ConnectCommand {
             throw .failed("The configuration is invalid." + errors.joined())
         }
         guard current != nil else {
-            let request = JSONValue(fields: [
-                "name": .string(file.name), "config": settings, "initial_state": file.initialState,
-            ])
-            try await worker.send("POST", ["connectors"], body: request)
+            try await worker.send("POST", ["connectors"], body: file.creationRequest)
             return "created"
         }
         try await worker.send("PUT", path, body: settings)

@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ConnectCapture
 internal import ConnectWorker
 internal import Diagnostics
 internal import TextFormats
@@ -10,7 +11,7 @@ struct ConnectorCompatibility {
     enum Outcome: String, CaseIterable {
         /// Martlet lacks the connector class, a converter, a transform or a predicate.
         case missing
-        /// Validation rejects a setting.
+        /// Validation rejects a setting, or `apply` rejects the file.
         case rejected
         /// The check could not read or resolve all settings.
         case unchecked
@@ -47,7 +48,11 @@ struct ConnectorCompatibility {
         ]
     }
 
-    init(_ name: String, origin: String, settings: [String: String], worker: OfflineWorker) {
+    /// - Parameter fileProblem: The reason why `apply` would reject the connector's file, apart from its settings.
+    init(
+        _ name: String, origin: String, settings: [String: String], worker: OfflineWorker,
+        fileProblem: String? = nil
+    ) {
         (self.name, self.origin) = (name, origin)
         className = settings["connector.class"]?.trimmedAsInJava ?? ""
         let assessment = worker.assess(settings.merging(["name": name]) { own, _ in own })
@@ -59,12 +64,18 @@ struct ConnectorCompatibility {
                 remedy: (setting == "connector.class" ? "" : "use a built-in plug-in instead, or ")
                     + "keep this connector on a Java worker, which works with Martlet's brokers")
         }
-        let rejected = assessment.problems.map {
+        var rejected = assessment.problems.map {
             HealthFinding(
                 .error, "invalid-setting",
                 "Connector \(name) would be rejected because of \($0.name).",
                 evidence: $0.message,
                 remedy: "correct the cause, or keep this connector on a Java worker")
+        }
+        if let fileProblem {
+            rejected.append(
+                HealthFinding(
+                    .error, "invalid-file", "The file of connector \(name) would be rejected.",
+                    evidence: fileProblem, remedy: "correct the file"))
         }
         let unchecked = assessment.unresolvedSettings.map {
             HealthFinding(
@@ -81,7 +92,9 @@ struct ConnectorCompatibility {
                     .warning, "ignored-setting", "Connector \(name) would ignore \($0.name).",
                     evidence: $0.message,
                     remedy: "remove the setting if the connector does not depend on it")
-            } + Self.takeoverSteps(of: name, settings: settings)
+            }
+            + Self.takeoverSteps(
+                of: name, settings: settings, validSettings: assessment.validSettings)
         findings = missing + rejected + unchecked + differing
         outcome =
             zip(Outcome.allCases, [missing, rejected, unchecked, differing]).first { !$1.isEmpty }?
@@ -89,19 +102,33 @@ struct ConnectorCompatibility {
     }
 
     /// Returns a warning for each manual step that moving a valid connector from a Java worker to Martlet requires.
-    private static func takeoverSteps(of name: String, settings: [String: String])
-        -> [HealthFinding]
-    {
-        guard settings["connector.class"]?.contains("PostgresConnector") == true,
-            settings["plugin.name"] == nil
-        else {
-            return []
+    ///
+    /// - Parameter validSettings: The resolved settings with which the check may log in to the database, or nil.
+    private static func takeoverSteps(
+        of name: String, settings: [String: String], validSettings: [String: String]?
+    ) -> [HealthFinding] {
+        guard settings["connector.class"]?.contains("PostgresConnector") == true else { return [] }
+        let lookup = validSettings.map { valid in
+            Result { try SlotConversion.currentPlugin(properties: valid) }
         }
+        if case .success(let plugin)? = lookup {
+            guard let plugin, plugin != "pgoutput" else { return [] }
+            return [
+                HealthFinding(
+                    .warning, "replication-slot",
+                    "Connector \(name) needs its replication slot converted to pgoutput.",
+                    evidence: "the slot uses the plug-in \(plugin)",
+                    remedy: "run martlet connect convert-slot before the takeover")
+            ]
+        }
+        guard settings["plugin.name"] == nil else { return [] }
         return [
             HealthFinding(
                 .warning, "replication-slot",
-                "Connector \(name) needs its replication slot converted to pgoutput.",
-                evidence: "plugin.name is unset, so Debezium has created the slot with decoderbufs",
+                "Connector \(name) may need its replication slot converted to pgoutput.",
+                evidence:
+                    "the check could not read the slot from the database, and Debezium uses decoderbufs "
+                    + "if plugin.name is unset",
                 remedy:
                     "if the connector has run before, run martlet connect convert-slot before the takeover"
             )
