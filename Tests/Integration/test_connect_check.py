@@ -85,6 +85,35 @@ class Folders(unittest.TestCase):
         expected = dict.fromkeys(["unnamed.properties", "two-names", "state"], ["rejected", "invalid-file"])
         self.assertEqual(check(self.folder), (3, expected))
 
+    def test_the_connect_check_command_rejects_a_sink_whose_converter_would_fail_every_record(self):
+        formats = "io.confluent.connect.s3.format."
+        s3 = {"connector.class": "S3Sink", "topics": "t", "s3.bucket.name": "b", "flush.size": "1"}
+        parquet = {**s3, "format.class": formats + "parquet.ParquetFormat"}
+        sql = {"connector.class": "JdbcSink", "topics": "t", "connection.url": "jdbc:postgresql://127.0.0.1:1/d"}
+        keyed = {**sql, "pk.mode": "record_key", "value.converter": "JsonConverter"}
+        schemaless = {"value.converter": "JsonConverter", "value.converter.schemas.enable": "false"}
+        hoist = {"transforms": "t", "transforms.t.type": "HoistField$Value", "transforms.t.field": "line"}
+        rejected = {
+            "parquet-schemaless": {**parquet, **schemaless},
+            "parquet-strings": parquet,
+            "bytes-strings": {**s3, "format.class": formats + "bytearray.ByteArrayFormat"},
+            "sql-schemaless": {**sql, **schemaless},
+            "debezium-strings": {**sql, "connector.class": "DebeziumJdbcSink"},
+            "sql-string-keys": {**keyed, "transforms": "t", "transforms.t.type": "ExtractNewRecordState"},
+        }
+        accepted = {
+            "parquet-schemas": {**parquet, "value.converter": "JsonConverter"},
+            "parquet-hoisted": {**parquet, **hoist},
+            "avro-schemaless": {**s3, "format.class": formats + "avro.AvroFormat", **schemaless},
+            "sql-strings": sql,
+            "sql-key-column": {**keyed, "pk.fields": "id"},
+        }
+        for name, config in (rejected | accepted).items():
+            self.write(f"{name}.json", {"name": name, **config})
+        worker = self.worker_file(key_converter="StringConverter", value_converter="StringConverter")
+        expected = dict.fromkeys(rejected, ["rejected", "invalid-setting"]) | dict.fromkeys(accepted, ["runs"])
+        self.assertEqual(check(self.folder, "--worker-config", worker), (3, expected))
+
     def test_the_connect_check_command_uses_only_the_config_providers_that_the_worker_properties_list(self):
         secrets = self.write("secrets.properties", {"count": "3"})
         connector = self.write("a.json", {**DATAGEN, "iterations": f"${{file:{secrets}:count}}"})

@@ -19,7 +19,7 @@ final class DebeziumSinkConnector: VerifiableSink {
         self.context = context
     }
 
-    func validate() -> [ConfigProblem] { settings.problems + settings.database.validate(context) }
+    func validate() -> [ConfigProblem] { settings.validate(context) }
 
     func taskConfigs(maxTasks: Int) -> [[String: String]] {
         Array(repeating: config.properties, count: maxTasks)

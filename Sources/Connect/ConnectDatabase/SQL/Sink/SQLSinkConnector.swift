@@ -20,7 +20,7 @@ final class SQLSinkConnector: VerifiableSink {
         self.context = context
     }
 
-    func validate() -> [ConfigProblem] { settings.problems + settings.database.validate(context) }
+    func validate() -> [ConfigProblem] { settings.validate(context) }
 
     func taskConfigs(maxTasks: Int) -> [[String: String]] {
         Array(repeating: settings.config.properties, count: maxTasks)

@@ -30,6 +30,20 @@ struct SinkField {
         }
     }
 
+    /// Throws if the record's key is the text that `StringConverter` writes for a struct, such as `Struct{id=1}`, and
+    /// that text would replace a field of the record's value.
+    func checkKeyIsNotStructText(in record: ConnectRecord) throws(ConnectError) {
+        guard case .key = origin, record.key.value.string?.hasPrefix("Struct{") == true,
+            record.value.value.struct?.schema.field(name) != nil
+        else { return }
+        throw ConnectError(
+            .data,
+            "The record's key is text of the form Struct{…}, which would replace the value of the field '\(name)'.",
+            remedy:
+                "StringConverter has written this key. Write the topic again with another key.converter, such as "
+                + "JsonConverter, or take the primary key from the record's value.")
+    }
+
     /// Returns the fields to write for a record shape. The primary key's fields come first.
     static func fields(of shape: RecordShape, settings: SinkSettings) throws(ConnectError)
         -> [SinkField]
@@ -102,8 +116,7 @@ struct SinkField {
                 guard names.count == 1 else {
                     throw ConnectError(
                         .data, "The record's key is not a struct.",
-                        remedy:
-                            "Name the key's column in \(settings.settingName(of: SinkSettings.keyFields))."
+                        remedy: settings.primitiveKeyRemedy
                     )
                 }
                 return [SinkField(name: names[0], schema: schema, origin: .key, isKey: true)]

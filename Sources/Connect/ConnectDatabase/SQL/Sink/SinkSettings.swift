@@ -1,5 +1,6 @@
 internal import ConnectAPI
 internal import ConnectFormats
+internal import ConnectorKit
 internal import SQLClient
 
 /// The settings of the SQL sink, with the names and defaults of the JDBC sink connector.
@@ -142,6 +143,37 @@ struct SinkSettings {
         ]
         return checks.filter(\.isViolated).map { ConfigProblem(Self.keyMode.name, $0.message) }
             + database.problems
+    }
+
+    /// Returns the problems of the settings, of the converters and of a login to the database.
+    func validate(_ context: any PluginContext) -> [ConfigProblem] {
+        func output(of part: ConverterOutput.Part) -> ConverterOutput? {
+            ConverterOutput(
+                of: part, config: debezium?.config ?? config,
+                workerProperties: context.workerProperties)
+        }
+        var found = problems
+        // Confluent's sink writes a string value to one column.
+        if let values = output(of: .value), values.kind != .string || debezium != nil {
+            found.append(
+                values.problem("The sink needs structs with schemas.", remedy: values.structRemedy))
+        }
+        if self[Self.keyMode] == .recordKey, let keys = output(of: .key),
+            keys.kind == .schemaless || self[Self.keyFields].count != 1
+        {
+            found.append(
+                keys.problem(
+                    "The sink takes the primary key from the record's key.",
+                    remedy: keys.kind == .schemaless ? keys.structRemedy : primitiveKeyRemedy))
+        }
+        return found + database.validate(context)
+    }
+
+    /// The remedy for a record key that is not a struct, if no column is configured for the key.
+    var primitiveKeyRemedy: String {
+        "If the keys have fields, as the keys of change events do, set key.converter to a converter with schemas, "
+            + "such as JsonConverter, in this sink and in the connector that writes the topic. If each key is a "
+            + "single value, name its column in \(settingName(of: Self.keyFields))."
     }
 
     /// Returns true if a field of the value becomes a column.

@@ -110,6 +110,7 @@ final class WritePlan {
         var row = Row(record: record)
         row.values.reserveCapacity(columns.count)
         for (field, target) in columns {
+            if field.isKey { try field.checkKeyIsNotStructText(in: record.record) }
             var value = field.value(in: record)
             if value.isNull, usesDefaults || !field.schema.isOptional {
                 value = field.schema.defaultValue
