@@ -58,6 +58,8 @@ final class RecordPipeline {
         let name: String
         let converter: any Converter
         let nullSource: NullReplacementWarnings.Source
+        /// True if the converter is a `StringConverter` from the worker's settings.
+        let isInheritedStringConverter: Bool
 
         init(isKey: Bool, _ all: JobSettings, worker: Config, plugins: PluginRegistry)
             throws(ConnectError)
@@ -67,10 +69,14 @@ final class RecordPipeline {
                 setting, all, worker: worker)
             self.name = name
             converter = try plugins.makeConverter(name, properties: settings, isKey: isKey)
+            let plugin = try plugins.plugin(named: name, kinds: [.converter])
+            isInheritedStringConverter =
+                all[setting.name] == nil
+                && plugin.descriptor.className == "org.apache.kafka.connect.storage.StringConverter"
             let owner = all[setting.name] == nil ? "The worker's" : "The connector's"
             nullSource = NullReplacementWarnings.Source(
                 "\(owner) \(isKey ? "key" : "value") converter",
-                try plugins.plugin(named: name, kinds: [.converter]), prefix: setting.name + ".",
+                plugin, prefix: setting.name + ".",
                 settings: settings)
         }
     }
@@ -136,6 +142,19 @@ final class RecordPipeline {
             }
         }
         return record
+    }
+
+    /// Returns the settings of the converters that would write a struct of this record as text, although the connector
+    /// has not selected `StringConverter` itself.
+    func convertersWritingStructAsText(_ record: ConnectRecord) -> [String] {
+        var settings: [String] = []
+        if key.isInheritedStringConverter, record.key.value.struct != nil {
+            settings.append(WorkerSetting.keyConverter.name)
+        }
+        if value.isInheritedStringConverter, record.value.value.struct != nil {
+            settings.append(WorkerSetting.valueConverter.name)
+        }
+        return settings
     }
 
     func encode(_ record: ConnectRecord) throws(RecordFailure) -> ProducerRecord {

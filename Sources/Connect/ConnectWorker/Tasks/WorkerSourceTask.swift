@@ -33,6 +33,8 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
     private var unconfirmedRecords: [UInt64: SourceRecord]?
     private var knownTopics: Set<String> = []
     private var lastTopic: Identifier?
+    /// The converter settings about which `warnIfStructBecomesText` has warned.
+    private var reportedConverters: Set<String> = []
     /// The error that the status shows while the producer is stalled.
     private var stall: ConnectError?
 
@@ -289,7 +291,20 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
                     stage: .produce, className: "producer",
                     error: TopicName.error(for: transformed.topic))
             }
+            warnIfStructBecomesText(transformed)
             return try pipeline.encode(transformed)
+        }
+    }
+
+    private func warnIfStructBecomesText(_ record: ConnectRecord) {
+        for setting in pipeline.convertersWritingStructAsText(record)
+        where reportedConverters.insert(setting).inserted {
+            let warning =
+                "The worker's \(setting) is StringConverter, which writes a struct as text of the form Struct{…}. "
+                + "Sinks cannot read the fields of such text. Set \(setting) in the connector, for example to "
+                + "JsonConverter. The value StringConverter hides this warning."
+            services.log.warn("structWrittenAsText", ["warning": warning])
+            services.setWarnings([warning], about: setting)
         }
     }
 
