@@ -164,6 +164,8 @@ class ParquetFiles(S3TestCase):
             {"schema": None, "payload": {"id": 2}},
             {"schema": STRING, "payload": "text"},
             {"schema": struct(empty=struct() | {"name": "Empty"}), "payload": {"empty": {}}},
+            *records(struct(negative=decimal_schema(-2)), [{"negative": unscaled(1)}]),
+            *records(struct(tiny=decimal_schema(5, 3)), [{"tiny": unscaled(1)}]),
             *records(schema, [{"id": 5, "amount": unscaled(-99)}]),
         ]
         settings = {
@@ -173,5 +175,6 @@ class ParquetFiles(S3TestCase):
         (path,) = self.write("invalid", values, **settings, **DEAD_LETTERS)
         self.assert_rows(path, [{"id": 0, "amount": 99}, {"id": 5, "amount": -99}])
         causes = "more than 2 digits", "has no schema", "must be a struct", "empty is a struct without fields"
+        causes += ("a scale from 0 to that precision",) * 2
         for record, cause in zip(self.reader.read("dead"), causes, strict=True):
             self.assertIn(cause, dict(record.headers())["__connect.errors.exception.message"].decode())

@@ -1,6 +1,7 @@
 internal import ConnectFormats
 internal import Parquet
 internal import SchemaFormats
+internal import TextFormats
 
 /// The Parquet equivalents of the types and values of one Avro schema. The mapping follows `AvroSchemaConverter` in
 /// Parquet's Java library, and covers the logical types that Connect has.
@@ -58,6 +59,12 @@ struct AvroParquetMapping {
         guard children.isEmpty else { return .group(children) }
         columnCount += 1
         guard columnCount <= ParquetSchema.columnsMax else { throw .tooManyColumns }
+        // Avro ignores an invalid decimal type, so the column would hold the unscaled numbers as plain bytes.
+        guard avro[id].logicalType != nil || avro[id].property("logicalType")?.string != "decimal"
+        else {
+            throw ParquetError(
+                "A decimal needs a positive precision, and a scale from 0 to that precision.")
+        }
         // `ParquetSchema` rejects an empty group, with a message that names the field.
         return Self.scalarType(of: avro[id]).map(ParquetType.scalar) ?? .group([])
     }
