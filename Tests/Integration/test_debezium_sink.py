@@ -222,8 +222,59 @@ class ChangeEvents(SinkTestCase):
             )[1]
             self.assertEqual([entry["value"]["name"] for entry in body["configs"] if entry["value"]["errors"]], [name])
 
+    def test_debezium_sink_stores_domains_points_and_unknown_types_even_if_the_server_quotes_all_identifiers(self):
+        table = """CREATE EXTENSION hstore; CREATE DOMAIN span AS interval; CREATE DOMAIN short_span AS span;
+            CREATE DOMAIN flags AS bit(3); CREATE TABLE items (id int PRIMARY KEY, span short_span, flags flags,
+                place point, shape circle, spans interval[], days date[], tags hstore);"""
+        target = table + "ALTER DATABASE domains_copy SET quote_all_identifiers = on"
+        self.prepare_pipeline("domains", table, target=target, include_unknown_datatypes="true")
+        self.start_streaming()
+        self.start_sink()
+        self.sql("""INSERT INTO items
+            VALUES (1, '1 hour', '101', '(1.5,-2e300)', '<(1,1),2>', '{1 day}', '{2020-02-29}', 'a=>1')""")
+        self.assert_copied()
+
+    def test_debezium_sink_skips_logical_messages_and_transaction_events(self):
+        self.prepare_pipeline("notices", provide_transaction_metadata="true")
+        self.start_streaming()
+        self.sql("SELECT pg_logical_emit_message(true, 'prefix', 'text'); INSERT INTO items VALUES (1)")
+        self.wait(lambda: len(self.reader.topics("notices.")) == 3, "the topics")
+        self.start_sink(topics=None, topics_regex="notices[.].*")
+        path = "/connectors/notices-sink/offsets"
+        self.worker.wait(
+            "notices-sink", lambda: len(self.worker.request("GET", path)[1]["offsets"]) == 3, "the offsets"
+        )
+        self.assert_copied()
+
+    def test_debezium_sink_updates_rows_that_have_an_identity_column_and_warns_that_it_keeps_that_column(self):
+        table = ITEMS + "ALTER TABLE items ADD number int GENERATED ALWAYS AS IDENTITY;"
+        self.prepare_pipeline("numbered", table, rows=2, target=table)
+        self.start_streaming()
+        self.start_sink()
+        self.sql("UPDATE items SET version = 1")
+        self.assert_copied()
+        self.wait_for_status('"number" only to new rows', name="numbered-sink")
+
+    def test_debezium_sink_warns_if_it_stores_base64_text_in_a_binary_column(self):
+        table = ITEMS + "ALTER TABLE items ADD data bytea;"
+        self.prepare_pipeline("encoded", table, rows=1, target=table, binary_handling_mode="base64")
+        self.start_streaming()
+        self.start_sink()
+        self.wait_for_status('binary columns "data"', "binary.handling.mode=bytes", name="encoded-sink")
+
 
 class UnchangedValues(SinkTestCase):
+    def test_an_update_that_has_only_an_identity_key_and_hexadecimal_placeholders_keeps_the_row(self):
+        table = """CREATE TABLE items (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, data bytea, body text);
+            ALTER TABLE items ALTER data SET STORAGE EXTERNAL, ALTER body SET STORAGE EXTERNAL;"""
+        self.prepare_pipeline("marker", target=table, unavailable_value_placeholder="hex:00ff")
+        self.sql("DROP TABLE items;" + table)
+        self.start_streaming()
+        self.start_sink(unavailable_value_placeholder="hex:00ff")
+        self.sql("""INSERT INTO items (data, body) VALUES (repeat('x', 9000)::bytea, repeat('y', 9000));
+            UPDATE items SET body = body; INSERT INTO items DEFAULT VALUES""")
+        self.assert_copied("SELECT id, md5(data), md5(body) FROM items ORDER BY id")
+
     def test_a_row_keeps_its_toast_value_in_the_target_table_when_its_primary_key_changes(self):
         self.prepare_pipeline("rekey", setup=LARGE, rows=3)
         self.start_streaming()

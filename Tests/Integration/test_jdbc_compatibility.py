@@ -117,6 +117,14 @@ class WithPostgreSQLBehindPgBouncer(RecordedScenarios, WorkerTestCase):
         self.database.sql("INSERT INTO other.pooled (id) VALUES (2)")
         self.assert_rows("SELECT added FROM other.pooled WHERE id = 2", [[SPECIAL_TEXT]])
 
+    def test_sql_source_warns_if_its_table_is_replaced_or_a_table_pattern_matches_nothing(self):
+        self.database.sql("CREATE TABLE swapped (id int NOT NULL); INSERT INTO swapped VALUES (5)")
+        self.source("swapped", table_include_list="public.swapped,absent.*", table_poll_interval_ms=200, **BY_ID)
+        self.assert_ids("swapped", [5])
+        self.database.sql("""BEGIN; ALTER TABLE swapped RENAME TO swapped_old;
+            CREATE TABLE swapped (id int NOT NULL); INSERT INTO swapped VALUES (1), (9); COMMIT""")
+        self.wait_for_status("swapped", "Another table has replaced", "were not found: absent.*")
+
     def test_validation_reports_an_error_if_the_connection_pooler_rejects_the_password(self):
         config = {"connector.class": "JdbcSink", "topics": "t", "connection.url": f"{self.url}?user=martlet&password=x"}
         self.assertIn("Check the user name", self.worker.request("PUT", "/connectors/x/config", config)[1]["message"])

@@ -23,8 +23,11 @@ struct TableColumn {
     var kind: SQLColumn.Kind
     var isRequired = false
     var isAutoIncrement = false
-    /// PostgreSQL's name of the type, such as `interval`. The name is empty for other databases.
+    /// PostgreSQL's name of the type, such as `interval`. The name is empty for other databases. For a domain, it is
+    /// the name of the base type.
     var typeName = ""
+    /// True for a PostgreSQL column that is GENERATED ALWAYS AS IDENTITY. An UPDATE cannot set such a column.
+    var isAlwaysIdentity = false
 }
 
 extension [TableColumn] {
@@ -42,8 +45,13 @@ extension SQLConnection {
             case .postgres:
                 """
                 SELECT attname, attnotnull, attidentity <> '' OR pg_get_expr(adbin, adrelid) LIKE 'nextval(%',
-                    atttypid::regtype,
-                    (SELECT format('%s.%I', relnamespace::regnamespace, relname) FROM pg_class WHERE oid = attrelid)
+                    (WITH RECURSIVE base(id, suffix, depth) AS (SELECT atttypid, '', 0 UNION ALL
+                        SELECT CASE typtype WHEN 'd' THEN typbasetype ELSE typelem END,
+                            CASE typtype WHEN 'd' THEN suffix ELSE '[]' END, depth + 1
+                        FROM base JOIN pg_type t ON t.oid = id WHERE typtype = 'd' OR typcategory = 'A')
+                    SELECT replace(id::regtype::text, '"', '') || suffix FROM base ORDER BY depth DESC LIMIT 1),
+                    (SELECT format('%s.%I', relnamespace::regnamespace, relname) FROM pg_class WHERE oid = attrelid),
+                    attidentity = 'a'
                 FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
                 WHERE attrelid = to_regclass(\(table.sql(product))) AND attnum > 0 AND NOT attisdropped
                 """
@@ -59,7 +67,7 @@ extension SQLConnection {
                 FROM pragma_table_info(\(table.name))
                 """
             }
-        let properties = try rows(query).filter { $0.count == (product == .postgres ? 5 : 3) }
+        let properties = try rows(query).filter { $0.count == (product == .postgres ? 6 : 3) }
         guard let first = properties.first else { return nil }
         // The sink's user may lack the SELECT privilege, so the column types are read from the table's row type.
         let rowType =
@@ -69,8 +77,16 @@ extension SQLConnection {
             return TableColumn(
                 name: column.name, kind: column.kind, isRequired: row?[1].isTrue ?? false,
                 isAutoIncrement: row?[2].isTrue ?? false,
-                typeName: product == .postgres ? row?[3].text ?? "" : "")
+                typeName: product == .postgres ? row?[3].text ?? "" : "",
+                isAlwaysIdentity: product == .postgres && row?[5].isTrue == true)
         }
+    }
+
+    /// Returns true if PostgreSQL's row-level security applies to the user's queries of a table.
+    func hasRowSecurity(on table: SQLTable) throws(SQLError) -> Bool {
+        guard product == .postgres else { return false }
+        let query: SQLStatement = "SELECT row_security_active(\(table.sql(product))::text)"
+        return try rows(query).first?.first?.isTrue == true
     }
 
     /// Returns the columns of a table or subquery. `source` is the SQL text that follows FROM.

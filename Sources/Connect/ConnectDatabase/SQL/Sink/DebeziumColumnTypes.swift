@@ -38,6 +38,7 @@ enum DebeziumColumnTypes {
         case "time.MicroDuration": return ("INTERVAL", .text)
         case "data.Json":
             return (["JSONB", "HSTORE"].contains(sourceType) ? sourceType : "JSON", .text)
+        case "data.geometry.Point": return ("POINT", .text)
         case "data.Uuid": return ("UUID", .text)
         case "data.Ltree": return ("LTREE", .text)
         case "data.Tsvector": return ("TSVECTOR", .text)

@@ -57,7 +57,9 @@ final class RowChangeReader {
             // Skip the tombstone, because it has no value that names the table or key. The delete event removes the
             // row.
             if debezium.usesSource || hasKeyInValue { return nil }
-        } else if value.struct?.schema.name?.hasSuffix("SchemaChangeValue") == true {
+        } else if Self.describesNoRow(
+            value.struct?.schema.name ?? "", usesSource: debezium.usesSource)
+        {
             return nil
         } else if debezium.usesSource {
             throw ConnectError(
@@ -95,6 +97,15 @@ final class RowChangeReader {
             "The sink ignores \(change.action) events by default, such as the one at offset \(change.record.offset) "
                 + "of \(change.record.origin). Set \(setting)=true to apply such events, or to false to ignore them."
         )
+    }
+
+    /// Returns true for the schema names of the records that a capture connector writes besides its change events. A
+    /// heartbeat counts as a row unless the table's name depends on the field `source`, which a heartbeat lacks.
+    private static func describesNoRow(_ name: String, usesSource: Bool) -> Bool {
+        let suffixes =
+            [".MessageValue", ".TransactionMetadataValue"] + (usesSource ? [".Heartbeat"] : [])
+        return name.hasSuffix("SchemaChangeValue")
+            || (name.hasPrefix("io.debezium.") && suffixes.contains(where: name.hasSuffix))
     }
 
     /// Recognizes Debezium's envelope by its schema name, or by its fields if the converter has dropped the name.

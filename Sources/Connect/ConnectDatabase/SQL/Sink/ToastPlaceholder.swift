@@ -18,17 +18,25 @@ package struct ToastPlaceholder {
     /// The placeholder as a Base64 string and as an array of that string. Schemaless converters return these forms.
     private let base64Forms: [Value]
 
-    package init(_ text: String) {
-        self.text = text
-        let (string, bytes) = (Value.string(text), Value.bytes(Array(text.utf8)))
-        let base64 = Value.string(SharedBytes(utf8: text).base64)
+    /// Returns the bytes that a value of `unavailable.value.placeholder` specifies, as text or after the prefix `hex:`.
+    package static func bytes(ofSetting text: String) -> [UInt8] {
+        guard text.hasPrefix("hex:") else { return Array(text.utf8) }
+        return Array((#"\x"# + text.dropFirst(4)).utf8)[...].byteaContents ?? Array(text.utf8)
+    }
+
+    /// Creates the placeholder for a value of `unavailable.value.placeholder`.
+    package init(_ setting: String) {
+        let marker = Self.bytes(ofSetting: setting)
+        text = marker[...].string
+        let (string, bytes) = (Value.string(text), Value.bytes(marker))
+        let base64 = Value.string(SharedBytes(marker).base64)
         base64Forms = [base64, .array([base64])]
         forms =
             [
                 string, bytes, .array([string]), .array([bytes]),
                 .map([MapEntry(key: string, value: string)]),
-                .array(text.utf8.map { .int32(Int32($0)) }),
-                .array(text.utf8.map { .int64(Int64($0)) }),
+                .array(marker.map { .int32(Int32($0)) }),
+                .array(marker.map { .int64(Int64($0)) }),
             ] + (text == Self.defaultText ? [.array([.string(Self.defaultUUID)])] : [])
     }
 

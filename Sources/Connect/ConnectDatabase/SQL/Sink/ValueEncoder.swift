@@ -15,6 +15,7 @@ struct ValueEncoder {
         zonedTimestamp, "io.debezium.time.IsoDate", "io.debezium.time.IsoTimestamp",
     ]
     private static let variableScaleDecimal = "io.debezium.data.VariableScaleDecimal"
+    private static let point = "io.debezium.data.geometry.Point"
     /// The kind of each PostgreSQL date or time type, by type name. Array elements of these types are encoded by kind.
     private static let elementKinds: [String: SQLColumn.Kind] = [
         "date": .date, "time without time zone": .time, "timestamp without time zone": .timestamp,
@@ -135,6 +136,9 @@ struct ValueEncoder {
         case .float32(let number): return .double(Double(String(number)) ?? Double(number))
         case .float64(let number): return .double(number)
         case .string(let text): return .text(text)
+        // With include.unknown.datatypes=true, a change event has the bytes of a value's text, such as `{[1,2)}`.
+        case .bytes(let bytes) where product == .postgres && kind == .other && !bytes.contains(0):
+            return String(validating: bytes, as: UTF8.self).map(SQLValue.text) ?? .bytes(bytes)
         // Reject bytes for other PostgreSQL column types, because the server would parse them as that type's binary
         // format.
         case .bytes(let bytes):
@@ -192,10 +196,15 @@ struct ValueEncoder {
         return .text(String(UInt64(bitPattern: number)))
     }
 
-    /// Converts Debezium's intervals, ISO 8601 dates, bit strings and hstores to PostgreSQL's text format.
+    /// Converts Debezium's intervals, points, ISO 8601 dates, bit strings and hstores to PostgreSQL's text format.
     private static func postgresText(_ value: Value, schema: Schema, typeName: String) -> String? {
         if typeName == "interval", schema.name == "io.debezium.time.MicroDuration" {
             return value.integer.map(PostgresText.interval)
+        }
+        if typeName == "point", schema.name == point, case .float64(let x) = value.struct?["x"],
+            case .float64(let y) = value.struct?["y"]
+        {
+            return "(\(x),\(y))"
         }
         if case .string(let text) = value, isoDateSchemas.contains(schema.name),
             typeName == "date" || typeName.hasPrefix("timestamp")

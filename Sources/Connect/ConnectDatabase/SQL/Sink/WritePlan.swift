@@ -93,6 +93,30 @@ final class WritePlan {
 
     var columnNames: [String] { columns.map(\.target.name) }
 
+    func typeName(ofColumn index: Int) -> String { columns[index].target.typeName }
+
+    /// The indexes of the non-key columns that are written only to new rows, because an UPDATE cannot set them.
+    var insertOnlyColumns: [Int] {
+        overriding.isEmpty || (operation != .upsert && operation != .update)
+            ? []
+            : columns.indices.dropFirst(keyCount).filter { columns[$0].target.isAlwaysIdentity }
+    }
+
+    /// The indexes of the binary columns that receive the characters of a string field.
+    var binaryColumnsWithText: [Int] {
+        columns.indices.filter {
+            let (schema, target) = (columns[$0].field.schema, columns[$0].target)
+            return (schema.valueSchema ?? schema).kind == .string
+                && target.typeName.hasPrefix("bytea")
+        }
+    }
+
+    /// The indexes of the non-key columns that an update of an existing row sets.
+    private var updatableColumns: [Int] {
+        let excluded = insertOnlyColumns
+        return columns.indices.dropFirst(keyCount).filter { !excluded.contains($0) }
+    }
+
     /// Runs `run` with the session's time zone set to UTC if this plan needs UTC, and then restores the time zone.
     func inSessionTimeZone<Output>(of connection: any SQLConnection, _ run: () throws -> Output)
         throws -> Output
@@ -172,9 +196,13 @@ final class WritePlan {
     /// Returns an UPDATE statement that sets all columns except the columns at the indexes `unchanged`.
     func updateStatement(_ row: [SQLValue], except unchanged: [Int]) -> SQLStatement {
         var statement: SQLStatement = "UPDATE \(sql: table.sql(product)) SET "
-        let changed = row.indices.dropFirst(keyCount).filter { !unchanged.contains($0) }
-        appendColumnsWithValues(
-            changed.isEmpty ? [0] : changed, of: row, separator: ", ", to: &statement)
+        let changed = updatableColumns.filter { !unchanged.contains($0) }
+        appendColumnsWithValues(changed, of: row, separator: ", ", to: &statement)
+        if changed.isEmpty {
+            // The statement must still match the row. Avoid assigning the key, which may be an identity column.
+            let name = names[unchanged.first ?? 0]
+            statement.append(sql: "\(name) = \(name)")
+        }
         statement.append(sql: " WHERE ")
         appendColumnsWithValues(Array(0..<keyCount), of: row, separator: " AND ", to: &statement)
         return statement
@@ -196,9 +224,9 @@ final class WritePlan {
     }
 
     private var conflictClause: String {
-        let others = names.dropFirst(keyCount)
+        let others = updatableColumns.map { names[$0] }
         guard product != .mariaDB else {
-            let updated = others.isEmpty ? names.prefix(1) : others
+            let updated = others.isEmpty ? [names[0]] : others
             return " ON DUPLICATE KEY UPDATE "
                 + updated.map { "\($0) = VALUES(\($0))" }.joined(separator: ", ")
         }

@@ -155,7 +155,7 @@ final class SQLSourceTask: SourceTask {
                 types: settings[Keys.tableTypes].map { $0.uppercased() },
                 schemaPattern: pattern.isEmpty ? nil : pattern
             ).filter(settings.includesTable)
-            warnOfMissingTables(found)
+            try warnOfMissingTables(found)
             guard !found.isEmpty else {
                 throw ConnectError(
                     .retriable, "No table matches the connector's table filters.",
@@ -186,12 +186,14 @@ final class SQLSourceTask: SourceTask {
         nextDiscoveryTime = context.uptime + settings[Keys.discoveryInterval]
     }
 
-    private func warnOfMissingTables(_ found: [SQLTable]) {
+    private func warnOfMissingTables(_ found: [SQLTable]) throws {
         let names = Set(
             found.flatMap { settings.acceptedNames(of: $0) + [$0.sql(settings.database.product)] })
-        let missing = settings[Keys.namesIncluded].filter { !names.contains($0) }
+        let missing =
+            try settings[Keys.namesIncluded].filter { !names.contains($0) }
+            + settings[Keys.included].expressions(matchingNoneOf: Array(names))
         let text =
-            "These tables of table.whitelist were not found: \(missing.joined(separator: ", ")). "
+            "These tables of table.whitelist or table.include.list were not found: \(missing.joined(separator: ", ")). "
             + "Check their names, table.types and the privileges of the database user."
         warnings.set("tablesMissing", missing.isEmpty ? nil : text)
     }

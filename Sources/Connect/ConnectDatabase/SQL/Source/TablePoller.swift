@@ -30,6 +30,8 @@ final class TablePoller {
     private let context: any SourceTaskContext
     private let warnings: TaskWarnings
     private var nextTableCheckTime = Duration.zero
+    /// The OID of the PostgreSQL table at the first check.
+    private var firstTableID: Int64?
     private let topic: String
     private var incrementing: Int64?
     private var timestamp: SQLDateTime?
@@ -170,13 +172,19 @@ final class TablePoller {
     private func checkForHiddenRows(
         in source: String, key: TableColumn?, on connection: any SQLConnection
     ) throws {
-        guard table != nil, context.uptime >= nextTableCheckTime else { return }
-        if connection.product == .postgres {
-            let row = try connection.rows("SELECT row_security_active(\(source)::text)").first
+        guard let table, context.uptime >= nextTableCheckTime else { return }
+        setWarning(
+            "rowSecurityActive", if: try connection.hasRowSecurity(on: table),
+            "Row-level security may hide rows of the \(subject). To read all rows, give the database user the "
+                + "attribute BYPASSRLS.")
+        if connection.product == .postgres, settings[Keys.mode] != .bulk {
+            let id = try connection.rows("SELECT \(source)::text::regclass::oid").first?.first?
+                .integer
+            firstTableID = firstTableID ?? id
             setWarning(
-                "rowSecurityActive", if: row?.first?.isTrue == true,
-                "Row-level security may hide rows of the \(subject). To read all rows, give the database user the "
-                    + "attribute BYPASSRLS.")
+                "tableReplaced", if: id != firstTableID,
+                "Another table has replaced the \(subject), and its rows before the offset are skipped. To read "
+                    + "these rows, reset the connector's offsets.")
         }
         if let key, let incrementing {
             let column = connection.product.quoted(key.name)
