@@ -129,6 +129,17 @@ class CapturedTables(VerificationTestCase):
         self.target("UPDATE items SET body = 'short' WHERE id = 4")
         self.assert_findings({'id="4"': "different body"}, name="large-sink")
 
+    def test_connect_verify_reports_an_incomplete_result_if_events_cannot_represent_a_column_or_a_value(self):
+        tables = """CREATE TABLE amounts AS SELECT 1 AS id, 'NaN'::numeric(5, 2) AS amount;
+            CREATE TABLE shapes AS SELECT 1 AS id, circle '<(1,1),2>';
+            ALTER TABLE amounts ADD PRIMARY KEY (id); ALTER TABLE shapes ADD PRIMARY KEY (id);"""
+        self.prepare("lossy", ITEMS + tables, rows=1)
+        self.start_streaming()
+        amounts, items, shapes = self.verify()["tables"]
+        self.assertEqual([each["outcome"] for each in (amounts, items, shapes)], ["incomplete", "equal", "incomplete"])
+        self.assertIn("outside the range", amounts["skipCause"])
+        self.assertIn("omit the column public.shapes.circle", shapes["skipCause"])
+
     def test_connect_verify_reports_the_deleted_keys_if_a_table_was_emptied_without_change_events(self):
         self.prepare("emptied", rows=2)
         self.start_streaming()
@@ -244,6 +255,46 @@ class WrittenTables(VerificationTestCase):
         self.sql("UPDATE items SET version = 2 WHERE id = 2")
         self.assert_copied()
         self.assert_findings({}, name="skipped-sink")
+
+    def test_connect_verify_reports_a_skipped_string_that_is_too_long_even_if_the_row_has_its_prefix(self):
+        setup = "CREATE TABLE items (id int PRIMARY KEY, code text DEFAULT 'abc', codes text[] DEFAULT '{abc}');"
+        target = "CREATE DOMAIN code AS char(3); CREATE TABLE items (id int PRIMARY KEY, code varchar(3), codes code[])"
+        self.prepare_pipeline("prefix", setup, rows=3, target=target)
+        self.start_streaming()
+        self.start_sink(errors_tolerance="all", errors_log_enable="true")
+        self.sql("""UPDATE items SET code = 'abcd' WHERE id = 1; UPDATE items SET codes = '{abcd}' WHERE id = 2;
+            INSERT INTO items VALUES (4, 'a', '{a}')""")
+        self.assert_target("SELECT count(*) FROM items", [["4"]])
+        examples = self.verify(name="prefix-sink")["tables"][0]["examples"]
+        self.assertEqual([each["key"] for each in examples], ['id="1"', 'id="2"'])
+
+    def test_connect_verify_reports_an_incomplete_result_if_kafka_has_deleted_the_records_with_a_sinks_values(self):
+        self.prepare_pipeline("expired", LARGE + "CREATE TABLE other AS SELECT 1 AS id;", rows=1)
+        self.config["message.key.columns"] = "public.other:id"
+        self.start_streaming()
+        other = "expired.public.other"
+        self.start_sink(topics=f"{self.topic},{other}", table_name_format="${source.table}")
+        self.sql("UPDATE items SET version = 1")
+        self.assert_copied()
+        self.assert_copied("TABLE other")
+        self.assertEqual(self.verify(name="expired-sink")["outcome"], "equal")
+        admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
+        for deletion in admin.delete_records([TopicPartition(topic, 0, 1) for topic in (self.topic, other)]).values():
+            deletion.result(120)
+        items, unknown = self.verify(name="expired-sink")["tables"]
+        self.assertEqual((items["outcome"], items["findings"]["undecided"]), ("incomplete", 1))
+        self.assertEqual((unknown["outcome"], unknown["topics"]), ("incomplete", [other]))
+
+    def test_connect_verify_reports_an_incomplete_result_if_row_level_security_hides_rows_of_a_sinks_table(self):
+        target = f"""{ITEMS} CREATE USER writer PASSWORD 'test'; GRANT ALL ON items TO writer;
+            INSERT INTO items VALUES (9);
+            ALTER TABLE items ENABLE ROW LEVEL SECURITY; CREATE POLICY low ON items USING (id < 9)"""
+        self.prepare_pipeline("secured", rows=1, target=target)
+        self.start_streaming()
+        login = {"connection.user": "writer", "connection.password": "test"}
+        self.start_sink(self.postgres.jdbc_settings("secured_copy") | login)
+        self.assert_target("SELECT count(*) FROM items", [["2"]])
+        self.assertIn("Row-level security", self.verify(name="secured-sink")["tables"][0]["skipCause"])
 
 
 class WorkerCluster(VerificationTestCase):

@@ -41,6 +41,12 @@ package final class TaskWarnings {
         report(texts)
     }
 
+    /// Returns the text of a warning that has one of the given kinds and a matching subject, or nil if there is none.
+    package func firstText(of events: [String], about isSubject: (String) -> Bool) -> String? {
+        kinds.filter { events.contains($0.event) }.flatMap(\.entries)
+            .first { isSubject($0.subject) }?.text
+    }
+
     package var texts: [String] {
         kinds.compactMap { kind in
             let others = kind.entries.count - 1

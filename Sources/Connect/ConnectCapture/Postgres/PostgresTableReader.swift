@@ -27,8 +27,8 @@ final class PostgresTableReader: CapturedTableReader {
     init(_ settings: PostgresSettings, context: any PluginContext) throws(ConnectError) {
         (self.settings, self.context) = (settings, context)
         writer = EventWriter(settings)
-        placeholder = ToastPlaceholder(String(decoding: settings.placeholderBytes, as: UTF8.self))
-        // Discard the catalog's warnings about columns, because the running task already reports them.
+        placeholder = ToastPlaceholder(settings[Keys.placeholder])
+        // Do not log the catalog's warnings about columns, because the running task already reports them.
         let warnings = TaskWarnings(log: PluginLog { _, _, _ in }, report: { _ in })
         catalog = try context.interruption.runCancellable(cancellation) { [cancellation] in
             try PostgresCatalog(settings, warnings: warnings, cancellation: cancellation)
@@ -62,6 +62,12 @@ final class PostgresTableReader: CapturedTableReader {
             while let request = next {
                 next = try readChunk(of: requireTable(name), request: request, receive)
             }
+        }
+    }
+
+    func missingValuesCause(in name: String) -> String? {
+        catalog.warnings.firstText(of: ["columnOmitted", "valueReplacedByNull"]) {
+            $0.hasPrefix("\(name).")
         }
     }
 

@@ -33,7 +33,8 @@ struct KeyHistory {
         case onlyInTopic
         case different(columns: [Int])
         /// The row matches no state of the key, but the key changed during the table scan. Compaction may have removed
-        /// the matching record, or the change may have corrected a difference.
+        /// the matching record, or the change may have corrected a difference. A key is also undecided if the topic
+        /// has only a placeholder for one of its values.
         case undecided
     }
 
@@ -93,7 +94,9 @@ struct KeyHistory {
         let columns = row.indices.filter {
             !isEqual(inTable: row[$0], inTopic: state.digest(at: $0))
         }
-        return columns.isEmpty ? .equal : .different(columns: columns)
+        guard columns.isEmpty else { return .different(columns: columns) }
+        let hasUnknownValue = zip(row, state).contains { $0 != .absent && $1 == .unavailable }
+        return direction == .topicToTable && hasUnknownValue ? .undecided : .equal
     }
 
     private func isEqual(inTable stored: ValueDigest, inTopic recorded: ValueDigest) -> Bool {
@@ -101,8 +104,8 @@ struct KeyHistory {
         switch direction {
         case .tableToTopic: return stored == (recorded == .absent ? .null : recorded)
         case .topicToTable:
-            // A TOAST placeholder in the record hides the real value, so any stored value matches, except the
-            // placeholder itself.
+            // A TOAST placeholder in the record hides the real value, so only a stored placeholder is certainly
+            // wrong.
             return recorded == .unavailable
                 ? stored != .unavailable : recorded == .absent || stored == recorded
         }

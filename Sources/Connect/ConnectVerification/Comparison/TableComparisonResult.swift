@@ -7,7 +7,8 @@ package struct TableComparisonResult {
         case onlyInTable, onlyInTopic, different
         /// Several rows of the table have the key, and a topic can represent only one row for each key.
         case duplicateKey
-        /// The key changed during the verification, and the table row matches none of the key's records.
+        /// The key changed during the verification, and the table row matches none of the key's records. Alternatively,
+        /// the records have only a placeholder for one of the row's values.
         case undecided
     }
 

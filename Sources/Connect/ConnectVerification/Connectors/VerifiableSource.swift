@@ -35,6 +35,9 @@ package protocol CapturedTableReader: AnyObject {
         of table: String, _ receive: (_ event: ConnectRecord, _ locator: String) throws -> Void)
         throws(ConnectError)
 
+    /// Returns the reason why the events from `readRows` lack values of the table, or nil if the events are complete.
+    func missingValuesCause(in table: String) -> String?
+
     /// Returns true if a value is the placeholder for a value that an update did not change.
     func isPlaceholder(_ value: Value) -> Bool
 

@@ -52,10 +52,31 @@ final class SinkVerification {
                 session.comparison.countAsSkipped(rejected.count, in: group, because: cause)
             }
         }
+        if session.options.tables.isEmpty { try reportEmptyTopics(among: topics, ranges: ranges) }
         let results = try session.compareTablesWithTopics()
         session.warnOfDeletedRecords(in: ranges, results: results)
         for warning in reader.warnings { session.addWarning(warning) }
         return results
+    }
+
+    /// Reports the topics without records. Only a record identifies a topic's table, so that table was not compared.
+    private func reportEmptyTopics(among topics: [String], ranges: TopicScanner.OffsetRanges) throws
+    {
+        let rangesByTopic = Dictionary(grouping: ranges) { $0.key.topic.text }
+        for topic in topics {
+            let offsets = rangesByTopic[topic]?.map(\.value) ?? []
+            guard offsets.allSatisfy(\.isEmpty) else { continue }
+            guard offsets.contains(where: { $0.upperBound > .zero }) else {
+                session.addWarning(
+                    "The topic \(topic) has no records, so its table was not compared.")
+                continue
+            }
+            session.comparison.countAsSkipped(
+                0, in: try session.comparison.addToGroup(table: "(unknown)", topic: topic).group,
+                because:
+                    "Kafka has deleted all records of the topic \(topic), so its table cannot be compared."
+            )
+        }
     }
 
     private func subscribedTopics() throws -> [String] {

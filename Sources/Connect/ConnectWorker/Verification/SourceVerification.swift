@@ -110,6 +110,10 @@ final class SourceVerification {
                 table: index, number: count, locator: session.options.repairs ? locator : "")
             try session.comparison.add(row, from: origin, to: group)
         }
+        // The rows were converted like the events, so the comparison cannot find a value that the conversion loses.
+        if let cause = reader.missingValuesCause(in: table.name) {
+            session.comparison.countAsSkipped(0, in: group, because: cause)
+        }
     }
 
     /// Returns the row that a consumer would decode from the record of an event, or nil if a transform drops the event.

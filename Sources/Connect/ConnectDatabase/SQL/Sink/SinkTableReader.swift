@@ -96,6 +96,11 @@ final class SinkTableReader: WrittenTableReader {
         let (product, columns) = (connection.product, written.keyColumns + written.otherColumns)
         let list = columns.map(product.quoted).joined(separator: ", ")
         try context.interruption.runCancellable(cancellation) {
+            if try connection.transaction({ try connection.hasRowSecurity(on: written.table) }) {
+                throw ConnectError(
+                    .data, "Row-level security may hide rows from the sink's user.",
+                    remedy: "Give the database user the attribute BYPASSRLS.")
+            }
             try connection.begin(isolation: nil, writes: false)
             try settings.database.address.explainingPermissionErrors(
                 in: {
@@ -188,7 +193,8 @@ final class SinkTableReader: WrittenTableReader {
         _ values: [SQLValue], columns: [String], keyCount: Int, unchanged: [Int] = []
     ) -> DigestedRow {
         let fields = zip(columns, values).map { MapEntry($0, Value($1)) }
-        let placeholder = Value.string(settings[SinkSettings.placeholder])
+        let placeholder = Value.string(
+            ToastPlaceholder.bytes(ofSetting: settings[SinkSettings.placeholder])[...].string)
         // With insert.mode=insert, the sink does not detect TOAST placeholders, and stores them as ordinary text.
         let detectsPlaceholders =
             placeholder != .string("") && settings[SinkSettings.insertMode] != .insert

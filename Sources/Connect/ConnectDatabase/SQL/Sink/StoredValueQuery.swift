@@ -43,12 +43,26 @@ struct StoredValueQuery {
         for (number, row) in rows.enumerated() {
             for (index, value) in row.enumerated() {
                 query.append(sql: index > 0 ? "," : number > 0 ? ",(" : "(")
-                query.append(value)
-                query.append(sql: "::" + postgresTypes[index])
+                append(value, convertedForColumn: index, to: &query)
             }
             query.append(sql: ")")
         }
         return try connection.transaction { try connection.rows(query) }
+    }
+
+    /// Appends an expression that converts a value as an INSERT does. A cast would truncate a string that is too long
+    /// for its column, so strings are converted through a JSON record, which rejects such a string.
+    private func append(
+        _ value: SQLValue, convertedForColumn index: Int, to query: inout SQLStatement
+    ) {
+        let (type, baseType) = (postgresTypes[index], plan.typeName(ofColumn: index))
+        let mayTruncate =
+            type != baseType && (baseType.hasPrefix("character") || baseType.hasPrefix("bit"))
+        if mayTruncate {
+            query.append(sql: "(SELECT v FROM json_to_record(json_build_object('v', ")
+        }
+        query.append(value)
+        query.append(sql: mayTruncate ? "::text)) AS t(v \(type)))" : "::" + type)
     }
 
     /// MariaDB and SQLite cannot cast a value to the exact type of a column, so the rows are stored and read back.
