@@ -183,11 +183,89 @@ class Publications(CaptureTestCase):
             "no delete events: public.dropped, public.old_part.",
         )
 
+    def test_connector_warns_if_a_table_had_another_name_or_schema_for_a_time(self):
+        self.prepare_publication("renamed", "FOR TABLES IN SCHEMA public", setup="CREATE SCHEMA other;")
+        self.start_streaming()
+        self.while_stopped("""ALTER TABLE items RENAME TO hidden; DELETE FROM hidden;
+            ALTER TABLE hidden RENAME TO items;
+            ALTER TABLE signals SET SCHEMA other; ALTER TABLE other.signals SET SCHEMA public""")
+        self.wait_for_status("another name or schema for a time: public.items, public.signals.")
+
+    def test_connector_warns_if_rows_were_removed_from_a_partition_or_an_unlogged_table_without_events(self):
+        self.prepare_publication(
+            "emptied",
+            "FOR ALL TABLES WITH (publish_via_partition_root = true)",
+            setup="""CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY LIST (id); CREATE TABLE never_used (id int);
+            CREATE TABLE one PARTITION OF parts FOR VALUES IN (1); CREATE TABLE two PARTITION OF parts DEFAULT;
+            INSERT INTO parts VALUES (1), (2);""",
+        )
+        self.start_streaming()
+        self.while_stopped("""TRUNCATE one, two; INSERT INTO parts VALUES (3);
+            ALTER TABLE never_used ALTER id TYPE bigint;
+            ALTER TABLE items SET UNLOGGED; DELETE FROM items; ALTER TABLE items SET LOGGED""")
+        self.wait_for_status("truncated without an event", "for a time: public.items, public.one, public.two.")
+
+    def test_connector_warns_about_keys_that_do_not_identify_a_row(self):
+        self.prepare_publication(
+            "ambiguous",
+            "FOR ALL TABLES WITH (publish_via_partition_root = true)",
+            setup="""CREATE TABLE deferred (id int PRIMARY KEY DEFERRABLE); CREATE TABLE nullable (id int UNIQUE);
+            CREATE TABLE parts (id int PRIMARY KEY, code int NOT NULL) PARTITION BY LIST (id);
+            CREATE TABLE part PARTITION OF parts DEFAULT; CREATE UNIQUE INDEX codes ON part (code);
+            ALTER TABLE part REPLICA IDENTITY USING INDEX codes;""",
+        )
+        self.start_streaming()
+        self.wait_for_status(
+            "public.nullable can have the same key, because its unique constraint allows NULL",
+            "have no replica identity: public.deferred, public.nullable.",
+            "is not the primary key: public.part.",
+        )
+        self.assertRegex(self.worker.log(), "public.deferred can have the same key.* is deferrable")
+
+    def test_the_warning_about_a_wrong_key_remains_after_the_replica_identity_is_corrected(self):
+        self.prepare_publication(
+            "identity",
+            "FOR ALL TABLES",
+            setup="ALTER TABLE items ADD code serial; CREATE UNIQUE INDEX c ON items (code);",
+        )
+        self.start_streaming()
+        self.sql("""ALTER TABLE items REPLICA IDENTITY USING INDEX c; DELETE FROM items WHERE id = 1;
+            ALTER TABLE items REPLICA IDENTITY DEFAULT; INSERT INTO items VALUES (4)""")
+        self.wait(lambda: 4 in self.replayed(), "the last event")
+        self.wait_for_status("public.items have a wrong key")
+
+    def test_connector_warns_about_uncaptured_child_tables_and_tables_that_share_a_topic(self):
+        self.prepare_publication(
+            "family",
+            "FOR ALL TABLES",
+            setup="""CREATE TABLE child () INHERITS (items); CREATE TABLE excluded () INHERITS (items);
+            CREATE TABLE "a b" (id int PRIMARY KEY); CREATE TABLE a_b (id int PRIMARY KEY);""",
+        )
+        self.config |= {"table.include.list": "public.items,public.a.b", "table.exclude.list": "public.excluded"}
+        self.start_streaming()
+        self.wait_for_status("their rows are not captured: public.child.", "their names: public.a b, public.a_b.")
+
+    def test_connector_warns_about_each_table_or_column_pattern_that_matches_nothing(self):
+        self.prepare_publication("patterns", "FOR ALL TABLES")
+        self.config |= {
+            "table.exclude.list": "t1",
+            "snapshot.include.collection.list": "public.items,t2",
+            "snapshot.select.statement.overrides": "t3",
+            "replica.identity.autoset.values": "t4:FULL",
+            "message.key.columns": "t5:id;public.items:id,c1",
+            "column.exclude.list": "items.version,public.items.vers.*",
+            "column.mask.with.5.chars": "c2",
+        }
+        self.start_streaming()
+        entries = "t1", "t2", "t3", "t4", "t5", "c1", "items.version", "c2"
+        self.wait_for_status(*(f"have no effect: {entry}. " for entry in entries))
+
     def test_table_maintenance_and_new_tables_cause_no_warning_about_missing_change_events(self):
         self.prepare_publication("routine", "FOR TABLE items, signals")
         self.config["skipped.operations"] = "none"
         self.start_streaming()
         self.sql("""VACUUM FULL items; CREATE INDEX ON items (version); ALTER TABLE items ADD note text;
+            VACUUM FULL signals; CREATE ROLE new_owner; ALTER TABLE items OWNER TO new_owner;
             GRANT SELECT ON items TO PUBLIC; VACUUM FULL pg_publication, pg_publication_rel;
             BEGIN; CREATE TABLE fresh (id int PRIMARY KEY); ALTER PUBLICATION dbz_publication ADD TABLE fresh; COMMIT;
             INSERT INTO fresh VALUES (1)""")

@@ -109,8 +109,17 @@ import Testing
             (original, State(id: 10, file: 10, membership: "m"), nil, .replaced),
             (original, State(id: 5, file: 6, membership: "m"), .hasRows, nil),
             (
-                original, State(id: 5, file: 6, membership: "m"), .wasRewrittenByAlterTable,
+                original, State(id: 5, file: 6, membership: "m"), .wasRewritten,
                 .rewritten
+            ),
+            (
+                original, State(id: 5, file: 5, membership: "m", nameVersion: .init(writer: 1)),
+                nil, .renamed
+            ),
+            (
+                original,
+                State(id: 5, file: 5, membership: "m", nameVersion: .init(writer: 1, owner: 1)),
+                nil, nil
             ),
             (unpublished, original, .hasRows, nil),
             (unpublished, State(id: 5, file: 6, membership: "m"), .hasRows, .earlierRows),
@@ -122,6 +131,27 @@ import Testing
             var ledger = ledger(old)
             _ = ledger.update(to: ["t": new], newestID: 10) { probe, _ in probe == confirming }
             #expect(ledger.entries["t"]?.gap == expected, "\(String(describing: old)) to \(new)")
+        }
+    }
+
+    @Test func `a streamed TRUNCATE is not reported as a rewrite after the task restarts`() throws {
+        var position = CapturePosition()
+        (position.commit, position.tables) = (LSN(1), TableLedger())
+        _ = position.tables.update(to: ["s.t": original], newestID: 9) { _, _ in true }
+        position.tables.recordTruncation(tableID: original.id)
+        var ledger = try CapturePosition(position.offset).tables
+        ledger.acceptTruncations(of: [
+            PostgresCatalog.Table(
+                id: 5, name: TableName(schema: "s", table: "t"), isPartitioned: false,
+                isPartition: false,
+                isUnlogged: false, hasReplicaIdentity: true, estimatedRows: 0, rootID: 5, fileID: 6,
+                nameVersion: .init())
+        ])
+        for (file, expected) in [(UInt32(6), [String]()), (7, ["s.t"])] {
+            _ = ledger.update(to: ["s.t": State(id: 5, file: file, membership: "m")], newestID: 9) {
+                _, _ in true
+            }
+            #expect(ledger.tableNames(with: .rewritten) == expected)
         }
     }
 

@@ -89,10 +89,9 @@ final class CaptureSession {
     func checkForMissingChanges(position: inout CapturePosition) throws {
         let coverage = try PublicationCoverage(catalog)
         try PublicationCheck(catalog: catalog, coverage: coverage).updateWarnings()
+        try NameSettingsCheck(catalog: catalog, coverage: coverage).updateWarnings()
         guard settings[PostgresKeys.snapshotMode] != .initialOnly else { return }
-        try SilentRowChangeCheck(catalog: catalog, coverage: coverage).run(
-            ledger: &position.tables, truncated: decoder.truncatedTables)
-        decoder.truncatedTables = []
+        try SilentRowChangeCheck(catalog: catalog, coverage: coverage).run(ledger: &position.tables)
         let setup = ReplicationSetup(catalog: catalog)
         try setup.checkActiveSlot()
         guard isStandby, stream != nil else { return }

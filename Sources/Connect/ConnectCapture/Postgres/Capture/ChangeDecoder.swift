@@ -31,9 +31,6 @@ final class ChangeDecoder {
     private let skipsUnchanged: Bool
     private let describesTransactions: Bool
 
-    /// The OIDs of the tables for which a TRUNCATE was decoded. `CaptureSession` clears the set after each check.
-    var truncatedTables: Set<UInt32> = []
-
     private var tables: [UInt32: KnownTable] = [:]
     private var transaction: OpenTransaction?
     private var previousCommit: LSN?
@@ -74,9 +71,10 @@ final class ChangeDecoder {
             let warning =
                 "The delete events and tombstones of \(relation.name) have a wrong key, because its replica identity "
                 + "lacks a column of the key. Set REPLICA IDENTITY FULL."
-            warnings.set(
-                "keyNotInReplicaIdentity", about: relation.name.description,
-                lacksKey ? warning : nil)
+            // The warning remains after the identity is corrected, because the topic keeps the earlier events.
+            if lacksKey {
+                warnings.set("keyNotInReplicaIdentity", about: relation.name.description, warning)
+            }
         case "O":
             let originLSN = try message.readLSN()
             transaction?.source.origin = (try message.readString(), originLSN)
@@ -162,6 +160,7 @@ final class ChangeDecoder {
             for _ in 0..<count {
                 if let table = try requireTable(message.readUInt32()).captured {
                     writeTruncateEvent(table)
+                    position.tables.recordTruncation(tableID: table.relation.id)
                 }
             }
         case "M":
@@ -268,7 +267,6 @@ final class ChangeDecoder {
 
     private func writeTruncateEvent(_ table: CapturedTable) {
         writeChangeEvent(.truncate, to: table, rows: (nil, nil))
-        truncatedTables.insert(table.relation.id)
         guard settings.config.properties[PostgresKeys.skippedOperations.name] == nil else { return }
         warnings.set(
             "truncateSkipped", about: table.name.description,

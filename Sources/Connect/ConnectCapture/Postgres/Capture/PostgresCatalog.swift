@@ -18,6 +18,7 @@ final class PostgresCatalog {
         var rootID: UInt32
         /// The `relfilenode` of the table, which identifies its data file.
         var fileID: UInt32
+        var nameVersion: TableLedger.NameVersion
     }
 
     /// The first OID that does not belong to a built-in object.
@@ -69,19 +70,21 @@ final class PostgresCatalog {
         let query: SQLStatement = """
             SELECT c.oid, n.nspname, c.relname, c.relkind = 'p', c.relispartition, c.relpersistence = 'u',
                 c.relreplident = 'f' OR EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND
-                    CASE c.relreplident WHEN 'd' THEN i.indisprimary ELSE i.indisreplident END),
-                greatest(c.reltuples, 0)::bigint, coalesce(pg_partition_root(c.oid)::oid, c.oid), c.relfilenode
-            FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+                    CASE c.relreplident WHEN 'd' THEN i.indisprimary AND i.indimmediate ELSE i.indisreplident END),
+                greatest(c.reltuples, 0)::bigint, coalesce(pg_partition_root(c.oid)::oid, c.oid), c.relfilenode,
+                t.xmin::text::oid, t.typowner
+            FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_type t ON t.oid = c.reltype
             WHERE c.relkind IN ('r', 'p') AND c.relpersistence <> 't'
                 AND n.nspname NOT IN ('pg_catalog', 'information_schema')
             """
-        return try connection.rows(query, count: 10).map { row in
+        return try connection.rows(query, count: 12).map { row in
             Table(
                 id: row[0].objectID,
                 name: TableName(schema: row[1].text ?? "", table: row[2].text ?? ""),
                 isPartitioned: row[3].isTrue, isPartition: row[4].isTrue, isUnlogged: row[5].isTrue,
                 hasReplicaIdentity: row[6].isTrue, estimatedRows: min(row[7].integer ?? 0, 1 << 40),
-                rootID: row[8].objectID, fileID: row[9].objectID)
+                rootID: row[8].objectID, fileID: row[9].objectID,
+                nameVersion: .init(writer: row[10].objectID, owner: row[11].objectID))
         }.sorted { $0.name < $1.name }
     }
 
@@ -110,7 +113,7 @@ final class PostgresCatalog {
             WHERE attrelid = \(Int64(id)) AND attnum > 0 AND NOT attisdropped AND attgenerated = '' ORDER BY attnum
             """
         let key: SQLStatement = """
-            SELECT attname FROM (
+            SELECT attname, NOT indimmediate FROM (
                 SELECT * FROM pg_index
                 WHERE indrelid = \(Int64(id)) AND indisunique AND indisvalid AND indpred IS NULL AND indexprs IS NULL
                 ORDER BY indisprimary DESC, indisreplident DESC, indexrelid LIMIT 1) i
@@ -118,6 +121,7 @@ final class PostgresCatalog {
             JOIN pg_attribute ON attrelid = i.indrelid AND attnum = k.number
             WHERE k.place <= i.indnkeyatts ORDER BY k.place
             """
+        let keyRows = try connection.rows(key, count: 2)
         return try TableDefinition(
             columns: connection.rows(columns, count: 5).map { row in
                 let column = Relation.Column(
@@ -126,7 +130,8 @@ final class PostgresCatalog {
                 return TableDefinition.Column(
                     column: column, isRequired: row[3].isTrue, defaultExpression: row[4].text)
             },
-            key: connection.rows(key, count: 1).compactMap { $0[0].text })
+            key: keyRows.compactMap { $0[0].text },
+            isKeyDeferrable: keyRows.first?[1].isTrue ?? false)
     }
 
     func capturedTable(_ relation: Relation, definition: TableDefinition) throws -> CapturedTable {

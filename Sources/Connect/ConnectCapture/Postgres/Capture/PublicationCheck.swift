@@ -83,6 +83,7 @@ struct PublicationCheck {
         }
         try checkOperations()
         try checkRowsAndColumns()
+        try checkChildTables()
     }
 
     /// Joins names for a user-facing message. The result includes at most `namesMax` names.
@@ -169,6 +170,40 @@ struct PublicationCheck {
         setWarning("columnsNotPublished", names: omitted) {
             "Change events lack these columns, because they are generated or are not in a column list of the "
                 + "publication \(publication): \($0). Publish the columns, or add them to column.exclude.list."
+        }
+    }
+
+    /// Checks for child tables whose rows belong to a captured table, but whose changes are missing or have no key.
+    private func checkChildTables() throws {
+        let query: SQLStatement = """
+            SELECT inhrelid, inhparent,
+                (SELECT relreplident <> 'i' FROM pg_class WHERE oid = pg_partition_root(inhrelid))
+                AND EXISTS (SELECT FROM pg_index WHERE indrelid = inhrelid AND indisreplident AND NOT indisprimary)
+            FROM pg_inherits ORDER BY 1
+            """
+        let captured = Set(coverage.captured.map(\.id))
+        let tables = Dictionary(coverage.tables.map { ($0.id, $0) }) { $1 }
+        var (uncaptured, keyless) = ([String](), [String]())
+        for row in try catalog.connection.rows(query, count: 3) {
+            guard let child = tables[row[0].objectID] else { continue }
+            let name = child.name.description
+            if child.isPartition {
+                let usesRoot =
+                    coverage.isStreamed(child) && !coverage.published.contains(child.name)
+                if usesRoot, row[2].isTrue { keyless.append(name) }
+            } else if captured.contains(row[1].objectID), !captured.contains(child.id),
+                try !settings[PostgresKeys.tablesExcluded].matches(name)
+            {
+                uncaptured.append(name)
+            }
+        }
+        setWarning("childTablesNotCaptured", names: uncaptured) {
+            "These tables inherit from a captured table, but their rows are not captured: \($0). Include the tables "
+                + "in the filters, or add them to table.exclude.list."
+        }
+        setWarning("partitionIdentityDiffers", names: keyless) {
+            "The delete events of these partitions can have a wrong key, because their replica identity is not the "
+                + "primary key: \($0). Set REPLICA IDENTITY DEFAULT or FULL on the partitions."
         }
     }
 

@@ -12,20 +12,19 @@ struct SilentRowChangeCheck {
     private var publication: String { catalog.settings[PostgresKeys.publication] }
 
     /// Updates the ledger and the warnings.
-    ///
-    /// - Parameter truncated: the OIDs of the tables for which the stream has reported a TRUNCATE since the last check.
-    func run(ledger: inout TableLedger, truncated: Set<UInt32>) throws {
+    func run(ledger: inout TableLedger) throws {
+        let nameVersions = Dictionary(coverage.tables.map { ($0.id, $0.nameVersion) }) { $1 }
         let memberships = try publicationMembershipHashes()
         var (states, tables) = ([String: TableLedger.State](), [String: PostgresCatalog.Table]())
         for table in coverage.capturedLeaves {
             let membership = coverage.isStreamed(table) ? memberships[table.id] ?? "" : ""
+            let publishedID = coverage.published.contains(table.name) ? table.id : table.rootID
             states[table.name.description] = .init(
-                id: table.id, file: table.fileID, membership: membership)
+                id: table.id, file: table.fileID, membership: membership,
+                nameVersion: nameVersions[publishedID] ?? table.nameVersion)
             tables[table.name.description] = table
-            if truncated.contains(table.id) || truncated.contains(table.rootID) {
-                ledger.recordTruncation(tableID: table.id, newFile: table.fileID)
-            }
         }
+        ledger.acceptTruncations(of: coverage.capturedLeaves)
         let newestID = coverage.tables.map(\.id).max() ?? 0
         let removed = try ledger.update(to: states, newestID: newestID) { probe, name in
             try tables[name].flatMap { try evaluate(probe, about: $0) }
@@ -64,8 +63,10 @@ struct SilentRowChangeCheck {
                 case .rewritten:
                     (
                         "tablesRewritten",
-                        "ALTER TABLE has rewritten them or made them unlogged for a time"
+                        "they were truncated without an event, or ALTER TABLE has rewritten them or made them "
+                            + "unlogged for a time"
                     )
+                case .renamed: ("tablesRenamed", "they had another name or schema for a time")
                 }
             let text =
                 "Events may be missing for these tables, because \(cause): "
@@ -99,7 +100,23 @@ struct SilentRowChangeCheck {
         return Dictionary(rows.map { ($0[0].objectID, $0[1].text ?? "") }) { first, _ in first }
     }
 
-    /// Returns whether any of the table's first 1,000 rows satisfies `probe`. Returns nil if the table is locked.
+    /// Returns the aggregate condition of the probe `wasRewritten`.
+    ///
+    /// The transaction that creates a data file also writes the pg_class rows of the table and its indexes. The table
+    /// was rewritten if that transaction wrote a row, or if no row is older. An empty table was rewritten unless the
+    /// cause is VACUUM FULL, which sets `reltuples` to 0, or a change of a column, which removes no row.
+    private static func rewriteCondition(tableID id: String) -> String {
+        let relations =
+            "pg_class WHERE oid = \(id) OR oid IN (SELECT indexrelid FROM pg_index WHERE indrelid = \(id))"
+        return """
+            coalesce(bool_or(writer = ANY (SELECT xmin FROM \(relations)))
+                    OR bool_and(age(writer) BETWEEN 0 AND (SELECT age(xmin) FROM pg_class WHERE oid = \(id))),
+                (SELECT reltuples < 0 FROM pg_class WHERE oid = \(id)) AND NOT EXISTS (SELECT FROM pg_attribute a
+                    WHERE attrelid = \(id) AND a.xmin = ANY (SELECT xmin FROM \(relations))))
+            """
+    }
+
+    /// Returns whether the table's first 1,000 rows satisfy `probe`. Returns nil if the table is locked.
     private func evaluate(_ probe: TableLedger.RowProbe, about table: PostgresCatalog.Table) throws
         -> Bool?
     {
@@ -113,25 +130,21 @@ struct SilentRowChangeCheck {
             """
         let condition =
             switch probe {
-            case .hasRows: "true"
+            case .hasRows: "bool_or(true)"
             case .hasRowsFromBeforeCapture:
                 // Compare with the `xmin` in pg_type, which changes with a rename but not with GRANT or CREATE INDEX.
                 """
-                age(writer) > ANY (SELECT age(xmin) FROM pg_type WHERE typrelid = \(id)
+                bool_or(age(writer) > ANY (SELECT age(xmin) FROM pg_type WHERE typrelid = \(id)
                     UNION ALL SELECT age(xmin) FROM pg_inherits WHERE inhrelid = \(id)
                     UNION ALL SELECT age(r.xmin) FROM pg_publication_rel r JOIN pg_publication p ON p.oid = prpubid
                         WHERE pubname = name AND prrelid IN (\(id), \(table.rootID)::oid)
-                    UNION ALL SELECT age(xmin) FROM pg_publication WHERE pubname = name \(schemaAges))
+                    UNION ALL SELECT age(xmin) FROM pg_publication WHERE pubname = name \(schemaAges)))
                 """
-            case .wasRewrittenByAlterTable:
-                """
-                writer = ANY (SELECT xmin FROM pg_class
-                    WHERE oid = \(id) OR oid IN (SELECT indexrelid FROM pg_index WHERE indrelid = \(id)))
-                """
+            case .wasRewritten: Self.rewriteCondition(tableID: id)
             }
         let query: SQLStatement = """
             SELECT 1 FROM (SELECT xmin, \(publication)::name FROM \(sql: table.relationSQL) LIMIT 1000)
-                sample(writer, name) WHERE \(sql: condition) LIMIT 1
+                sample(writer, name) HAVING \(sql: condition)
             """
         do {
             return try catalog.inTransaction {

@@ -15,8 +15,10 @@ struct TableLedger: Equatable {
         case republished
         /// Another table has taken the name of the captured table.
         case replaced
-        /// An ALTER TABLE statement has rewritten all rows of the table.
+        /// An ALTER TABLE statement has rewritten all rows of the table, or a TRUNCATE had no event.
         case rewritten
+        /// The table has had another name or schema since the last check.
+        case renamed
     }
 
     /// The state of a table or a partition in the catalog.
@@ -26,6 +28,14 @@ struct TableLedger: Equatable {
         var file: UInt32
         /// A hash of the catalog rows through which the table is published, or an empty string if it is unpublished.
         var membership: String
+        /// The version of the name under which the table's changes are published.
+        var nameVersion = NameVersion()
+    }
+
+    /// The `xmin` and the owner of a table's row type. The `xmin` changes only with the table's name, schema or owner.
+    struct NameVersion: Equatable {
+        var writer: UInt32 = 0
+        var owner: UInt32 = 0
     }
 
     /// A condition that the task tests on the rows of a table.
@@ -33,8 +43,9 @@ struct TableLedger: Equatable {
         case hasRows
         /// Tests whether any row was written before the table was renamed, attached as a partition or published.
         case hasRowsFromBeforeCapture
-        /// Tests whether ALTER TABLE rewrote the rows. VACUUM FULL and CLUSTER keep the rows' transaction IDs.
-        case wasRewrittenByAlterTable
+        /// Tests whether the table's new data file lacks the earlier row versions, as after ALTER TABLE or TRUNCATE.
+        /// VACUUM FULL and CLUSTER keep the rows' transaction IDs.
+        case wasRewritten
     }
 
     struct Entry: Equatable {
@@ -50,6 +61,8 @@ struct TableLedger: Equatable {
     private(set) var entries: [String: Entry] = [:]
     /// The highest OID of any table at the last check, or nil before the first check.
     private var newestID: UInt32?
+    /// The OIDs of the tables for which the stream has reported a TRUNCATE since the last check.
+    private var truncatedIDs: Set<UInt32> = []
     /// The JSON text for the offset. It is cached because every poll returns an offset.
     private(set) var stored: String?
 
@@ -57,15 +70,17 @@ struct TableLedger: Equatable {
 
     init(stored json: JSONValue) {
         newestID = json["newest"]?.string.flatMap { UInt32($0) }
+        truncatedIDs = Set(json["truncated"]?.array?.compactMap { UInt32($0.string ?? "") } ?? [])
         for member in json["tables"]?.members ?? [] {
             let parts = (member.value.string ?? "").split(
                 separator: ":", omittingEmptySubsequences: false)
-            guard parts.count == 4, let id = UInt32(parts[0]), let file = UInt32(parts[1]) else {
-                continue
-            }
+            let numbers = parts.prefix(4).compactMap { UInt32($0) }
+            guard parts.count == 6, numbers.count == 4 else { continue }
             entries[member.name] = Entry(
-                state: State(id: id, file: file, membership: String(parts[2])),
-                gap: EventGap(rawValue: String(parts[3])))
+                state: State(
+                    id: numbers[0], file: numbers[1], membership: String(parts[4]),
+                    nameVersion: NameVersion(writer: numbers[2], owner: numbers[3])),
+                gap: EventGap(rawValue: String(parts[5])))
         }
         updateStoredJSON()
     }
@@ -114,7 +129,10 @@ struct TableLedger: Equatable {
             // SET LOGGED rewrites all rows and so hides their age. After a rewrite, any existing row may lack an event.
             return (.earlierRows, old.file == new.file ? .hasRowsFromBeforeCapture : .hasRows)
         }
-        return old.file == new.file ? nil : (.rewritten, .wasRewrittenByAlterTable)
+        if old.nameVersion != new.nameVersion, old.nameVersion.owner == new.nameVersion.owner {
+            return (.renamed, nil)
+        }
+        return old.file == new.file ? nil : (.rewritten, .wasRewritten)
     }
 
     func tableNames(with gap: EventGap) -> [String] {
@@ -132,23 +150,35 @@ struct TableLedger: Equatable {
         updateStoredJSON()
     }
 
-    /// Records a table's new data file after a TRUNCATE, so that the new file is not mistaken for a table rewrite.
-    mutating func recordTruncation(tableID: UInt32, newFile: UInt32) {
-        for (name, entry) in entries where entry.state.id == tableID {
-            entries[name]?.state.file = newFile
-            if entry.gap == .rewritten { entries[name]?.gap = nil }
+    /// Records that the stream has reported a TRUNCATE of a table, or of the root of a partition tree.
+    mutating func recordTruncation(tableID: UInt32) {
+        if truncatedIDs.insert(tableID).inserted { updateStoredJSON() }
+    }
+
+    /// Accepts the new data files of the truncated tables, so that the next update does not report them as rewritten.
+    mutating func acceptTruncations(of tables: [PostgresCatalog.Table]) {
+        for table in tables where !truncatedIDs.isDisjoint(with: [table.id, table.rootID]) {
+            let name = table.name.description
+            guard entries[name]?.state.id == table.id else { continue }
+            entries[name]?.state.file = table.fileID
+            if entries[name]?.gap == .rewritten { entries[name]?.gap = nil }
         }
+        truncatedIDs = []
     }
 
     private mutating func updateStoredJSON() {
         guard let newestID else { return }
         let tables = entries.sorted { $0.key < $1.key }.map { name, entry in
             let (state, gap) = (entry.state, entry.gap?.rawValue ?? "")
-            return JSONValue.Member(
-                name: name, value: .string("\(state.id):\(state.file):\(state.membership):\(gap)"))
+            let numbers = [state.id, state.file, state.nameVersion.writer, state.nameVersion.owner]
+            let parts = numbers.map { "\($0)" } + [state.membership, gap]
+            return JSONValue.Member(name: name, value: .string(parts.joined(separator: ":")))
         }
-        let text = JSONValue(fields: ["newest": .string("\(newestID)"), "tables": .object(tables)])
-            .text()
+        let truncated = truncatedIDs.sorted().map { JSONValue.string("\($0)") }
+        let text = JSONValue(fields: [
+            "newest": .string("\(newestID)"), "truncated": .array(truncated),
+            "tables": .object(tables),
+        ]).text()
         stored = text.utf8.count <= Self.storedBytesMax ? text : nil
     }
 }

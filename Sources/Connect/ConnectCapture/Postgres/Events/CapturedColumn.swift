@@ -12,6 +12,8 @@ struct TableDefinition {
     var columns: [Column] = []
     /// The primary key's columns. A table without a primary key uses its replica identity or another unique index.
     var key: [String] = []
+    /// True if two rows may have the same key until a statement or a transaction ends.
+    var isKeyDeferrable = false
 
     subscript(name: String) -> Column? { columns.first { $0.column.name == name } }
 

@@ -38,11 +38,7 @@ final class CapturedTable {
         self.relation = relation
         let name = relation.name
         cellCount = relation.columns.count
-        let parts = [settings[PostgresKeys.topicPrefix], name.schema, name.table]
-        let units = parts.joined(separator: settings[PostgresKeys.topicDelimiter]).utf16
-        topic = String(
-            decoding: units.map { $0 < 128 && UInt8($0).isValidInTopic ? UInt8($0) : 95 },
-            as: UTF8.self)
+        topic = settings.topic(of: name)
         let key = try Self.keyColumnNames(of: relation, definition: definition, settings: settings)
         identityContainsKey = relation.columns.allSatisfy {
             $0.isInReplicaIdentity || !key.contains($0.name)
@@ -70,6 +66,7 @@ final class CapturedTable {
         }
         keyColumns = key.compactMap { name in keyColumns.first { $0.name == name } }
         try buildSchemas()
+        warnOfAmbiguousKey(key, definition: definition)
         warnOfIncompleteKey(key, definition: definition)
     }
 
@@ -134,6 +131,18 @@ final class CapturedTable {
         }
         if !column.schema.isOptional { try makeColumnOptional(column.index) }
         return .null
+    }
+
+    private func warnOfAmbiguousKey(_ key: [String], definition: TableDefinition) {
+        guard !key.isEmpty, key == definition.key,
+            definition.isKeyDeferrable || definition.orderingKey.isEmpty
+        else { return }
+        warnings.set(
+            "ambiguousKey", about: name.description,
+            "Several rows of \(name) can have the same key, because its unique constraint "
+                + (definition.isKeyDeferrable ? "is deferrable" : "allows NULL")
+                + ". A consumer that applies events by key can lose such rows. Add a primary key that is not "
+                + "deferrable, or name other columns in message.key.columns.")
     }
 
     private func warnOfIncompleteKey(_ key: [String], definition: TableDefinition) {

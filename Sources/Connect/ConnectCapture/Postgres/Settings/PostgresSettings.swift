@@ -92,12 +92,15 @@ final class PostgresSettings {
         return address
     }
 
-    var placeholderBytes: [UInt8] {
-        let text = self[Keys.placeholder]
-        return
-            (text.hasPrefix("hex:")
-            ? Array((#"\x"# + text.dropFirst(4)).utf8)[...].byteaContents : nil)
-            ?? Array(text.utf8)
+    var placeholderBytes: [UInt8] { ToastPlaceholder.bytes(ofSetting: self[Keys.placeholder]) }
+
+    /// Returns the topic of a table's events. Characters that are invalid in a topic name become underscores.
+    func topic(of table: TableName) -> String {
+        let parts = [self[Keys.topicPrefix], table.schema, table.table]
+        let units = parts.joined(separator: self[Keys.topicDelimiter]).utf16
+        return String(
+            decoding: units.map { $0 < 128 && UInt8($0).isValidInTopic ? UInt8($0) : 95 },
+            as: UTF8.self)
     }
 
     func captures(_ table: TableName) throws -> Bool {
