@@ -29,7 +29,7 @@ internal import COpenSSL
 
     deinit { unsafe EVP_PKEY_free(key) }
 
-    private static func key(pem: SharedBytes, passphrase: String) -> OpaquePointer? {
+    static func key(pem: SharedBytes, passphrase: String) -> OpaquePointer? {
         // OpenSSL would prompt on the terminal if it received no passphrase, so this function always passes a string.
         var passphrase = Array(passphrase.utf8) + [0]
         // SAFETY: the memory stream reads at most `pem.count` bytes, and is freed before the pointer becomes invalid.
