@@ -192,7 +192,7 @@ tested-binary: packages
 	@$(SWIFT_BUILD) $(DEBUG_FLAGS) --product martlet
 	@$(SWIFT_BUILD) $(DEBUG_FLAGS) --product ClientScenarios
 	@for product in SchemaScenarios SerdeScenarios StreamsScenarios WordCount OrderConfirmations OrderTotals \
-		ConnectScenarios CounterWorker; do \
+		ConnectScenarios CounterWorker ObjectStoreScenarios; do \
 	  $(SWIFT_BUILD) $(DEBUG_FLAGS) --product $$product; \
 	done
 

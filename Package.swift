@@ -84,7 +84,8 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("HTTPServer", uses: "CMicroHTTP", "HTTP", "Networking", for: .size),
         module("ChildSupervision", uses: "HTTPServer"),
         module("TimeFormats", uses: "Platform", "TextFormats"),
-        module("ObjectStore", uses: "Cryptography", "HTTP", "HTTPClient", "TimeFormats"),
+        module("ObjectAccess", uses: "HTTP"),
+        module("ObjectStore", uses: "Cryptography", "HTTPClient", "ObjectAccess", "TimeFormats"),
         module("SQLClient", uses: "CSQL", "Platform"),
         module(
             "IdentityProviders", uses: "CKerberos", "Cryptography", "HTTPClient", "TextFormats",
@@ -234,6 +235,7 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
         tests("TransactionsTests"),
     ],
     "Tests/IO": [
+        executable("ObjectStoreScenarios", uses: "ObjectStore", for: .buildTime),
         tests("ChildSupervisionTests"),
         tests("HTTPTests", uses: "HTTPClient", "HTTPServer"),
         tests("IdentityProvidersTests"),

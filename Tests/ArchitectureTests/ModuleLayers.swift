@@ -168,7 +168,7 @@ enum ModuleLayers {
 
         "Synchronization": ModuleSet(modules: [
             "RegistryCore", "RegistryServer",
-            "SQLClient", "NodeTools",
+            "SQLClient", "NodeTools", "ObjectAccess", "ObjectStore", "RemoteStorage",
             "Bytes", "Telemetry", "Platform", "Networking", "LogStorage", "ServerCore",
             "LogManager", "RequestPipeline", "Replicas", "Broker", "ClientRuntime", "ToolKit",
             "ClientTools", "SimulatedIO", "Simulation", "martlet", "HTTPClient", "HTTPServer",

@@ -51,8 +51,6 @@ struct IssuedCredentials {
 }
 
 extension IssuedCredentials {
-    private static let expirationFormat = DateFormat(constant: "yyyy-MM-dd'T'HH:mm:ssZ")
-
     /// Reads temporary credentials from the fields of an XML or JSON response. Returns nil if a key is missing.
     init?(tokenField: String, reading field: (String) -> String?) {
         guard let key = field("AccessKeyId"), let secret = field("SecretAccessKey") else {
@@ -60,12 +58,17 @@ extension IssuedCredentials {
         }
         credentials = AWSCredentials(
             accessKey: key, secretKey: secret, sessionToken: field(tokenField))
-        expiration = field("Expiration").flatMap { text in
-            // Remove fractional seconds and replace the zone Z, because `expirationFormat` cannot parse them.
-            let rest = text.dropFirst("1970-01-01T00:00:00".count)
-            let zone = rest.drop { $0 == "." || $0.isNumber }
-            let normalized = text.dropLast(rest.count) + (zone == "Z" ? "+00:00" : zone)
-            return Self.expirationFormat.parse(String(normalized)).map { Timestamp($0) }
-        }
+        expiration = field("Expiration").flatMap(parseAWSTime)
     }
+}
+
+private let awsTimeFormat = DateFormat(constant: "yyyy-MM-dd'T'HH:mm:ssZ")
+
+/// Parses an ISO 8601 time in a response from AWS, rounded down to a second.
+func parseAWSTime(_ text: String) -> Timestamp? {
+    // Remove fractional seconds and replace the zone Z, because `awsTimeFormat` cannot parse them.
+    let rest = text.dropFirst("1970-01-01T00:00:00".count)
+    let zone = rest.drop { $0 == "." || $0.isNumber }
+    let normalized = text.dropLast(rest.count) + (zone == "Z" ? "+00:00" : zone)
+    return awsTimeFormat.parse(String(normalized)).map { Timestamp($0) }
 }

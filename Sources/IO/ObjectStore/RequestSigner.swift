@@ -10,8 +10,10 @@ struct RequestSigner {
     let service: String
     let region: String
     let host: String
+    /// Whether the signature covers the body, which requires hashing the body.
+    var signsBody = true
 
-    /// Adds the headers that authenticate `request`. The signature covers all its headers and its body.
+    /// Adds the headers that authenticate `request`. The signature covers all its headers.
     ///
     /// - Parameters:
     ///   - path: the percent-encoded path.
@@ -22,7 +24,8 @@ struct RequestSigner {
     ) throws(CryptographyError) {
         // The signature needs ISO 8601 without separators and milliseconds, such as 20130524T000000Z.
         let time = String(now.iso8601.prefix { $0 != "." }.filter { $0 != "-" && $0 != ":" }) + "Z"
-        let bodyHash = Self.hexString(try SHA256.hash(request.body ?? .empty))
+        let bodyHash =
+            signsBody ? Self.hexString(try SHA256.hash(request.body ?? .empty)) : "UNSIGNED-PAYLOAD"
         request.headers += [
             HTTPHeaderField("host", host), HTTPHeaderField("x-amz-content-sha256", bodyHash),
             HTTPHeaderField("x-amz-date", time),

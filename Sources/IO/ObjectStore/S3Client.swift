@@ -7,18 +7,32 @@ internal import Ports
 
 /// A client of one S3 bucket. Each method blocks, and does not retry a failed request.
 package final class S3Client {
+    /// A part of a multipart upload that the store has received.
+    package struct UploadedPart: Sendable {
+        let entityTag: String
+        let checksum: String?
+    }
+
     private struct Operation {
         var method: String
         var key: String
-        /// The query parameters, sorted by name.
-        var query: KeyValuePairs<String, String> = [:]
+        var query: [String: String] = [:]
         var headers: [HTTPHeaderField] = []
         var body: SharedBytes?
-        var timeout = Duration.seconds(240)
+        /// The CRC-32C of the body. If it is set, the signature covers this checksum instead of the body.
+        var checksum: String?
+        var timeout = S3Client.timeoutMax
+        var responseBytesMax = 1 << 20
     }
 
+    private static let timeoutMax = Duration.seconds(240)
+    /// The maximum size of one page of a listing, which suffices for 1,000 escaped keys of the maximum length.
+    private static let listingBytesMax = 8 << 20
+    /// The maximum number of consecutive pages without objects. S3 returns such pages after many deletions.
+    private static let emptyPagesMax = 1_000
     private static let retriableCodes = [
         "RequestTimeout", "InternalError", "SlowDown", "ExpiredToken", "OperationAborted",
+        "ConditionalRequestConflict", "BadDigest",
     ]
     private static let causes: [String: ObjectStoreError.Cause] = [
         "NoSuchBucket": .noSuchBucket, "NoSuchUpload": .noSuchUpload, "AccessDenied": .accessDenied,
@@ -34,6 +48,7 @@ package final class S3Client {
     /// The path of the bucket, without a trailing slash.
     private let basePath: String
     private let objectHeaders: [HTTPHeaderField]
+    private let sendsCRC32C: Bool
     private var provider: CredentialsProvider
 
     package convenience init(
@@ -46,6 +61,7 @@ package final class S3Client {
         environment = loader.environment
         provider = CredentialsProvider(loader: loader)
         (bucket, proxy) = (configuration.bucket, configuration.proxy)
+        sendsCRC32C = configuration.sendsCRC32C
         let (region, usesPath) = (configuration.region, configuration.usesPathStyle)
         let url = configuration.endpoint ?? awsEndpoint(service: "s3", region: region)
         let parts = url.split(separator: "/").map(String.init)
@@ -59,6 +75,7 @@ package final class S3Client {
             HTTPHeaderField(
                 "x-amz-server-side-encryption-aws-kms-key-id", configuration.kmsKey),
             HTTPHeaderField("x-amz-acl", configuration.acl),
+            HTTPHeaderField("x-amz-storage-class", configuration.storageClass),
         ].filter { !$0.value.isEmpty }
     }
 
@@ -79,40 +96,115 @@ package final class S3Client {
         return response.isSuccess ? response.body : nil
     }
 
+    /// Returns the bytes of an object in `range`, or nil if the object does not exist. The result is shorter than
+    /// `range` only if the object ends before `range` does.
+    func object(_ key: String, range: Range<Int64>) throws(ObjectStoreError) -> SharedBytes? {
+        var operation = Operation(method: "GET", key: key)
+        operation.headers = [
+            HTTPHeaderField("range", "bytes=\(range.lowerBound)-\(range.upperBound - 1)")
+        ]
+        operation.timeout = Self.timeout(forBytes: range.count)
+        operation.responseBytesMax = max(range.count, operation.responseBytesMax)
+        let response = try perform(operation, tolerating: "NoSuchKey", "InvalidRange")
+        guard response.isSuccess else { return response.errorCode == "NoSuchKey" ? nil : .empty }
+        let count = Int64(response.body.count)
+        if response.status == 200, response.header("ETag") != nil {
+            // A server may ignore the range and return the whole object.
+            let present = range.clamped(to: 0..<count)
+            return response.body[Int(present.lowerBound)..<Int(present.upperBound)]
+        }
+        // The header has the form `bytes first-last/size`.
+        let numbers = (response.header("Content-Range") ?? "").split { !$0.isNumber }
+            .compactMap { Int64($0) }
+        guard numbers.count == 3, numbers[0] == range.lowerBound,
+            count == min(range.upperBound, numbers[2]) - range.lowerBound
+        else { throw incompleteResponseError(operation) }
+        return response.body
+    }
+
+    /// Deletes an object. The deletion of an object that does not exist succeeds.
+    func deleteObject(_ key: String) throws(ObjectStoreError) {
+        let operation = Operation(method: "DELETE", key: key, timeout: Self.timeout(forBytes: 0))
+        _ = try perform(operation, tolerating: "NoSuchKey")
+    }
+
+    /// Returns the first objects whose keys start with `prefix` and follow `key`. A truncated page is never empty.
+    func listObjects(prefix: String, after key: String?) throws(ObjectStoreError) -> ObjectListing {
+        var operation = Operation(method: "GET", key: "", responseBytesMax: Self.listingBytesMax)
+        operation.query = [
+            "list-type": "2", "max-keys": "\(ObjectListing.pageSize)", "prefix": prefix,
+        ]
+        operation.query["start-after"] = key
+        operation.timeout = Self.timeout(forBytes: Self.listingBytesMax)
+        for _ in 0..<Self.emptyPagesMax {
+            guard let page = S3ListingPage(try perform(operation).body),
+                page.objects.allSatisfy({ $0.key.utf8.starts(with: prefix.utf8) })
+            else { break }
+            guard page.objects.isEmpty, page.isTruncated else {
+                return ObjectListing(objects: page.objects, isTruncated: page.isTruncated)
+            }
+            guard let token = page.continuationToken else { break }
+            operation.query["continuation-token"] = token
+        }
+        throw incompleteResponseError(operation)
+    }
+
     package func putObject(_ key: String, _ body: SharedBytes) throws(ObjectStoreError) {
-        let operation = Operation(method: "PUT", key: key, headers: objectHeaders, body: body)
+        _ = try putObject(key, body, mode: .overwrite)
+    }
+
+    /// Uploads an object with one request. Returns false if `mode` is `createOnly` and the object exists.
+    func putObject(_ key: String, _ body: SharedBytes, mode: ObjectWriteMode)
+        throws(ObjectStoreError) -> Bool
+    {
+        var operation = Operation(method: "PUT", key: key, headers: objectHeaders, body: body)
+        operation.checksum = checksum(of: body)
         // The entity tag is required, because a web server other than S3 may return 200 without storing the data.
-        _ = try perform(operation) { $0.header("ETag") }
+        return try createObject(operation, mode: mode) { $0.header("ETag") }
     }
 
     /// Starts a multipart upload and returns its id.
     package func createUpload(_ key: String) throws(ObjectStoreError) -> String {
-        let operation = Operation(
+        var operation = Operation(
             method: "POST", key: key, query: ["uploads": ""], headers: objectHeaders, body: .empty)
-        return try perform(operation) { $0.xmlElementText("UploadId") }
+        if sendsCRC32C {
+            operation.headers.append(HTTPHeaderField("x-amz-checksum-algorithm", "CRC32C"))
+        }
+        return try value(in: perform(operation), to: operation) { $0.xmlElementText("UploadId") }
     }
 
-    /// Uploads one part of a multipart upload, and returns the part's entity tag. Part numbers start at 1.
+    /// Uploads one part of a multipart upload. Part numbers start at 1.
     package func uploadPart(_ key: String, upload: String, number: Int, _ body: SharedBytes)
-        throws(ObjectStoreError) -> String
+        throws(ObjectStoreError) -> UploadedPart
     {
-        let operation = Operation(
+        var operation = Operation(
             method: "PUT", key: key, query: ["partNumber": "\(number)", "uploadId": upload],
             body: body)
-        return try perform(operation) { $0.header("ETag") }
+        operation.checksum = checksum(of: body)
+        let tag = try value(in: perform(operation), to: operation) { $0.header("ETag") }
+        return UploadedPart(entityTag: tag, checksum: operation.checksum)
     }
 
-    package func completeUpload(_ key: String, upload: String, tags: [String])
+    package func completeUpload(_ key: String, upload: String, parts: [UploadedPart])
         throws(ObjectStoreError)
     {
-        let parts = zip(1..., tags).map {
-            "<Part><PartNumber>\($0)</PartNumber><ETag>\($1)</ETag></Part>"
+        _ = try completeUpload(key, upload: upload, parts: parts, mode: .overwrite)
+    }
+
+    /// Creates an object from its parts. Returns false if `mode` is `createOnly` and the object exists.
+    func completeUpload(_ key: String, upload: String, parts: [UploadedPart], mode: ObjectWriteMode)
+        throws(ObjectStoreError) -> Bool
+    {
+        let elements = zip(1..., parts).map { number, part in
+            let checksum = part.checksum.map { "<ChecksumCRC32C>\($0)</ChecksumCRC32C>" } ?? ""
+            return "<Part><PartNumber>\(number)</PartNumber><ETag>\(part.entityTag)</ETag>"
+                + "\(checksum)</Part>"
         }
         let body = SharedBytes(
-            utf8: "<CompleteMultipartUpload>\(parts.joined())</CompleteMultipartUpload>")
+            utf8: "<CompleteMultipartUpload>\(elements.joined())</CompleteMultipartUpload>")
         let operation = Operation(method: "POST", key: key, query: ["uploadId": upload], body: body)
         // S3 sends the status 200 before the upload is complete, so only the response body shows success.
-        _ = try perform(operation) { $0.xmlElementText("ETag") }
+        return try createObject(operation, mode: mode) { $0.xmlElementText("ETag") }
     }
 
     /// Aborts a multipart upload, which deletes its parts. This request is sent even if other requests were cancelled.
@@ -127,11 +219,36 @@ package final class S3Client {
         guard response.isSuccess else { throw handleErrorResponse(to: operation, response) }
     }
 
-    /// Performs an operation and returns the value that `read` finds in the response. Throws if the value is missing.
-    private func perform(_ operation: Operation, reading read: (HTTPClientResponse) -> String?)
-        throws(ObjectStoreError) -> String
-    {
-        let response = try perform(operation, tolerating: nil)
+    /// Returns the timeout of a request that transfers at most `count` bytes, assuming at least 256 KiB per second.
+    private static func timeout(forBytes count: Int) -> Duration {
+        min(.seconds(30 + count / (256 << 10)), timeoutMax)
+    }
+
+    /// Returns the Base64 of the CRC-32C of an upload's body, or nil if the signature covers the body instead.
+    private func checksum(of body: SharedBytes) -> String? {
+        guard sendsCRC32C else { return nil }
+        var writer = ByteWriter(capacity: 4)
+        writer.uint32(body.crc32c(0..<body.count))
+        return writer.finish().base64
+    }
+
+    /// Performs the operation that makes an object visible. Returns false if `mode` has prevented the operation.
+    private func createObject(
+        _ operation: Operation, mode: ObjectWriteMode, entityTag: (HTTPClientResponse) -> String?
+    ) throws(ObjectStoreError) -> Bool {
+        var operation = operation
+        if mode == .createOnly { operation.headers.append(HTTPHeaderField("if-none-match", "*")) }
+        let response = try perform(operation, tolerating: "PreconditionFailed")
+        if mode == .createOnly, response.errorCode == "PreconditionFailed" { return false }
+        _ = try value(in: response, to: operation, reading: entityTag)
+        return true
+    }
+
+    /// Returns the value that `read` finds in a response. Throws if the response is an error or lacks the value.
+    private func value(
+        in response: HTTPClientResponse, to operation: Operation,
+        reading read: (HTTPClientResponse) -> String?
+    ) throws(ObjectStoreError) -> String {
         if response.xmlElementText("Code") != nil {
             throw handleErrorResponse(to: operation, response)
         }
@@ -139,15 +256,15 @@ package final class S3Client {
         return value
     }
 
-    private func perform(_ operation: Operation, tolerating code: String?) throws(ObjectStoreError)
-        -> HTTPClientResponse
+    private func perform(_ operation: Operation, tolerating codes: String...)
+        throws(ObjectStoreError) -> HTTPClientResponse
     {
         let request = try makeSignedRequest(for: operation, provider.credentials())
         let route =
             if case .server(let url, _, _) = proxy { " through the proxy \(url)" } else { "" }
         let response = try environment.perform(
             request, to: "S3 at \(signer.host)\(route)", via: proxy)
-        guard response.isSuccess || (code != nil && response.xmlElementText("Code") == code) else {
+        guard response.isSuccess || codes.contains(response.errorCode) else {
             throw handleErrorResponse(to: operation, response)
         }
         return response
@@ -161,14 +278,21 @@ package final class S3Client {
             .split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false)
             .map { PercentEncoding.encode(String(Substring($0))) }
         let path = basePath + "/" + segments.joined(separator: "/")
-        let query = operation.query.map { "\($0)=\(PercentEncoding.encode($1))" }.joined(
-            separator: "&")
+        let query = operation.query.sorted { $0.key < $1.key }
+            .map { "\($0)=\(PercentEncoding.encode($1))" }.joined(separator: "&")
         var request = HTTPClientRequest(
             method: operation.method,
             url: "\(scheme)//\(signer.host)\(path)\(query.isEmpty ? "" : "?")\(query)",
             headers: operation.headers, body: operation.body)
-        (request.timeout, request.responseBytesMax) = (operation.timeout, 1 << 20)
+        (request.timeout, request.responseBytesMax) = (
+            operation.timeout, operation.responseBytesMax
+        )
+        if let checksum = operation.checksum {
+            request.headers.append(HTTPHeaderField("x-amz-checksum-crc32c", checksum))
+        }
         do {
+            var signer = signer
+            signer.signsBody = operation.checksum == nil
             try signer.sign(
                 &request, path: path, query: query, credentials: credentials,
                 now: environment.currentTime)

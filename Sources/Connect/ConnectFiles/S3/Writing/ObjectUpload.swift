@@ -30,7 +30,7 @@ final class ObjectUpload {
     /// The bytes that will be uploaded as the next part of the object.
     private var buffer: [UInt8] = []
     private var uploadID: String?
-    private var partTags: [String] = []
+    private var uploadedParts: [S3Client.UploadedPart] = []
 
     init(key: String, gzipLevel: Int32?, container: ContainerWriter?, client: SinkBucket)
         throws(ConnectError)
@@ -88,10 +88,10 @@ final class ObjectUpload {
         guard buffer.count >= size else { return }
         let id = if let uploadID { uploadID } else { try client.createUpload(key) }
         uploadID = id
-        let tag = try client.perform { s3 throws(ObjectStoreError) in
-            try s3.uploadPart(key, upload: id, number: partTags.count + 1, SharedBytes(buffer))
+        let part = try client.perform { s3 throws(ObjectStoreError) in
+            try s3.uploadPart(key, upload: id, number: uploadedParts.count + 1, SharedBytes(buffer))
         }
-        partTags.append(tag)
+        uploadedParts.append(part)
         buffer = []
     }
 
@@ -106,7 +106,7 @@ final class ObjectUpload {
         guard let uploadID else { return try client.putObject(key, SharedBytes(buffer)) }
         try uploadPart(ifAtLeast: 1)
         try client.perform { s3 throws(ObjectStoreError) in
-            try s3.completeUpload(key, upload: uploadID, tags: partTags)
+            try s3.completeUpload(key, upload: uploadID, parts: uploadedParts)
         }
     }
 
