@@ -86,6 +86,7 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("TimeFormats", uses: "Platform", "TextFormats"),
         module("ObjectAccess", uses: "HTTP"),
         module("ObjectStore", uses: "Cryptography", "HTTPClient", "ObjectAccess", "TimeFormats"),
+        module("RemoteStorage", uses: "Cryptography", "ObjectAccess", "Records"),
         module("SQLClient", uses: "CSQL", "Platform"),
         module(
             "IdentityProviders", uses: "CKerberos", "Cryptography", "HTTPClient", "TextFormats",
@@ -243,6 +244,9 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
         tests("NetworkingTests"),
         tests("ObjectStoreTests"),
         tests("PlatformTests"),
+        tests(
+            "RemoteStorageTests", uses: "SimulatedIO", "TestSupport",
+            resources: [.embedInCode("Fixtures")]),
         tests("SQLClientTests"),
     ],
     "Tests/Server": [

@@ -91,6 +91,7 @@ enum ModuleLayers {
         "HTTP": ModuleSet(modules: ["Telemetry"]),
         "ChildSupervision": ModuleSet(modules: ["Telemetry"]),
         "ObjectStore": ModuleSet(modules: ["Cryptography"]),
+        "RemoteStorage": ModuleSet(modules: ["Compression", "Cryptography", "Records"]),
         "IdentityProviders": ModuleSet(modules: ["Cryptography"]),
         "Tools": ModuleSet(layers: [.connect]),
         "martlet": ModuleSet(

@@ -2,7 +2,7 @@ public import Bytes
 public import Ports
 internal import Synchronization
 
-/// The content of an upload that is already in memory. Each instance serves one upload, so a retry needs a new instance.
+/// The content of an upload that is already in memory. A retry of the upload needs a new instance.
 public final class InMemoryContent: ObjectContent {
     private let remaining: Mutex<ArraySlice<SharedBytes>>
 

@@ -1,0 +1,79 @@
+public import Model
+
+/// The identity of one upload of a segment, which determines the keys of its objects.
+public struct RemoteSegmentName: Hashable, Sendable {
+    public let topic: String
+    public let topicID: UUID
+    public let partition: Int32
+    public let startOffset: Offset
+    /// The ID of the upload. Each attempt to upload a segment has a new ID.
+    public let segmentID: UUID
+
+    public init(
+        topic: String, topicID: UUID, partition: Int32, startOffset: Offset, segmentID: UUID
+    ) {
+        self.topic = topic
+        self.topicID = topicID
+        self.partition = partition
+        self.startOffset = startOffset
+        self.segmentID = segmentID
+    }
+
+    /// The key of the segment's objects without prefix and suffix.
+    var path: String {
+        let digits = String(startOffset.rawValue)
+        let padding = String(repeating: "0", count: RemoteObjectKeys.offsetDigits - digits.count)
+        return "\(topic)-\(topicID)/\(partition)/\(padding)\(digits)-\(segmentID)"
+    }
+}
+
+/// The objects of a remote segment, in the order of their upload. The raw value is the suffix of the key.
+public enum RemoteObjectKind: String, CaseIterable, Sendable {
+    case log, indexes
+    case manifest = "rsm-manifest"
+}
+
+/// The keys of remote segments: `<prefix><topic>-<topic ID>/<partition>/<start offset>-<segment ID>.<suffix>`.
+public struct RemoteObjectKeys: Sendable {
+    static let offsetDigits = 20
+    private static let idLength = 22
+
+    /// The text before every key. No slash is added to it.
+    public let prefix: String
+
+    public init(prefix: String) { self.prefix = prefix }
+
+    public func key(_ kind: RemoteObjectKind, of name: RemoteSegmentName) -> String {
+        "\(prefix)\(name.path).\(kind.rawValue)"
+    }
+
+    /// Returns the text with which the keys of a topic's objects start. It ends with a slash.
+    public func topicPrefix(topic: String, topicID: UUID) -> String {
+        "\(prefix)\(topic)-\(topicID)/"
+    }
+
+    /// Returns the text with which the keys of a partition's objects start. It ends with a slash.
+    public func partitionPrefix(topic: String, topicID: UUID, partition: Int32) -> String {
+        "\(topicPrefix(topic: topic, topicID: topicID))\(partition)/"
+    }
+
+    /// Returns the segment that an object belongs to, or nil if `key(_:of:)` cannot have produced `key`.
+    public func parse(_ key: String) -> (name: RemoteSegmentName, kind: RemoteObjectKind)? {
+        let parts = key.utf8.dropFirst(prefix.utf8.count).split(separator: UInt8(ascii: "/"))
+            .map { String(decoding: $0, as: UTF8.self) }
+        guard parts.count == 3 else { return nil }
+        // An ID can contain hyphens, so the fields are separated by their lengths.
+        let topic = String(parts[0].dropLast(Self.idLength + 1))
+        let afterOffset = parts[2].dropFirst(Self.offsetDigits + 1)
+        guard !topic.isEmpty, let topicID = UUID(String(parts[0].suffix(Self.idLength))),
+            let partition = Int32(parts[1]), partition >= 0,
+            let offset = Int64(parts[2].prefix(Self.offsetDigits)), offset >= 0,
+            let segmentID = UUID(String(afterOffset.prefix(Self.idLength))),
+            let kind = RemoteObjectKind(rawValue: String(afterOffset.dropFirst(Self.idLength + 1)))
+        else { return nil }
+        let name = RemoteSegmentName(
+            topic: topic, topicID: topicID, partition: partition, startOffset: Offset(offset),
+            segmentID: segmentID)
+        return self.key(kind, of: name).utf8.elementsEqual(key.utf8) ? (name, kind) : nil
+    }
+}

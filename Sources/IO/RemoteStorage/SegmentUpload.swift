@@ -1,0 +1,66 @@
+public import Bytes
+public import Ports
+
+/// A closed segment with its indexes, as it is passed to `RemoteStorageManager.upload`.
+public struct SegmentUpload: Sendable {
+    public typealias Summary = SegmentSummary
+    public typealias Epoch = SegmentSummary.Epoch
+
+    /// The place from which the bytes of a segment or of an index are read.
+    public enum Source: Sendable {
+        case bytes(SharedBytes)
+        /// The first `size` bytes of a file, which must stay open and unchanged until the upload completes.
+        case file(any File, size: Int)
+
+        var size: Int {
+            switch self {
+            case .bytes(let bytes): bytes.count
+            case .file(_, let size): size
+            }
+        }
+
+        /// Reads the bytes in `range`, which must be within `size`. May block on disk I/O.
+        func read(_ range: Range<Int>) throws(ObjectStorageError) -> SharedBytes {
+            switch self {
+            case .bytes(let bytes): return bytes[range]
+            case .file(let file, let size):
+                let bytes: SharedBytes
+                do { bytes = try file.read(at: Int64(range.lowerBound), count: range.count) } catch
+                {
+                    throw ObjectStorageError(
+                        .unreadableContent, "The file cannot be read: \(error).")
+                }
+                guard bytes.count == range.count else {
+                    throw ObjectStorageError(
+                        .unreadableContent, "The file \(file.path) is shorter than \(size) bytes.")
+                }
+                return bytes
+            }
+        }
+    }
+
+    public let name: RemoteSegmentName
+    public let summary: Summary
+    /// The record batches. The upload verifies the batches of a file, and fails with `unreadableContent` if a batch is
+    /// corrupt.
+    public let log: Source
+    /// The indexes in Kafka's formats. An index that is absent is stored as empty, except for the transaction index.
+    public let indexes: [RemoteIndexKind: Source]
+
+    public init(
+        name: RemoteSegmentName, summary: Summary, log: Source, indexes: [RemoteIndexKind: Source]
+    ) {
+        self.name = name
+        self.summary = summary
+        self.log = log
+        self.indexes = indexes
+    }
+}
+
+/// The result of an upload.
+public struct UploadedSegment: Hashable, Sendable {
+    /// The total size in bytes of the segment's three objects.
+    public let storedBytes: Int64
+    /// The custom metadata to store with the segment, or nil if the settings select no fields.
+    public let customMetadata: SharedBytes?
+}
