@@ -20,12 +20,15 @@ def run(*command, check=True, timeout=TIMEOUT, input="", **options):
 
 
 def compose_commands():
-    """The installed generations of Compose, newest first."""
-    return [
+    """Returns the installed generations of Compose, newest first. Raises an error if Compose is not installed."""
+    commands = [
         command
         for command in ("docker compose", "docker-compose")
         if run("sh", "-c", f"{command} version", check=False).returncode == 0
     ]
+    if not commands:
+        raise RuntimeError("These tests need Docker Compose. Install `docker compose` or `docker-compose`.")
+    return commands
 
 
 class ComposeTest(unittest.TestCase):
