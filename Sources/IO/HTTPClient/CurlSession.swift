@@ -4,6 +4,28 @@ internal import Model
 internal import Networking
 internal import Ports
 
+/// The body of a response while it arrives.
+private final class ResponseBody {
+    private var storage = ByteStorage(capacity: 0)
+    private var count = 0
+
+    var bytes: SharedBytes { SharedBytes(storage, 0..<count) }
+
+    /// Appends a piece. The buffer is allocated once if `expectedSize` is the size of the whole body.
+    func append(_ piece: UnsafeRawBufferPointer, expecting expectedSize: Int) {
+        let end = count + piece.count
+        // SAFETY: each target has room for the bytes that are copied to it, and is not shared yet.
+        if end > storage.capacity {
+            let larger = ByteStorage(capacity: expectedSize >= end ? expectedSize : 2 * end)
+            unsafe bytes.withUnsafeBytes { unsafe larger.unsafeMutableBytes.copyMemory(from: $0) }
+            storage = larger
+        }
+        unsafe UnsafeMutableRawBufferPointer(rebasing: storage.unsafeMutableBytes[count..<end])
+            .copyMemory(from: piece)
+        count = end
+    }
+}
+
 /// A libcurl handle. It performs one request at a time and keeps its connections open for later requests.
 @safe final class CurlSession: @unchecked Sendable {
     // SAFETY: the pointer is valid from `init` to `deinit`. `CurlHTTPClient` lends a session to one thread at a time.
@@ -29,13 +51,10 @@ internal import Ports
         needsBody: Bool
     ) throws(HTTPClientError) -> HTTPClientResponse {
         try Self.validate(request)
-        // SAFETY: the C functions copy their arguments, and the response is copied before `ccurl_end` frees it.
+        // SAFETY: the C functions copy their arguments, and the response's head is copied before `ccurl_end` frees it.
         unsafe ccurl_begin(session, request.method, request.url)
         defer { unsafe ccurl_end(session) }
         for line in Self.headerLines(of: request) { unsafe ccurl_add_header(session, line) }
-        unsafe request.body?.withUnsafeBytes {
-            unsafe ccurl_set_body(session, $0.baseAddress, $0.count)
-        }
         unsafe ccurl_set_limits(
             session, Self.milliseconds(request.connectTimeout), Self.milliseconds(request.timeout),
             max(request.responseBytesMax, 0), max(request.redirectsMax, 0))
@@ -45,7 +64,8 @@ internal import Ports
             session, tls.versions.contains(.tls12) ? 1 : 0, tls.versions.contains(.tls13) ? 1 : 0,
             tls.checksHostNames ? 1 : 0)
         select(proxy)
-        let result = unsafe ccurl_perform(session)
+        let received = ResponseBody()
+        let result = unsafe transfer(request.body, into: received)
         let outcome = unsafe ccurl_outcome(UInt32(result.outcome))
         let head = unsafe [UInt8](
             UnsafeRawBufferPointer(start: result.head, count: result.head_size))
@@ -53,10 +73,24 @@ internal import Ports
         guard outcome == CCURL_OK || (hasFinalHead && !needsBody) else {
             throw Self.error(outcome, unsafe String(cString: result.error), request)
         }
-        let body = unsafe SharedBytes(
-            copying: UnsafeRawBufferPointer(start: result.body, count: result.body_size))
         return HTTPClientResponse(
-            status: unsafe result.status, headers: Self.fields(in: head), body: body)
+            status: unsafe result.status, headers: Self.fields(in: head), body: received.bytes)
+    }
+
+    /// Performs the prepared request. Neither body is copied into an intermediate buffer, because both can be large.
+    private func transfer(_ body: SharedBytes?, into received: ResponseBody) -> ccurl_response {
+        // SAFETY: libcurl uses both pointers only during `ccurl_perform`, and both objects live until it returns.
+        unsafe (body ?? .empty).withUnsafeBytes { bytes in
+            if body != nil { unsafe ccurl_set_body(session, bytes.baseAddress, bytes.count) }
+            defer { withExtendedLifetime(received) {} }
+            return unsafe ccurl_perform(
+                session,
+                { context, piece, size, expectedSize in
+                    guard let context = unsafe context else { return }
+                    unsafe Unmanaged<ResponseBody>.fromOpaque(context).takeUnretainedValue().append(
+                        UnsafeRawBufferPointer(start: piece, count: size), expecting: expectedSize)
+                }, Unmanaged.passUnretained(received).toOpaque())
+        }
     }
 
     private func select(_ proxy: HTTPProxy) {

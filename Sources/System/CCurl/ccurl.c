@@ -41,6 +41,8 @@ const char *ccurl_load(void) {
 
 /// The maximum total size of the response headers.
 enum { HEAD_MAX = 256 << 10 };
+/// The size of libcurl's receive buffer. With the default of 16 KiB, system calls dominate a large download.
+enum { RECEIVE_BUFFER_SIZE = 256 << 10 };
 
 struct buffer {
     char *bytes;
@@ -51,7 +53,12 @@ struct buffer {
 struct ccurl_session {
     CURL *handle;
     struct curl_slist *headers;
-    struct buffer head, body;
+    struct buffer head;
+    /// The number of bytes of the response body so far, and their limit.
+    size_t body_size, body_max;
+    int is_body_over_limit;
+    ccurl_body_receiver receive_body;
+    void *receiver_context;
     /// The first error in building the request.
     CURLcode setup_error;
     char error[CURL_ERROR_SIZE];
@@ -74,7 +81,6 @@ void ccurl_end(ccurl_session *session) {
     dl_curl_easy_reset(session->handle);
     dl_curl_slist_free_all(session->headers);
     free(session->head.bytes);
-    free(session->body.bytes);
     *session = (ccurl_session){.handle = session->handle};
 }
 
@@ -108,6 +114,22 @@ static size_t append(char *bytes, size_t unit, size_t size, void *context) {
     return size;
 }
 
+/// Passes a piece of the response body to the session's receiver.
+static size_t receive_body(char *bytes, size_t unit, size_t size, void *context) {
+    (void)unit;  // Always 1.
+    ccurl_session *session = context;
+    if (size > session->body_max - session->body_size) {
+        session->is_body_over_limit = 1;
+        return 0;
+    }
+    curl_off_t length = -1;
+    int is_announced = dl_curl_easy_getinfo(session->handle, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &length) == CURLE_OK
+        && length > 0 && (uint64_t)length <= session->body_max;
+    session->receive_body(session->receiver_context, bytes, size, is_announced ? (size_t)length : 0);
+    session->body_size += size;
+    return size;
+}
+
 /// Appends a header line. A status line discards the headers of earlier redirects and interim responses.
 static size_t append_header(char *bytes, size_t unit, size_t size, void *context) {
     struct buffer *head = context;
@@ -130,8 +152,9 @@ void ccurl_begin(ccurl_session *session, const char *method, const char *url) {
     } else {
         SET(session, CURLOPT_CUSTOMREQUEST, method);
     }
-    SET(session, CURLOPT_WRITEFUNCTION, append);
-    SET(session, CURLOPT_WRITEDATA, &session->body);
+    SET(session, CURLOPT_BUFFERSIZE, (long)RECEIVE_BUFFER_SIZE);
+    SET(session, CURLOPT_WRITEFUNCTION, receive_body);
+    SET(session, CURLOPT_WRITEDATA, session);
     SET(session, CURLOPT_HEADERFUNCTION, append_header);
     SET(session, CURLOPT_HEADERDATA, &session->head);
 }
@@ -147,12 +170,12 @@ void ccurl_add_header(ccurl_session *session, const char *line) {
 
 void ccurl_set_body(ccurl_session *session, const void *bytes, size_t size) {
     SET(session, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)size);
-    SET(session, CURLOPT_COPYPOSTFIELDS, size ? bytes : "");
+    SET(session, CURLOPT_POSTFIELDS, size ? bytes : "");
 }
 
 void ccurl_set_limits(
     ccurl_session *session, long connect_milliseconds, long total_milliseconds, size_t body_max, long redirects_max) {
-    session->body.limit = body_max;
+    session->body_max = body_max;
     SET(session, CURLOPT_CONNECTTIMEOUT_MS, connect_milliseconds);
     SET(session, CURLOPT_TIMEOUT_MS, total_milliseconds);
     SET(session, CURLOPT_FOLLOWLOCATION, (long)(redirects_max > 0));
@@ -189,7 +212,7 @@ void ccurl_set_proxy(ccurl_session *session, const char *url, const char *user, 
 }
 
 static int outcome(const ccurl_session *session, CURLcode code) {
-    if (session->head.is_over_limit || session->body.is_over_limit) return CCURL_TOO_LARGE;
+    if (session->head.is_over_limit || session->is_body_over_limit) return CCURL_TOO_LARGE;
     switch (code) {
     case CURLE_OK: return CCURL_OK;
     case CURLE_UNSUPPORTED_PROTOCOL:
@@ -202,7 +225,9 @@ static int outcome(const ccurl_session *session, CURLcode code) {
     }
 }
 
-struct ccurl_response ccurl_perform(ccurl_session *session) {
+struct ccurl_response ccurl_perform(ccurl_session *session, ccurl_body_receiver receiver, void *context) {
+    session->receive_body = receiver;
+    session->receiver_context = context;
     SET(session, CURLOPT_HTTPHEADER, session->headers);
     CURLcode code = session->setup_error ? session->setup_error : dl_curl_easy_perform(session->handle);
     long status = 0;
@@ -214,8 +239,6 @@ struct ccurl_response ccurl_perform(ccurl_session *session) {
         .status = status,
         .head = session->head.bytes,
         .head_size = session->head.size,
-        .body = session->body.bytes,
-        .body_size = session->body.size,
         .error = session->error[0] ? session->error : dl_curl_easy_strerror(code),
     };
 }

@@ -27,11 +27,12 @@ enum ccurl_outcome {
 };
 
 /* A request is built by `ccurl_begin`, then the `ccurl_set_…` and `ccurl_add_…` functions, and sent by
- * `ccurl_perform`, which also reports their errors. All arguments are copied. */
+ * `ccurl_perform`, which also reports their errors. All arguments but the body are copied. */
 
 void ccurl_begin(ccurl_session *session, const char *method, const char *url);
 /// Adds a header in libcurl's syntax: `Name: value`, `Name;` for an empty value, or `Name:` to omit a default header.
 void ccurl_add_header(ccurl_session *session, const char *line);
+/// Sets the body of the request, which must stay valid until `ccurl_perform` returns.
 void ccurl_set_body(ccurl_session *session, const void *bytes, size_t size);
 void ccurl_set_limits(
     ccurl_session *session, long connect_milliseconds, long total_milliseconds, size_t body_max, long redirects_max);
@@ -50,14 +51,16 @@ struct ccurl_response {
     /// The status line and header lines of the final response.
     const void *head;
     size_t head_size;
-    const void *body;
-    size_t body_size;
     /// The cause if the outcome is not CCURL_OK. Never null.
     const char *error;
 };
 
-/// Sends the request and blocks until it completes.
-struct ccurl_response ccurl_perform(ccurl_session *session);
+/// Receives the next piece of a response body. `expected_size` is the length that the server has announced for the
+/// whole body, or 0 if that length is unknown or exceeds the limit.
+typedef void (*ccurl_body_receiver)(void *context, const void *bytes, size_t size, size_t expected_size);
+
+/// Sends the request and blocks until it completes. `receiver` runs on the calling thread.
+struct ccurl_response ccurl_perform(ccurl_session *session, ccurl_body_receiver receiver, void *context);
 /// Frees the request and response, and keeps the connections open.
 void ccurl_end(ccurl_session *session);
 
