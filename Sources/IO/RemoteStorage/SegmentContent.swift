@@ -14,6 +14,10 @@ final class ChunkedLogContent: ObjectContent {
         var compressedSizes: [Int]?
     }
 
+    /// The size of the reads of a segment that is stored unchanged. The allocator reuses buffers of this size, whereas
+    /// a buffer of the default chunk size causes a page fault for every page.
+    private static let plainPieceSize = 2 << 20
+
     private let source: SegmentUpload.Source
     private let chunkSize: Int
     private let compression: CompressionPolicy
@@ -40,7 +44,9 @@ final class ChunkedLogContent: ObjectContent {
             let start = progress.position
             guard start < source.size else { return nil }
             if start == 0, try needsCompression() { progress.compressedSizes = [] }
-            var chunk = try source.read(start..<min(start + chunkSize, source.size))
+            let isPlain = progress.compressedSizes == nil && encryption.cipher == nil
+            let size = isPlain ? min(chunkSize, Self.plainPieceSize) : chunkSize
+            var chunk = try source.read(start..<min(start + size, source.size))
             try progress.verifier?.verify(chunk, at: start)
             progress.position += chunk.count
             if progress.compressedSizes != nil { chunk = try compress(chunk) }
