@@ -129,6 +129,24 @@ class Directory(Contract, unittest.TestCase):
         self.assertIsNone(self.store.write("a", b"x"))
         self.assertEqual((self.unfinished_uploads(), self.store.keys()), (["recent"], ["a"]))
 
+    def test_a_large_folder_is_listed_completely_before_and_after_it_changes(self):
+        keys = [f"flat/{number:04}" for number in range(2100)]
+        for key in keys:
+            self.create_directly(key)
+        # The store reuses the names of a folder for later pages only if the folder has not changed recently.
+        os.utime(self.root / "flat", (0, 0))
+        self.assertEqual(self.store.keys("flat/"), keys)
+        # A listing that ends before its last page leaves the names in the cache.
+        self.assertEqual(self.store.call("list", prefix="flat/", countLimit=1)["error"], "rejected")
+        self.create_directly("flat/1500x")
+        self.assertEqual(self.store.keys("flat/"), sorted([*keys, "flat/1500x"]))
+
+    def test_libcurl_is_loaded_only_for_s3(self):
+        s3 = StoreClient(self, "s3://bucket?endpoint=http://127.0.0.1:1")
+        for store, is_loaded in ((self.store, False), (s3, True)):
+            store.read("a")
+            self.assertEqual("libcurl" in pathlib.Path(f"/proc/{store.process.pid}/maps").read_text(), is_loaded)
+
     def test_a_missing_root_is_not_created(self):
         store = StoreClient(self, self.missing_url)
         self.assertEqual((store.write("a/b", b"x"), store.call("delete", key="a")["error"]), ("noSuchBucket",) * 2)

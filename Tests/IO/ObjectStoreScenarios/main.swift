@@ -4,7 +4,7 @@
 //     {"operation": "write", "key": "…", "file": "…", "createOnly": true, "failsAt": 100}   -> {}
 //     {"operation": "read", "key": "…", "start": 0, "end": 10}                              -> {"bytes": Base64}
 //     {"operation": "delete", "key": "…"}                                                   -> {}
-//     {"operation": "list", "prefix": "…"}                          -> {"objects": [[key, size, time], …]}
+//     {"operation": "list", "prefix": "…", "countLimit": 10}        -> {"objects": [[key, size, time], …]}
 //
 // A failed operation returns {"error": kind, "message": "…"}.
 
@@ -64,7 +64,8 @@ func respond(to request: JSONValue, with store: ThreadedObjectStore) throws -> J
     case "delete": try wait { store.delete(key, completion: $0) }
     default:
         let prefix = request["prefix"]?.string ?? ""
-        let objects = try wait { store.listAll(prefix: prefix, countLimit: 10_000, completion: $0) }
+        let limit = Int(number("countLimit") ?? 10_000)
+        let objects = try wait { store.listAll(prefix: prefix, countLimit: limit, completion: $0) }
         let rows: [JSONValue] = objects.map {
             .array([.string($0.key), .integer($0.size), .integer($0.modificationTime.rawValue)])
         }
