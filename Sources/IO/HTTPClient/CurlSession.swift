@@ -14,7 +14,7 @@ private final class ResponseBody {
     /// Appends a piece. The buffer is allocated once if `expectedSize` is the size of the whole body.
     func append(_ piece: UnsafeRawBufferPointer, expecting expectedSize: Int) {
         let end = count + piece.count
-        // SAFETY: each target has room for the bytes that are copied to it, and is not shared yet.
+        // SAFETY: each target is large enough for the bytes that are copied to it, and is not shared yet.
         if end > storage.capacity {
             let larger = ByteStorage(capacity: expectedSize >= end ? expectedSize : 2 * end)
             unsafe bytes.withUnsafeBytes { unsafe larger.unsafeMutableBytes.copyMemory(from: $0) }
