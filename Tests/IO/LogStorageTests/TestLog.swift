@@ -91,7 +91,7 @@ struct TestLog {
 
     mutating func save() {
         saved.recoveryPoint = log.recoveryPoint
-        saved.logStartOffset = log.logStartOffset
+        saved.logStartOffset = log.earliestOffset
     }
 
     mutating func stopAndStart() throws {

@@ -15,7 +15,7 @@ public struct DeletedLogState: Hashable, Sendable {
     public var size: Int64
 
     init(of log: PartitionLog, highWatermark: Offset) {
-        logStartOffset = log.logStartOffset
+        logStartOffset = log.earliestOffset
         recoveryPoint = log.recoveryPoint
         cleanedUpTo = log.cleanedUpTo
         self.highWatermark = highWatermark

@@ -91,7 +91,8 @@ extension PartitionLog {
             now: now)
         let firstOffset = max(
             log.logStartOffset, log.segments.first { !$0.isMissing }?.baseOffset ?? .zero)
-        if let state, firstOffset > state.logStartOffset {
+        let continuesRemoteSegments = log.remoteStartOffset != nil && !log.segments[0].isMissing
+        if let state, firstOffset > state.logStartOffset, !continuesRemoteSegments {
             log.closeWithoutSync()
             throw .corruptFile(
                 path: path,

@@ -17,15 +17,22 @@ struct LeaderEpochFile {
     /// the offsets do not ascend.
     func read() throws(LogError) -> [LeaderEpochCache.Entry]? {
         guard let bytes = try file.read() else { return nil }
+        return try Self.parse(bytes, path: file.path)
+    }
+
+    /// Parses the contents of a checkpoint file. `path` appears in errors.
+    static func parse(_ bytes: SharedBytes, path: String) throws(LogError)
+        -> [LeaderEpochCache.Entry]
+    {
         var entries: [LeaderEpochCache.Entry] = []
-        for row in try CheckpointFileFormat.parse(bytes, fieldCount: 2, path: file.path) {
+        for row in try CheckpointFileFormat.parse(bytes, fieldCount: 2, path: path) {
             guard let epoch = Int32(row[0]), epoch >= 0, let offset = Int64(row[1]), offset >= 0
-            else { throw .corruptFile(path: file.path, reason: "a line has an invalid number") }
+            else { throw .corruptFile(path: path, reason: "a line has an invalid number") }
             let entry = LeaderEpochCache.Entry(
                 epoch: LeaderEpoch(epoch), startOffset: Offset(offset))
             if let last = entries.last {
                 guard last.epoch < entry.epoch, last.startOffset <= entry.startOffset else {
-                    throw .corruptFile(path: file.path, reason: "epochs are not in ascending order")
+                    throw .corruptFile(path: path, reason: "epochs are not in ascending order")
                 }
             }
             entries.append(entry)
@@ -35,7 +42,11 @@ struct LeaderEpochFile {
 
     /// Replaces the leader epoch checkpoint file. If `isDurable` is false, the caller must sync it later.
     func write(_ entries: [LeaderEpochCache.Entry], isDurable: Bool) throws(FileError) {
-        let lines = entries.map { "\($0.epoch.rawValue) \($0.startOffset.rawValue)" }
-        try file.replace(with: CheckpointFileFormat.render(lines), isDurable: isDurable)
+        try file.replace(with: Self.render(entries), isDurable: isDurable)
+    }
+
+    static func render(_ entries: [LeaderEpochCache.Entry]) -> SharedBytes {
+        CheckpointFileFormat.render(
+            entries.map { "\($0.epoch.rawValue) \($0.startOffset.rawValue)" })
     }
 }

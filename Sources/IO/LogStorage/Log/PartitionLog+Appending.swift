@@ -157,7 +157,7 @@ extension PartitionLog {
             firstOffset: first.baseOffset, lastOffset: last.lastOffset,
             maxTimestamp: headers.reduce(.none) { max($0, $1.maxTimestamp) },
             logAppendTime: first.timestampType == .logAppendTime ? first.maxTimestamp : .none,
-            logStartOffset: logStartOffset, bytes: bytes.count, batches: headers.count,
+            logStartOffset: earliestOffset, bytes: bytes.count, batches: headers.count,
             didRoll: rolls > 0)
     }
 

@@ -10,11 +10,12 @@ extension PartitionLog {
     @discardableResult
     public func advanceLogStart(to offset: Offset) throws(LogError) -> Bool {
         try checkOpen()
-        guard offset > logStartOffset else { return false }
+        guard offset > earliestOffset else { return false }
         guard offset <= logEndOffset else {
             throw .offsetOutOfRange(requested: offset, start: logStartOffset, end: logEndOffset)
         }
-        logStartOffset = offset
+        remoteStartOffset = offset < logStartOffset ? offset : nil
+        logStartOffset = max(logStartOffset, offset)
         if epochs.truncateStart(at: offset) { flushState.epochsChanged += 1 }
         producers?.logStartAdvanced(to: offset)
         return true
@@ -36,8 +37,25 @@ extension PartitionLog {
         highWatermark: Offset, now: Timestamp
     ) throws(LogError) -> SegmentRemoval? {
         try checkOpen()
-        guard cleaning == nil else { return nil }
-        var excess = size - (configuration.retentionBytes ?? .max)
+        // Remote segments expire first, because they hold the oldest records.
+        guard cleaning == nil, remoteStartOffset == nil else { return nil }
+        let count = try rollAndCountExpiredSegments(
+            age: configuration.retentionAge, bytes: configuration.retentionBytes,
+            highWatermark: highWatermark, now: now)
+        guard count > 0, count < segments.count else { return nil }
+        let previous = logStartOffset
+        try advanceLogStart(to: max(logStartOffset, segments[count].baseOffset))
+        // After a restart, a tiered log would otherwise expect the deleted records in tiered storage.
+        if hasTieredMarker { try persistLogStart(after: previous) }
+        return try delete(first: count)
+    }
+
+    /// Returns the number of oldest segments that exceed a retention limit and lie below `highWatermark`. Rolls the
+    /// active segment if all segments qualify. A nil limit means no limit.
+    func rollAndCountExpiredSegments(
+        age: Duration?, bytes: Int64?, highWatermark: Offset, now: Timestamp
+    ) throws(LogError) -> Int {
+        var excess = size - (bytes ?? .max)
         var count = 0
         for (index, segment) in segments.enumerated() {
             guard segment.size > 0 || segment !== active, segment.nextOffset <= highWatermark else {
@@ -45,7 +63,8 @@ extension PartitionLog {
             }
             // A segment emptied by compaction has no timestamp. It is deleted with the next expired segment.
             guard segment.size > 0 else { continue }
-            guard try isPastRetention(segment, now) || excess - Int64(segment.size) >= 0 else {
+            guard try segment.isOlder(than: age, at: now) || excess - Int64(segment.size) >= 0
+            else {
                 break
             }
             excess -= Int64(segment.size)
@@ -60,20 +79,10 @@ extension PartitionLog {
                 count -= 1
             }
         }
-        guard count > 0, count < segments.count else { return nil }
-        try advanceLogStart(to: max(logStartOffset, segments[count].baseOffset))
-        return try delete(first: count)
+        return count
     }
 
-    /// Returns true if all records in the segment are older than `retention.ms`.
-    private func isPastRetention(
-        _ segment: Segment, _ now: Timestamp
-    ) throws(LogError) -> Bool {
-        guard let limit = configuration.retentionAge else { return false }
-        return now - (try segment.newestTime()) > limit
-    }
-
-    private func delete(first count: Int) throws(LogError) -> SegmentRemoval? {
+    func delete(first count: Int) throws(LogError) -> SegmentRemoval? {
         guard count > 0 else { return nil }
         precondition(count < segments.count, "the active segment cannot be deleted")
         try limitSyncedSegments(from: segments[count].baseOffset)
@@ -103,6 +112,12 @@ extension PartitionLog {
 }
 
 extension Segment {
+    /// Returns true if all records in the segment are older than `limit`. Nil means no limit.
+    fileprivate func isOlder(than limit: Duration?, at now: Timestamp) throws(LogError) -> Bool {
+        guard let limit else { return false }
+        return now - (try newestTime()) > limit
+    }
+
     /// Returns the largest record timestamp, or the file's modification time if no record has a timestamp.
     func newestTime() throws(LogError) -> Timestamp {
         guard maxTimestamp < Timestamp(0) else { return maxTimestamp }

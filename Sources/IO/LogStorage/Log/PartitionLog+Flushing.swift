@@ -131,7 +131,7 @@ extension PartitionLog {
         if hasUnsynced { active.releaseIndexes() } else { active.release() }
     }
 
-    private var areEpochsSaved: Bool { flushState.epochsSaved == flushState.epochsChanged }
+    var areEpochsSaved: Bool { flushState.epochsSaved == flushState.epochsChanged }
 
     private var hasUnsynced: Bool {
         durableOffset < logEndOffset || isTruncationUnsynced || !flushState.waiting.isEmpty

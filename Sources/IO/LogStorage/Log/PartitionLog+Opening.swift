@@ -89,6 +89,7 @@ extension PartitionLog {
         try loadLogStartMarker(names)
         history.logStartOffset = max(history.logStartOffset, markedLogStart ?? .zero)
         hasCompactedRecords = names.contains(Self.compactedMarker)
+        hasTieredMarker = names.contains(Self.tieredMarker)
         hasTruncationMarker = names.contains(Self.truncationMarker)
         copiedUpTo = Self.copiedEnd(in: names)
         gapOffset = Self.gapOffset(in: names)
@@ -177,6 +178,7 @@ extension PartitionLog {
             try truncateFully(andStartAt: logStartOffset, now: now)
             return
         }
+        try restoreRemoteStart(history)
         if recoveryReport.wasRecovered {
             durableOffset = min(max(history.recoveryPoint, logStartOffset), logEndOffset)
             flushState.isTruncationUnsynced = true
@@ -198,6 +200,6 @@ extension PartitionLog {
         }
         recoveryPoint = durableOffset
         if epochs.truncateEnd(at: logEndOffset) { flushState.epochsChanged += 1 }
-        if epochs.truncateStart(at: logStartOffset) { flushState.epochsChanged += 1 }
+        if epochs.truncateStart(at: earliestOffset) { flushState.epochsChanged += 1 }
     }
 }

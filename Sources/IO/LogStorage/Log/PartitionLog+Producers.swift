@@ -95,7 +95,7 @@ extension PartitionLog {
 
     // MARK: Snapshots
 
-    private func snapshotPath(_ offset: Offset) -> String {
+    func snapshotPath(_ offset: Offset) -> String {
         PathName.join(directory, SegmentFileName(offset, .producerSnapshot).description)
     }
 

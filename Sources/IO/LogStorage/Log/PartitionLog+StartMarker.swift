@@ -8,12 +8,12 @@ internal import Ports
 extension PartitionLog {
     private static let startMarkerPrefix = ".martlet_start."
 
-    /// The log start offset that a crash cannot lower, as far as `persistLogStart` has requested.
+    /// The `earliestOffset` that a crash cannot lower, as far as `persistLogStart` has requested.
     public var durableLogStartOffset: Offset {
         let unsynced = flushState.logStartChanges.first {
             $0.directoryChange > flushState.directorySynced
         }
-        return min(logStartOffset, unsynced?.previous ?? logStartOffset)
+        return min(earliestOffset, unsynced?.previous ?? earliestOffset)
     }
 
     /// Records the log start offset in the marker file, which the next flush makes durable.
@@ -22,13 +22,13 @@ extension PartitionLog {
     ///
     /// - Parameter previous: The log start offset before its last change.
     public func persistLogStart(after previous: Offset) throws(LogError) {
-        guard isOnDisk, logStartOffset > markedLogStart ?? .zero else { return }
+        guard isOnDisk, earliestOffset > markedLogStart ?? .zero else { return }
         do throws(FileError) {
             if let markedLogStart {
                 try fileSystem.rename(
-                    startMarkerPath(markedLogStart), to: startMarkerPath(logStartOffset))
+                    startMarkerPath(markedLogStart), to: startMarkerPath(earliestOffset))
             } else {
-                try fileSystem.open(startMarkerPath(logStartOffset), .create).close()
+                try fileSystem.open(startMarkerPath(earliestOffset), .create).close()
             }
         } catch {
             guard error.kind == .noSpace || error.kind == .tooManyOpenFiles else {
@@ -36,7 +36,7 @@ extension PartitionLog {
             }
             return
         }
-        markedLogStart = logStartOffset
+        markedLogStart = earliestOffset
         flushState.directoryChanges += 1
         flushState.logStartChanges.removeAll { [synced = flushState.directorySynced] in
             $0.directoryChange <= synced

@@ -2,7 +2,7 @@ internal import Bytes
 internal import Compression
 public import Model
 internal import Ports
-internal import Records
+public import Records
 
 /// The timestamp, offset and leader epoch of a record, as returned in a ListOffsets response.
 public struct TimestampOffset: Hashable, Sendable {
@@ -32,6 +32,11 @@ public struct BatchTimestampSearch: Sendable {
     let batch: RecordBatchView
     let target: Timestamp
     let start: Offset
+
+    /// Creates a search for the first record of `batch` at or above `start` whose timestamp is at or after `target`.
+    public init(batch: RecordBatchView, target: Timestamp, start: Offset) {
+        (self.batch, self.target, self.start) = (batch, target, start)
+    }
 
     /// The lowest offset that the timestamp search can return.
     public var firstOffset: Offset { max(batch.baseOffset, start) }

@@ -67,15 +67,17 @@ extension PartitionLog {
     ///
     /// - Parameter destination: the directory of a completed `SetAsideCopyTask` for `wholeLog`, which receives the
     ///   segments.
+    /// - Parameter remoteStart: The first retained offset, if the records before `offset` are in tiered storage.
     public func truncateFully(
-        andStartAt offset: Offset, now: Timestamp, movingSegmentsTo destination: String? = nil
+        andStartAt offset: Offset, now: Timestamp, movingSegmentsTo destination: String? = nil,
+        remoteStart: Offset? = nil
     ) throws(LogError) {
         try checkOpen()
         precondition(offset >= .zero, "the offset must not be negative")
         try endCleaning()
         try completePendingRenames()
         try writeTruncationMarker(from: min(offset, logStartOffset))
-        try removeLogStartMarker(above: offset)
+        try removeLogStartMarker(above: remoteStart ?? offset)
         try limitSyncedSegments(below: .zero)
         let segment = Segment(
             at: offset, in: directory, on: fileSystem, isOnDisk: false, now: now)
@@ -92,7 +94,9 @@ extension PartitionLog {
         try syncDestination(destination)
         if hasSameBaseOffset { try createSegmentFile(segment) }
         segments = [segment]
-        logStartOffset = offset
+        let previousStart = earliestOffset
+        (logStartOffset, remoteStartOffset) = (offset, remoteStart)
+        if hasTieredMarker { try persistLogStart(after: previousStart) }
         cleanedUpTo = .zero
         durableOffset = isDirectoryDurable ? offset : .zero
         recoveryPoint = durableOffset

@@ -12,7 +12,7 @@ internal import Records
 ///
 /// The log tracks four offsets, in ascending order:
 ///
-/// - `logStartOffset`: the first retained offset.
+/// - `logStartOffset`: the first offset in the local segments. A tiered log begins earlier, at `earliestOffset`.
 /// - `recoveryPoint`: recovery skips the batches below it.
 /// - `durableOffset`: the batches below it survive a power failure.
 /// - `logEndOffset`: the next offset to write.
@@ -43,8 +43,13 @@ public final class PartitionLog {
     /// The offsets of the producer state snapshots on disk, in ascending order.
     var snapshots: [Offset] = []
 
-    /// The first offset that the log retains. Lower offsets have been deleted.
+    /// The first offset that the local segments retain (Kafka's `localLogStartOffset`). Lower offsets have been
+    /// deleted, or exist only in tiered storage.
     public internal(set) var logStartOffset: Offset
+    /// The first retained offset if it is below `logStartOffset`, and nil if the log has all its records locally.
+    public internal(set) var remoteStartOffset: Offset?
+    /// True if the log has the marker file which records that its first records may be in tiered storage.
+    public internal(set) var hasTieredMarker = false
     /// The offset below which all batches have been synced to disk.
     public internal(set) var durableOffset: Offset
     /// The value for the recovery point checkpoint. All batches below it, and their leader epochs and producer state,
@@ -136,6 +141,9 @@ public final class PartitionLog {
 
     /// The active segment, which receives all appends.
     var active: Segment { segments[segments.count - 1] }
+
+    /// The first retained offset, including tiered storage. Clients and other replicas see it as the log start offset.
+    public var earliestOffset: Offset { remoteStartOffset ?? logStartOffset }
 
     /// The next offset to write.
     public var logEndOffset: Offset { active.nextOffset }

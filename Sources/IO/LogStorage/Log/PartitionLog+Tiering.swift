@@ -1,0 +1,213 @@
+public import Bytes
+public import Model
+internal import Ports
+internal import ProducerState
+
+/// The description of a sealed segment that has records.
+public struct SealedSegment: Hashable, Sendable {
+    public let offsets: Range<Offset>
+    /// The size of the segment in bytes.
+    public let size: Int
+}
+
+/// The state of a log at an offset, from which an empty replica can continue the log (KIP-405).
+public struct LogContinuation: Sendable {
+    let offset: Offset
+    let epochs: [LeaderEpochCache.Entry]
+    let producers: ProducerStateTable
+
+    /// Decodes the files that were uploaded with the segment that ends before `offset`.
+    ///
+    /// - Throws: `corruptFile` if a file is invalid.
+    public init(
+        at offset: Offset, leaderEpochs: SharedBytes, producerSnapshot: SharedBytes,
+        producerExpiration: Duration, now: Timestamp
+    ) throws(LogError) {
+        self.offset = offset
+        epochs = try LeaderEpochFile.parse(leaderEpochs, path: LeaderEpochFile.name)
+            .filter { $0.startOffset < offset }
+        do throws(ProducerSnapshotError) {
+            producers = try ProducerStateTable(
+                snapshot: producerSnapshot, at: offset, expiration: producerExpiration, now: now)
+        } catch {
+            throw .corruptFile(path: "producer snapshot", reason: "\(error)")
+        }
+    }
+
+    /// The leader epoch of the record before the offset, or nil if the checkpoint is empty.
+    public var lastEpoch: LeaderEpoch? { epochs.last?.epoch }
+}
+
+/// The parts of a sealed segment that are uploaded to tiered storage.
+public struct SegmentUploadSource: Sendable {
+    /// The path of the `.log` file.
+    public let path: String
+    /// The largest timestamp, or the file's modification time if no record has a timestamp.
+    public let newestTime: Timestamp
+    /// The contents of the `.txnindex` file, which are empty if the segment aborts no transaction.
+    public let transactionIndex: SharedBytes
+    /// The producer state at the end of the segment, in the format of a `.snapshot` file.
+    public let producerSnapshot: SharedBytes
+    /// The leader epochs up to the end of the segment, in the format of `leader-epoch-checkpoint`.
+    public let leaderEpochs: SharedBytes
+}
+
+/// The support for logs whose first records are only in tiered storage (decision 0256).
+///
+/// All other operations of the log see only the local segments. The leader epochs reach back to `earliestOffset`,
+/// because they identify the remote segments that belong to this log.
+extension PartitionLog {
+    static let tieredMarker = ".martlet_tiered"
+
+    /// The sealed segments that have records at or above the log start offset, in ascending order.
+    public var sealedSegments: [SealedSegment] {
+        segments.dropLast().filter { $0.size > 0 && $0.nextOffset > logStartOffset }.map {
+            SealedSegment(offsets: $0.offsets, size: $0.size)
+        }
+    }
+
+    /// Returns the size in bytes of the segments that have offsets at or above `offset`.
+    public func size(ofSegmentsEndingAbove offset: Offset) -> Int64 {
+        segments.reduce(0) { $0 + ($1.nextOffset > offset ? Int64($1.size) : 0) }
+    }
+
+    /// Returns the time by which retention judges `segment`, which must be one of `sealedSegments`.
+    public func newestTime(of segment: SealedSegment) throws(LogError) -> Timestamp {
+        try segments[segmentIndex(for: segment.offsets.lowerBound)].newestTime()
+    }
+
+    /// Collects the parts of `sealed`, which must be one of `sealedSegments`. May block briefly on disk I/O.
+    ///
+    /// - Throws: `missingRecords` if the log has lost records before the end of the segment.
+    public func uploadSource(for sealed: SealedSegment, now: Timestamp) throws(LogError)
+        -> SegmentUploadSource
+    {
+        try checkOpen()
+        let end = sealed.offsets.upperBound
+        if let missing = missingRecords.first, missing.offsets.lowerBound < end {
+            throw .missingRecords(missing.offsets)
+        }
+        let index = segmentIndex(for: sealed.offsets.lowerBound)
+        var aborted = ByteWriter()
+        for entry in try segments[index].transactionIndex.transactions() {
+            entry.encode(to: &aborted)
+        }
+        let state = try producerState(
+            before: segments[index + 1], from: try readSnapshot(end, now), now: now)
+        return SegmentUploadSource(
+            path: segments[index].path(.log), newestTime: try segments[index].newestTime(),
+            transactionIndex: aborted.finish(), producerSnapshot: state.snapshot(),
+            leaderEpochs: LeaderEpochFile.render(epochs.entries.filter { $0.startOffset < end }))
+    }
+
+    /// Deletes the oldest local segments that exceed a local retention limit and end at or below `uploadedEnd`.
+    /// `earliestOffset` does not change. An expired active segment is rolled, so that it can be uploaded.
+    public func deleteUploadedSegments(
+        below uploadedEnd: Offset, age: Duration?, bytes: Int64?, highWatermark: Offset,
+        now: Timestamp
+    ) throws(LogError) -> SegmentRemoval? {
+        try checkOpen()
+        guard cleaning == nil else { return nil }
+        let expired = try rollAndCountExpiredSegments(
+            age: age, bytes: bytes, highWatermark: highWatermark, now: now)
+        let count = segments.dropLast().prefix(expired).prefix { $0.nextOffset <= uploadedEnd }
+            .count
+        guard count > 0 else { return nil }
+        try writeTieredMarker()
+        try saveEpochsBeforeDeletion()
+        if segments[count].baseOffset > logStartOffset {
+            (remoteStartOffset, logStartOffset) = (earliestOffset, segments[count].baseOffset)
+        }
+        return try delete(first: count)
+    }
+
+    /// Makes the leader epochs durable, because recovery cannot rebuild them from deleted segments.
+    private func saveEpochsBeforeDeletion() throws(LogError) {
+        guard !areEpochsSaved else { return }
+        do throws(LogError) {
+            _ = try writeEpochs(isDurable: true)
+        } catch {
+            // Deletion must work on a full disk. The remote segments can replace missing epochs, but not stale epochs.
+            guard error.isNoSpace else { throw error }
+            try removeIfPresent(PathName.join(directory, LeaderEpochFile.name))
+            flushState.directoryChanges += 1
+        }
+    }
+
+    /// Durably records that the log may begin before its first segment. Blocks briefly on disk I/O, once per log.
+    public func writeTieredMarker() throws(LogError) {
+        guard !hasTieredMarker else { return }
+        try ensureFilesExist()
+        // From now on, the first segment no longer corrects a checkpointed log start offset that is out of date.
+        try persistLogStart(after: earliestOffset)
+        try onDisk { () throws(FileError) in
+            try fileSystem.createMarkerFile(Self.tieredMarker, in: directory)
+        }
+        hasTieredMarker = true
+    }
+
+    /// Gives up the records that are only in tiered storage, because the topic no longer uses tiered storage.
+    public func forgetRemoteSegments() throws(LogError) {
+        guard hasTieredMarker else { return }
+        try advanceLogStart(to: logStartOffset)
+        try removeIfPresent(PathName.join(directory, Self.tieredMarker))
+        hasTieredMarker = false
+        flushState.directoryChanges += 1
+    }
+
+    /// Sets `remoteStartOffset` while the log is opened.
+    func restoreRemoteStart(_ history: LogCheckpointState) throws(LogError) {
+        let isTiered =
+            hasTieredMarker || history.wasUsedByKafka && configuration.adoptsRemoteSegments
+        guard isTiered, history.logStartOffset < logStartOffset else { return }
+        remoteStartOffset = history.logStartOffset
+        try writeTieredMarker()
+    }
+
+    /// Adds the leader epochs of remote segments, after the leader epoch checkpoint was lost.
+    ///
+    /// - Parameter earlier: The epochs that precede the log's own epochs, in ascending order.
+    public func restoreLeaderEpochs(_ earlier: [LeaderEpochCache.Entry]) {
+        var restored = LeaderEpochCache()
+        for entry in earlier + epochs.entries {
+            restored.assign(entry.epoch, at: entry.startOffset)
+        }
+        restored.truncateStart(at: earliestOffset)
+        epochs = restored
+        flushState.epochsChanged += 1
+    }
+
+    /// Removes all records and continues the log from `state`, whose offset must be above the log end offset. The
+    /// records from `start` up to that offset are in tiered storage. Blocks briefly on disk I/O.
+    public func restart(
+        from state: LogContinuation, remoteStart start: Offset, now: Timestamp,
+        movingSegmentsTo destination: String? = nil
+    ) throws(LogError) {
+        try checkOpen()
+        precondition(state.offset > logEndOffset, "the log must skip forward")
+        // Both files precede the truncation, so that a crash cannot leave a log without its start or its producers.
+        try writeTieredMarker()
+        let snapshot = AtomicFile(fileSystem: fileSystem, path: snapshotPath(state.offset))
+        try onDisk { () throws(FileError) in
+            try snapshot.replace(with: state.producers.snapshot()).close()
+        }
+        try truncateFully(
+            andStartAt: state.offset, now: now, movingSegmentsTo: destination,
+            remoteStart: start < state.offset ? start : nil)
+        (producers, snapshots) = (state.producers, [state.offset])
+        producers?.expiration = configuration.producerExpiration
+        restoreLeaderEpochs(state.epochs)
+        _ = try writeEpochs(isDurable: true)
+    }
+
+    /// Makes this copy of `source` begin at the same offset in tiered storage. Blocks briefly on disk I/O.
+    public func inheritRemoteSegments(of source: PartitionLog) throws(LogError) {
+        guard let start = source.remoteStartOffset, start < logStartOffset else { return }
+        try removeLogStartMarker(above: start)
+        remoteStartOffset = start
+        try writeTieredMarker()
+        try persistLogStart(after: start)
+        epochs = source.epochs
+        flushState.epochsChanged += 1
+    }
+}

@@ -1,0 +1,116 @@
+import Bytes
+import LogStorage
+import Model
+import ProducerState
+import Records
+import TestSupport
+import Testing
+
+@Suite("Logs with remote segments")
+struct TieredLogTests {
+    /// Returns a log with three sealed segments of two records. Each segment has its own leader epoch.
+    private func makeLog(seed: UInt64 = 1) throws -> TestLog {
+        var test = try TestLog(seed: seed)
+        for epoch in Int32(0)..<3 {
+            try test.append([1, 2], epoch: LeaderEpoch(epoch))
+            try test.log.roll(now: 1000)
+        }
+        try test.append([3], epoch: 3)
+        try test.checkpoint()
+        return test
+    }
+
+    private func deleteLocally(_ test: TestLog, below end: Int64) throws {
+        let removal = try test.log.deleteUploadedSegments(
+            below: Offset(end), age: nil, bytes: 0, highWatermark: test.log.logEndOffset, now: 1000)
+        try removal?.perform(on: test.system)
+    }
+
+    @Test func `local retention deletes only segments that are completely uploaded`() throws {
+        let test = try makeLog()
+        try deleteLocally(test, below: 5)
+        #expect(test.log.logStartOffset == 4)
+        #expect(test.log.earliestOffset == 0)
+        #expect(test.log.epoch(at: 1) == 0)
+    }
+
+    @Test(arguments: UInt64(1)...20)
+    func `a power failure after local retention keeps the log start and the leader epochs`(
+        seed: UInt64
+    )
+        throws
+    {
+        var test = try makeLog(seed: seed)
+        try deleteLocally(test, below: 4)
+        try test.crashAndStart()
+        #expect(test.log.earliestOffset == 0)
+        #expect(test.log.epochEntries.map(\.startOffset) == [0, 2, 4, 6])
+        #expect(test.log.missingRecords.isEmpty)
+    }
+
+    @Test func `total retention leaves the local segments alone while remote segments remain`()
+        throws
+    {
+        var test = try makeLog()
+        try deleteLocally(test, below: 2)
+        test.configuration.retentionBytes = 0
+        test.log.configuration = test.configuration
+        #expect(try test.log.deleteOldSegments(highWatermark: 7, now: 1000) == nil)
+        try test.log.advanceLogStart(to: 2)
+        #expect(try test.log.deleteOldSegments(highWatermark: 7, now: 1000) != nil)
+    }
+
+    @Test
+    func
+        `a log that Kafka has tiered keeps its checkpointed start only if the broker has tiered storage`()
+        throws
+    {
+        for adopts in [false, true] {
+            let test = try makeLog()
+            try deleteLocally(test, below: 4)
+            try test.log.close()
+            try test.system.remove(TestLog.directory + "/.martlet_tiered")
+            var (history, configuration) = (
+                LogCheckpointState(logStartOffset: 1), LogConfiguration()
+            )
+            (history.wasUsedByKafka, configuration.adoptsRemoteSegments) = (true, adopts)
+            let log = try TestLog.open(test.system, configuration, history)
+            #expect(log.earliestOffset == (adopts ? 1 : 4))
+        }
+    }
+
+    @Test(arguments: UInt64(1)...10)
+    func `a follower that restarts behind a remote segment keeps the leader's epochs and producers`(
+        seed: UInt64
+    ) throws {
+        let leader = try TestLog()
+        try leader.send(7, 0)
+        try leader.endTransaction(7, commit: false)
+        try leader.log.roll(now: 1000)
+        let segment = try #require(leader.log.sealedSegments.first)
+        let source = try leader.log.uploadSource(for: segment, now: 1000)
+        #expect(source.transactionIndex.count == AbortedTransaction.size)
+        let state = try LogContinuation(
+            at: 2, leaderEpochs: source.leaderEpochs, producerSnapshot: source.producerSnapshot,
+            producerExpiration: .hours(1), now: 1000)
+        var follower = try TestLog(seed: seed)
+        try follower.log.restart(from: state, remoteStart: 1, now: 1000)
+        try follower.log.flush()
+        try follower.crashAndStart()
+        #expect((follower.log.earliestOffset, follower.log.logEndOffset) == (1, 2))
+        #expect(follower.log.epoch(at: 1) == 0)
+        #expect(follower.log.producers?.count == 1)
+    }
+
+    @Test func `a copy in another log directory begins at the same remote offset`() throws {
+        let source = try makeLog()
+        try deleteLocally(source, below: 6)
+        var copy = try TestLog()
+        try copy.log.truncateFully(andStartAt: 6, now: 1000)
+        try copy.log.inheritRemoteSegments(of: source.log)
+        try copy.log.flush()
+        try copy.crashAndStart()
+        #expect(copy.log.earliestOffset == 0)
+        #expect(copy.log.epoch(at: 3) == 1)
+    }
+}
