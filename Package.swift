@@ -3,6 +3,7 @@
 //
 //   Executables     martlet, simulate
 //   Applications    Tools, Console, Connect, Schemas, Streams, Simulation
+//   Adapters        implementations of the server's interfaces that use the client
 //   Client, Server  the Kafka client; the broker and the controller. Neither layer imports the other.
 //   IO              the log on disk, the operating system, sockets and HTTP
 //   StateMachines   Raft, the controller, replication and the coordinators, without I/O
@@ -73,6 +74,7 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("Groups", uses: "Metadata"),
         module("Transactions", uses: "Configuration", "InternalRecords"),
         module("Shares", uses: "Configuration", "InternalRecords"),
+        module("RemoteLogMetadata", uses: "Configuration", "InternalRecords"),
     ],
     "Sources/IO": [
         module("LogDirectories", uses: "Ports", "ProducerState", "TextFormats", for: .dataPath),
@@ -105,7 +107,8 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("ClusterMembership", uses: "KRaftServer", "LogManager", "RequestPipeline"),
         module("RequestDispatch", uses: "ClusterMembership", "Coordinators", "LogCleaning"),
         module("KafkaAPIs", uses: "RequestDispatch"),
-        module("Broker", uses: "HTTP", "KafkaAPIs"),
+        module("TieredStorage", uses: "RemoteLogMetadata", "RemoteStorage", "Replicas"),
+        module("Broker", uses: "HTTP", "KafkaAPIs", "TieredStorage"),
     ],
     "Sources/Client": [
         module("Observability"),
@@ -117,10 +120,13 @@ let sources: KeyValuePairs<String, [Target]> = [
             for: .size),
         module("MartletClient", uses: "ClientSetup", "Serialization"),
     ],
+    "Sources/Adapters": [
+        module("RemoteLogClient", uses: "ClientRuntime", "TieredStorage", for: .size)
+    ],
     "Sources/Simulation": [
         module("SimulatedIO", uses: "Ports", "Wire"),
         module("InvariantChecking", uses: "Broker", "ClientRuntime", "SimulatedIO"),
-        module("Simulation", uses: "InvariantChecking"),
+        module("Simulation", uses: "InvariantChecking", "RemoteLogClient"),
     ],
     "Sources/Streams": [
         module("StreamsCore", uses: "Serialization"),
@@ -182,7 +188,7 @@ let sources: KeyValuePairs<String, [Target]> = [
             for: .size),
     ],
     "Sources/Executables": [
-        executable("martlet", uses: "Broker", "ChildSupervision", "Tools")
+        executable("martlet", uses: "Broker", "ChildSupervision", "RemoteLogClient", "Tools")
             .linking(withoutExportedSymbols()),
         executable(
             "simulate", uses: "ConnectCore", "MartletStreamsSimulation", "Platform", "RegistryCore"
@@ -231,6 +237,7 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
         tests("MetadataTests"),
         tests("ProducerStateTests", uses: "TestSupport"),
         tests("RaftTests", uses: "TestSupport", resources: [.embedInCode("Scenarios")]),
+        tests("RemoteLogMetadataTests"),
         tests("ReplicationTests", uses: "TestSupport"),
         tests("SharesTests", uses: "TestSupport"),
         tests("TransactionsTests"),

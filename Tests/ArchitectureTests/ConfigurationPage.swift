@@ -14,7 +14,7 @@ enum ConfigurationPage {
 
             The *update* column shows how to change a setting. `read-only` requires a restart. `cluster-wide` can be
             updated dynamically for all brokers or for one, and `per-broker` only for one. Unsupported settings are
-            validated but have no effect. If ignoring one is unsafe (custom authorizers, policies, tiered storage),
+            validated but have no effect. If ignoring one is unsafe (custom authorizers, policies),
             startup fails instead. See the [differences from Kafka](differences-from-kafka.md).
 
             ## Brokers and controllers

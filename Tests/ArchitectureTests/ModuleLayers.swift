@@ -12,6 +12,7 @@ enum Layer: String, Sendable {
     case connect = "Connect"
     case console = "Console"
     case server = "Server"
+    case adapters = "Adapters"
     case tools = "Tools"
     case simulation = "Simulation"
     case executables = "Executables"
@@ -42,14 +43,18 @@ enum Layer: String, Sendable {
                 layers: [.core, .formats, .io, .client, .schemas, .console],
                 modules: ["Balancing"])
         case .server: ModuleSet(layers: [.core, .formats, .stateMachines, .io, .server])
+        case .adapters:
+            ModuleSet(
+                layers: [.core, .formats, .stateMachines, .client],
+                modules: ["ServerCore", "TieredStorage"])
         case .tools:
             ModuleSet(
                 layers: [.core, .formats, .io, .client, .schemas, .console, .tools],
                 modules: ["Metadata", "Balancing", "ProducerState"])
         case .simulation:
             ModuleSet(
-                layers: [.core, .formats, .stateMachines, .io, .client, .simulation],
-                modules: ["ServerCore", "Broker"])
+                layers: [.core, .formats, .stateMachines, .io, .client, .adapters, .simulation],
+                modules: ["ServerCore", "Broker", "TieredStorage"])
         case .executables: ModuleSet(layers: [.core], modules: ["Platform"])
         }
     }
@@ -95,11 +100,12 @@ enum ModuleLayers {
         "IdentityProviders": ModuleSet(modules: ["Cryptography"]),
         "Tools": ModuleSet(layers: [.connect]),
         "martlet": ModuleSet(
-            layers: [.tools],
+            layers: [.tools, .adapters],
             modules: [
                 "TextFormats", "Settings", "Configuration", "Telemetry", "HTTP", "HTTPServer",
                 "ChildSupervision",
                 "ServerCore", "Broker", "ClientSetup", "RegistryServer", "WebConsole",
+                "ClientRuntime", "ObjectAccess", "ObjectStore", "RemoteStorage", "TieredStorage",
             ]),
         "simulate": ModuleSet(
             layers: [.formats, .simulation],
@@ -176,7 +182,7 @@ enum ModuleLayers {
             "ChildSupervision", "IdentityProviders", "MartletClient", "ConnectAPI",
             "ConnectWorker", "ConnectFiles",
             "StreamsRuntime", "MartletStreams", "RegistryClient",
-            "Diagnostics", "WebConsole", "HTTP",
+            "Diagnostics", "WebConsole", "HTTP", "TieredStorage",
         ]),
         "Glibc": ModuleSet(modules: [
             "SQLClient", "Bytes", "Platform", "Networking", "wire-generator", "asset-generator",

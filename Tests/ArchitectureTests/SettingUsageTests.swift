@@ -12,10 +12,9 @@ struct SettingUsageTests {
     private static let readers = [
         "Sources/Server/", "Sources/StateMachines/", "Sources/Formats/Configuration/",
         "Sources/Formats/Settings/Security/", "Sources/Tools/StorageTools/Format/",
-        "Sources/Console/",
+        "Sources/Console/", "Sources/Adapters/",
+        "Sources/Executables/martlet/TieredStorageSetup.swift",
     ]
-    /// The settings that are listed as having no effect although startup validates them against other settings.
-    private static let onlyValidated: Set = ["remote.log.storage.system.enable"]
     /// The prefixes to which the sources append the rest of a name.
     private static let prefixes = [
         "sasl.login.", "sasl.oauthbearer.", "sasl.oauthbearer.jwks.endpoint.",
@@ -91,7 +90,6 @@ struct SettingUsageTests {
     @Test func `no setting that is listed as having no effect is read`() {
         let read = SettingTables.broker.map(\.name).filter {
             SettingTables.reasonForNoEffect($0) != nil && isRead($0)
-                && !Self.onlyValidated.contains($0)
         }
         #expect(read == [], "Remove them from SettingTables.withoutEffect.")
     }

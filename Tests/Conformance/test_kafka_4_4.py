@@ -231,7 +231,7 @@ class SingleNode(unittest.TestCase):
             "The target cluster does not support the controller unregistration API.\n",
         )
 
-    def test_topic_cannot_enable_tiered_storage(self):
+    def test_topic_cannot_be_tiered_if_the_cluster_has_no_tiered_storage(self):
         (result,) = self.client.call(
             "CreateTopics",
             7,

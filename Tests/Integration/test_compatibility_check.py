@@ -140,7 +140,7 @@ class UnsupportedDirectories(NodeCase):
             (metadata_record(99, b""), 0, "unknown type or version", "type 99"),
             (metadata_record(TOPIC, compact_string("t") + TOPIC_ID, version=7), 0, "unknown type or version", "7"),
             (metadata_record(ZK_MIGRATION, b"\1"), 0, "migrating from ZooKeeper", "Kafka 3.9"),
-            (tiering("orders", "true"), 0, "tiered topics (orders)", "remote.storage.enable"),
+            (tiering("orders", "true"), 0, "tiered topics (orders)", "remote.log.storage.system.enable"),
         ):
             with self.subTest(words[0]):
                 with open(self.metadata_log, "wb") as file:

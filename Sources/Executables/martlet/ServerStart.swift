@@ -16,6 +16,7 @@ internal import StorageTools
 internal import Synchronization
 internal import Telemetry
 internal import TextFormats
+internal import TieredStorage
 internal import ToolKit
 internal import Tools
 
@@ -112,6 +113,7 @@ enum ServerStart {
         let transport = LinuxTransport(limits: limits) { trouble in
             log.write(.warn, "networkTrouble", peer: "listener", ["cause": "\(trouble)"])
         }
+        let tieredStorage = try TieredStorageSetup(configuration)
         try checkCompatibility(configuration, transport, log: logging.log("storage"))
         let metadataLoop = try EpollLoop(name: "metadata")
         var dataLoops: [EpollLoop] = []
@@ -127,9 +129,10 @@ enum ServerStart {
             controllerListenerLoop: controllerLoop, httpLoop: httpLoop)
         let (http, securityLog) = (CurlHTTPClient(), logging.log("security"))
         world.httpClient = http
-        world.identityProvider = LinuxIdentityProvider(
+        let identityProvider = LinuxIdentityProvider(
             http: http, allowedURLs: JavaOptions.allowedOAuthURLs,
             warn: { securityLog.write(.warn, "credentialRenewalFailed", peer: "", ["cause": $0]) })
+        world.identityProvider = identityProvider
         let child = try NodeChildProcess(
             configuration, properties: properties, transport: transport, logging: logging,
             metrics: metrics)
@@ -144,7 +147,10 @@ enum ServerStart {
             resolveVariables: { (properties) throws(ConfigError) in
                 try ConfigVariableResolver.resolve(properties)
             },
-            startHTTPServer: startProbeServer, serving: {},
+            startHTTPServer: startProbeServer,
+            tieredStorage: try tieredStorage?.makeBackend(
+                in: world, identityProvider: identityProvider, log: logging.log("storage")),
+            serving: {},
             failed: { cause in
                 writer.write(cause)
                 end(1)
@@ -203,6 +209,7 @@ enum ServerStart {
         }
         var rejection: String?
         do {
+            _ = try TieredStorageSetup(configuration)
             try check.checkDirectories()
             let loop = try EpollLoop(name: "dry-run")
             var world = NodeEnvironment(

@@ -11,6 +11,7 @@ internal import Replicas
 internal import Replication
 internal import RequestDispatch
 internal import ServerCore
+internal import TieredStorage
 
 /// One node's view of the metadata quorum.
 public struct NodeQuorumStatus: Equatable, Sendable {
@@ -64,7 +65,10 @@ public struct LocalReplicaStatus: Equatable, Sendable {
     public let directory: String
     /// The start offset of the latest leader epoch in the log.
     public let newestEpochStart: Offset?
+    /// The start of the local log.
     public let logStartOffset: Offset
+    /// The start of the log, including tiered storage.
+    public let earliestOffset: Offset
     /// The offset below which the log has been compacted.
     public let cleanedUpTo: Offset
 
@@ -73,7 +77,7 @@ public struct LocalReplicaStatus: Equatable, Sendable {
         partitionEpoch: PartitionEpoch, inSyncReplicas: [BrokerID], logEndOffset: Offset,
         highWatermark: Offset, flushesBeforeAck: Bool = true, isCompacted: Bool = false,
         directory: String, newestEpochStart: Offset? = nil, logStartOffset: Offset = .zero,
-        cleanedUpTo: Offset = .zero
+        cleanedUpTo: Offset = .zero, earliestOffset: Offset? = nil
     ) {
         self.key = key
         self.partition = partition
@@ -88,6 +92,7 @@ public struct LocalReplicaStatus: Equatable, Sendable {
         self.directory = directory
         self.newestEpochStart = newestEpochStart
         self.logStartOffset = logStartOffset
+        self.earliestOffset = earliestOffset ?? logStartOffset
         self.cleanedUpTo = cleanedUpTo
     }
 }
@@ -105,6 +110,7 @@ public struct ReplicaFingerprint: Equatable, Sendable {
     fileprivate let highWatermark: Offset
     fileprivate let newestEpochStart: Offset?
     fileprivate let logStartOffset: Offset
+    fileprivate let earliestOffset: Offset
     fileprivate let cleanedUpTo: Offset
     fileprivate let flushesBeforeAck: Bool
     fileprivate let isCompacted: Bool
@@ -172,6 +178,7 @@ extension BrokerServer {
     /// one. Call only on that loop, after its last event.
     public func breakReferenceCycles(on loop: any EventLoop) {
         if let shard = shards.first(where: { $0.loop === loop })?.take() {
+            if shard.context.index == 0 { remoteLogs?.close() }
             shard.processEnded()
         } else if let listenerShard, listenerShard.loop === loop {
             listenerShard.take().disconnectFromCluster()
@@ -204,7 +211,8 @@ extension Partition {
             partitionEpoch: leader?.partitionEpoch ?? assigned.partitionEpoch,
             logEndOffset: log.logEndOffset, highWatermark: highWatermark,
             newestEpochStart: log.latestEpochEntry?.startOffset, logStartOffset: log.logStartOffset,
-            cleanedUpTo: log.cleanedUpTo, flushesBeforeAck: settings.flushBeforeAck,
+            earliestOffset: log.earliestOffset, cleanedUpTo: log.cleanedUpTo,
+            flushesBeforeAck: settings.flushBeforeAck,
             isCompacted: settings.cleaning != nil,
             directory: ObjectIdentifier(directory))
     }
@@ -218,6 +226,6 @@ extension Partition {
             highWatermark: highWatermark, flushesBeforeAck: settings.flushBeforeAck,
             isCompacted: settings.cleaning != nil, directory: directory.path,
             newestEpochStart: log.latestEpochEntry?.startOffset, logStartOffset: log.logStartOffset,
-            cleanedUpTo: log.cleanedUpTo)
+            cleanedUpTo: log.cleanedUpTo, earliestOffset: log.earliestOffset)
     }
 }

@@ -15,6 +15,7 @@ internal import RequestPipeline
 public import ServerCore
 internal import Synchronization
 public import Telemetry
+public import TieredStorage
 
 /// A running node: broker, controller or both.
 ///
@@ -29,6 +30,7 @@ public final class BrokerServer: Sendable {
     let cluster: LoopBound<ControlPlane>
     private let logMaintenance: LoopBound<LogMaintenanceScheduler>
     private let setAsideMonitor: SetAsideMonitor
+    let remoteLogs: RemoteLogService?
     private let socketServer: SocketServer
     let metricsListener: MetricsServer?
     /// The server on `metrics.listener`. `metricsListener` is the server on `http.listener`.
@@ -55,6 +57,7 @@ public final class BrokerServer: Sendable {
     ///   - processStats: Returns operating system statistics of the process for `/metrics`, or nil if unavailable.
     ///   - resolveVariables: Replaces the config provider variables in dynamic configs.
     ///   - startHTTPServer: Starts the server behind `http.listener`. If it is nil, the node has no such listener.
+    ///   - tieredStorage: The object store and the metadata client. If it is nil, the broker has no tiered storage.
     ///   - serving: Called once, on the metadata loop, when the node starts to serve.
     ///   - failed: Called with a message after a fatal error. The caller should print it and exit.
     public static func start(
@@ -62,7 +65,7 @@ public final class BrokerServer: Sendable {
         metrics: Metrics, memory: MemoryPlan = .unlimited,
         processStats: @escaping @Sendable () -> ProcessStats? = { nil },
         resolveVariables: @escaping PropertyResolver = { $0 },
-        startHTTPServer: HTTPServerStarter? = nil,
+        startHTTPServer: HTTPServerStarter? = nil, tieredStorage: TieredStorageBackend? = nil,
         serving: @escaping @Sendable () -> Void,
         failed: @escaping @Sendable (String) -> Void
     ) throws(StartError) -> BrokerServer {
@@ -79,15 +82,17 @@ public final class BrokerServer: Sendable {
             processStats: processStats, resolveVariables: resolveVariables)
         node.logMemoryPlan()
         if let loadError = node.authConfig.loadError { throw StartError(loadError) }
-        return try BrokerServer(node, checked, startHTTPServer, serving: serving, failed: failed)
+        let remoteLogs = tieredStorage.map { RemoteLogService($0, node: node) }
+        return try BrokerServer(
+            node, checked, startHTTPServer, remoteLogs, serving: serving, failed: failed)
     }
 
     private init(
         _ node: Node, _ checked: ValidatedLogDirectories, _ startHTTPServer: HTTPServerStarter?,
-        serving: @escaping @Sendable () -> Void,
+        _ remoteLogs: RemoteLogService?, serving: @escaping @Sendable () -> Void,
         failed: @escaping @Sendable (String) -> Void
     ) throws(StartError) {
-        self.node = node
+        (self.node, self.remoteLogs) = (node, remoteLogs)
         let brokerStorage = BrokerStorage(directories: checked.handles)
         let group = ShardGroup(
             node.world.dataLoops.enumerated().map { index, loop in
@@ -147,7 +152,9 @@ public final class BrokerServer: Sendable {
     ) {
         let (node, shards, cluster, logMaintenance) = (node, shards, cluster, logMaintenance)
         for shard in shards {
-            shard.post { shard in
+            shard.post { [remoteLogs] shard in
+                let replicas = shard.replicaManager
+                replicas.remoteLogs = remoteLogs.map { RemoteLogManager(replicas, service: $0) }
                 shard.connect(to: group)
                 shard.connect(to: cluster, as: controlPlane)
                 shard.start()
@@ -334,9 +341,10 @@ public final class BrokerServer: Sendable {
         let (dedicatedMetricsListener, denials) = (dedicatedMetricsListener, node.denials)
         setAsideMonitor.stop()
         node.log.info("stopping", ["node": node.configuration.nodeID.rawValue])
-        cluster.post { controlPlane in
+        cluster.post { [remoteLogs] controlPlane in
             let epoch = controlPlane.lifecycle?.epoch ?? .none
             controlPlane.shutDown {
+                remoteLogs?.close()
                 socketServer.stop()
                 metricsListener?.close()
                 dedicatedMetricsListener?.close()

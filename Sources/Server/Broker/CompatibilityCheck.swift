@@ -88,7 +88,8 @@ public struct CompatibilityCheck: Sendable {
         do throws(MetadataStoreError) {
             found = try MetadataCompatibilityScan.run(
                 in: path, on: fileSystem,
-                findsTieredTopics: configuration.isBroker && !kafkaDirectories.isEmpty)
+                findsTieredTopics: configuration.isBroker && !kafkaDirectories.isEmpty
+                    && !configuration.settings.isTieredStorageEnabled)
         } catch {
             return skipped(path, error.description)
         }
@@ -110,8 +111,8 @@ public struct CompatibilityCheck: Sendable {
             let shown = names.prefix(namedTopicsMax) + (names.count > namedTopicsMax ? ["..."] : [])
             return
                 "\(path) belongs to a cluster with tiered topics (\(shown.joined(separator: ", "))). "
-                + "Martlet cannot read their remote segments. Start Kafka on this node again, and "
-                + "delete these topics or disable their remote.storage.enable first."
+                + "Tiered storage is disabled on this node, so it cannot read their remote segments. "
+                + "Set remote.log.storage.system.enable and the rsm.config settings as for Kafka."
         }
     }
 

@@ -63,6 +63,7 @@ extension Shard: MetadataListener {
             shares.brokerChanged(id)
         }
         coordinatorManager.metadataChanged(next, delta)
+        replicaManager.remoteLogs?.metadataChanged(delta)
         topicWaiter.checkTopicWaits()
         placement.isFirstImage = false
     }

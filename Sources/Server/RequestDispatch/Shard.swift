@@ -97,6 +97,7 @@ package final class Shard {
         disconnectFromCluster()
         // Parked requests in the partitions refer back to the shard.
         replicaManager.partitions = [:]
+        replicaManager.remoteLogs = nil
         fetcherManager.processEnded()
         coordinatorManager.groupCoordinators = [:]
         topicWaiter.topicWaits = []

@@ -96,7 +96,7 @@ extension Controller {
         let names = touched.sorted()
         // Kafka's controller may have stored configs that Martlet rejects. They stay, and must not block other changes.
         wanted = wanted.filter {
-            touched.contains($0.key) || !Self.isForeign($0.key, $0.value, in: alteration.resource)
+            touched.contains($0.key) || !isForeign($0.key, $0.value, in: alteration.resource)
         }
         let checked = try check(wanted, names, of: alteration.resource)
         if touched.contains(Self.remoteStorageConfig) {
@@ -229,14 +229,15 @@ extension Controller {
         return checked
     }
 
-    private static let remoteStorageConfig = "remote.storage.enable"
+    static let remoteStorageConfig = "remote.storage.enable"
 
     /// Returns true if a stored config of a topic or group is unknown to Martlet or has a value that it rejects.
-    private static func isForeign(_ name: String, _ value: String, in resource: ConfigResource)
+    private func isForeign(_ name: String, _ value: String, in resource: ConfigResource)
         -> Bool
     {
         guard resource.kind == .topic || resource.kind == .group else { return false }
         guard let setting = resource.setting(named: name) else { return true }
+        if name == Self.remoteStorageConfig, !broker.isTieredStorageEnabled { return true }
         do throws(ConfigError) {
             _ =
                 try resource.kind == .topic
@@ -252,6 +253,7 @@ extension Controller {
         of resource: ConfigResource, _ configs: [String: String], _ image: MetadataImage
     ) throws(ControllerError) {
         guard image.canonicalConfig(Self.remoteStorageConfig, of: resource) == "true",
+            configs[Self.remoteStorageConfig] != "true",
             configs["remote.log.delete.on.disable"] != "true"
         else { return }
         throw ControllerError(

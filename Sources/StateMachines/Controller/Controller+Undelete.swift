@@ -52,6 +52,7 @@ extension Controller {
                 "Topic '\(topic.name)' was not undeleted, because broker \(kafka.id.rawValue) runs "
                     + "Apache Kafka. Undeletion requires that all brokers run Martlet.")
         }
+        if name != topic.name { try checkRenaming(of: topic, copies.layout) }
         if let reason = conflict(ofRestoredName: name) { throw reason }
         guard image.deletedTopic(restoringAs: name) == nil else { throw Self.nameIsReserved(name) }
         let unavailable = copies.layout.partitions.indices.filter { partition in
@@ -70,6 +71,18 @@ extension Controller {
         var draft = draft
         draft.setRestore(restore, of: topic.id)
         return ControllerResult(draft.records, ())
+    }
+
+    /// Rejects a new name for a tiered topic, because the keys of its remote segments contain its name and its ID.
+    private func checkRenaming(of topic: DeletedTopic, _ layout: DeletedTopicLayout)
+        throws(ControllerError)
+    {
+        let setting = layout.configs.first { $0.name == Self.remoteStorageConfig }
+        guard setting?.value.filter({ !$0.isWhitespace }).lowercased() == "true" else { return }
+        throw ControllerError(
+            .policyViolation,
+            "Topic '\(topic.name)' was not undeleted, because its remote segments are stored under "
+                + "its name. Undelete a tiered topic under its own name.")
     }
 
     static func nameIsReserved(_ name: Identifier) -> ControllerError {

@@ -129,10 +129,13 @@ extension NodeConfiguration.NodeConfigurationParser {
     /// Rejects unsupported features. Ignoring them would silently weaken security or data retention.
     mutating func checkUnsupportedFeatures() {
         checkAuthorizer()
-        if settings.flag("remote.log.storage.system.enable") {
+        let metadataManager = "remote.log.metadata.manager.class.name"
+        if settings.isTieredStorageEnabled,
+            settings.text(metadataManager) != SettingTables.broker(metadataManager)?.defaultText
+        {
             reject(
-                "remote.log.storage.system.enable",
-                allowed: "false, because tiered storage is not supported yet")
+                metadataManager,
+                allowed: "unset, because only the topic-based metadata manager is supported")
         }
         for name in ["create.topic.policy.class.name", "alter.config.policy.class.name"]
         where settings.text(name) != nil {

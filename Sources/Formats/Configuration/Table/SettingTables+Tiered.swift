@@ -32,7 +32,7 @@ extension SettingTables {
             .int(
                 "remote.log.manager.copier.thread.pool.size", 10, valid: .atLeast(1),
                 update: .clusterWide,
-                "Number of threads that copy segments to tiered storage."),
+                "Number of segments that are copied to tiered storage at the same time."),
             .long(
                 "remote.log.manager.copy.max.bytes.per.second", .max, valid: .atLeast(1),
                 update: .clusterWide,
@@ -46,7 +46,7 @@ extension SettingTables {
             .int(
                 "remote.log.manager.expiration.thread.pool.size", 10, valid: .atLeast(1),
                 update: .clusterWide,
-                "Number of threads that delete old tiered segments."),
+                "Number of tiered segments that are deleted at the same time."),
             .long(
                 "remote.log.manager.fetch.max.bytes.per.second", .max, valid: .atLeast(1),
                 update: .clusterWide,
@@ -96,6 +96,10 @@ extension SettingTables {
             .string(
                 "remote.log.metadata.manager.listener.name", nil, valid: .notBlank,
                 "Listener that the RemoteLogMetadataManager uses to connect to brokers."),
+            .long(
+                "remote.log.reader.cache.bytes", 268_435_456, valid: .atLeast(1_048_576),
+                "Martlet only. Memory for the records and indexes that are read from tiered storage. "
+                    + "A memory limit lowers it to an eighth of the limit."),
             .int(
                 "remote.log.reader.max.pending.tasks", 100, valid: .atLeast(1),
                 "Maximum number of queued reads from tiered storage."),
@@ -114,6 +118,9 @@ extension SettingTables {
             .boolean(
                 "remote.log.storage.system.enable", false,
                 "Whether tiered storage is enabled on the broker."),
+            .string(
+                "remote.log.storage.url", nil, valid: .notBlank,
+                "Martlet only. Enables tiered storage in s3://bucket/prefix or file:///path."),
         ]
     }
 }

@@ -3,13 +3,7 @@ extension SettingTables {
     ///
     /// - Parameter name: the name of the setting without a listener prefix.
     public static func reasonForNoEffect(_ name: String) -> String? {
-        let tieredPrefixes = [
-            "remote.", "log.local.", "log.remote.", "follower.fetch.last.tiered.",
-        ]
-        if tieredPrefixes.contains(where: name.hasPrefix) {
-            return "tiered storage is not supported"
-        }
-        return withoutEffect.first { $0.names.contains(name) }?.reason
+        withoutEffect.first { $0.names.contains(name) }?.reason
     }
 
     /// The broker settings that Martlet validates and ignores, grouped by reason.
@@ -20,6 +14,25 @@ extension SettingTables {
                 "background.threads", "group.coordinator.threads", "log.cleaner.threads",
                 "num.io.threads", "num.network.threads", "num.replica.alter.log.dirs.threads",
                 "num.replica.fetchers", "queued.max.requests", "share.coordinator.threads",
+            ]
+        ),
+        (
+            "reads from tiered storage share remote.log.reader.cache.bytes, and outlast their fetch",
+            [
+                "remote.fetch.max.wait.ms", "remote.log.index.file.cache.total.size.bytes",
+                "remote.log.index.file.cache.ttl.ms",
+            ]
+        ),
+        (
+            "tiered storage is built in, runs on the event loops and paces its transfers evenly",
+            [
+                "remote.log.manager.copy.quota.window.num",
+                "remote.log.manager.copy.quota.window.size.seconds",
+                "remote.log.manager.fetch.quota.window.num",
+                "remote.log.manager.fetch.quota.window.size.seconds",
+                "remote.log.manager.follower.thread.pool.size",
+                "remote.log.manager.task.retry.jitter", "remote.log.manager.thread.pool.size",
+                "remote.log.metadata.manager.class.path", "remote.log.storage.manager.class.path",
             ]
         ),
         (

@@ -7,13 +7,7 @@ extension TopicConfiguration {
         guard let setting = SettingTables.topic(name) else {
             throw ConfigError(unknown: name, to: "topic", in: SettingTables.topic)
         }
-        let canonical = try setting.check(value)
-        // Kafka does not start without tiered storage if a topic has this setting, so it would prevent a rollback.
-        if name == "remote.storage.enable", canonical == "true" {
-            throw ConfigError(
-                name, value: value, allowed: "false, because tiered storage is not supported yet")
-        }
-        return canonical
+        return try setting.check(value)
     }
 
     /// Validates a topic's complete set of overrides, individually and in combination, and returns the canonical
@@ -24,7 +18,8 @@ extension TopicConfiguration {
         try InvalidConfiguration.validateOverrides(overrides) { (name, value) throws(ConfigError) in
             try check(name, value)
         } together: {
-            TopicConfiguration(overrides: $0, broker: broker).conflicts
+            let topic = TopicConfiguration(overrides: $0, broker: broker)
+            return topic.conflicts + topic.tieringConflicts(broker: broker)
         }
     }
 

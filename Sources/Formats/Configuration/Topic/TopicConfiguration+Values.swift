@@ -41,6 +41,7 @@ extension TopicConfiguration {
         segmentJitter = values.duration("segment.jitter.ms")
         segmentAge = values.duration("segment.ms")
         allowsUncleanElection = values.flag("unclean.leader.election.enable")
+        tiering = values.overridesFlag("remote.storage.enable") ? values.tiering : nil
     }
 
     /// A reader that looks up the values of a topic's settings by name.
@@ -78,6 +79,32 @@ extension TopicConfiguration {
                 preconditionFailure("\(name) must be an integer")
             }
             return value
+        }
+
+        /// Returns true if the topic enables a setting that has no broker-level default.
+        func overridesFlag(_ name: String) -> Bool {
+            overrides[name].flatMap { SettingTables.topic(name)?.canonical($0) } == "true"
+        }
+
+        var tiering: TieringConfiguration {
+            /// Returns the limit `name`, or `fallback` if the limit has the value `reference`.
+            func limit(_ name: String, reference: Int, fallback: Int64?) -> Int64? {
+                let value = int(name) == reference ? fallback ?? -1 : Int64(int(name))
+                return value < 0 ? nil : value
+            }
+            let age = limit(
+                "local.retention.ms", reference: -2, fallback: Int64(int("retention.ms")))
+            let size = limit(
+                "local.retention.bytes", reference: -2, fallback: Int64(int("retention.bytes")))
+            var tiering = TieringConfiguration()
+            tiering.localRetention = age.map { .milliseconds($0) }
+            tiering.localRetentionBytes = size
+            tiering.isCopyDisabled = overridesFlag("remote.log.copy.disable")
+            tiering.copyLag = limit("remote.copy.lag.ms", reference: -1, fallback: age).map {
+                .milliseconds($0)
+            }
+            tiering.copyLagBytes = limit("remote.copy.lag.bytes", reference: -1, fallback: size)
+            return tiering
         }
 
         func flag(_ name: String) -> Bool { text(name) == "true" }

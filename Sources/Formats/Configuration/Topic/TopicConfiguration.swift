@@ -69,6 +69,8 @@ public struct TopicConfiguration: Hashable, Sendable {
     public var segmentJitter: Duration
     /// The age at which a segment rolls.
     public var segmentAge: Duration
+    /// The tiered storage settings, or nil unless `remote.storage.enable` is true.
+    public var tiering: TieringConfiguration?
     /// Whether a replica outside the ISR may become leader when no other replica is available.
     public var allowsUncleanElection: Bool
 }

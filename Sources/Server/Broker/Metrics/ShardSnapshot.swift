@@ -42,7 +42,7 @@ struct ShardSnapshot: Sendable {
                     minInSyncCount: $0.effectiveMinInSync)
             }
             let state = ReplicaSnapshot(
-                logStartOffset: partition.log.logStartOffset,
+                logStartOffset: partition.log.earliestOffset,
                 logEndOffset: partition.log.logEndOffset, leader: leader)
             replicas.append((key, state))
         }

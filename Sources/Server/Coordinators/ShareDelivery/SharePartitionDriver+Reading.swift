@@ -1,3 +1,4 @@
+internal import Bytes
 internal import LogStorage
 internal import Model
 internal import Ports
@@ -22,7 +23,7 @@ extension SharePartitionDriver {
         result.seenChangeCount = changeCount
         guard !isAwaitingEpochCheck(to: request.member.id) else { return result }
         let log = partition.log
-        stateMachine?.logStartMoved(to: log.logStartOffset)
+        stateMachine?.logStartMoved(to: log.earliestOffset)
         let end = partition.readableEnd(for: reader)
         guard isAcquirable, let next = stateMachine?.nextOffset else { return result }
         guard next >= end || partition.replicaManager.descriptors.mayOpenFiles() else {
@@ -31,7 +32,9 @@ extension SharePartitionDriver {
         }
         guard !request.isMeasuring else {
             do throws(LogError) {
-                result.availableBytes = Int(clamping: try log.bytes(from: next, upTo: end))
+                result.availableBytes =
+                    partition.isOnlyRemote(next)
+                    ? Int(Int32.max) : Int(clamping: try log.bytes(from: next, upTo: end))
             } catch {
                 result.error = readFailed(error, at: next)
             }
@@ -89,6 +92,9 @@ extension SharePartitionDriver {
         for claim: inout ShareAcquisition, _ request: ShareAcquireRequest, upTo end: Offset,
         _ result: inout SharePartitionResult
     ) throws(LogError) -> [OutgoingChunk]? {
+        if claim.position < end, partition.isOnlyRemote(claim.position) {
+            return try readRemote(for: &claim, request, upTo: end, &result)
+        }
         var records: [OutgoingChunk] = []
         var run = SelectedBatches(
             remainingBytes: request.bytesMax, minOneBatch: request.minOneBatch)
@@ -121,6 +127,39 @@ extension SharePartitionDriver {
             guard isIntact else { return records }
         }
         return records
+    }
+
+    /// Reads and claims available records from tiered storage. A download that is in progress wakes the fetch later.
+    private func readRemote(
+        for claim: inout ShareAcquisition, _ request: ShareAcquireRequest, upTo end: Offset,
+        _ result: inout SharePartitionResult
+    ) throws(LogError) -> [OutgoingChunk] {
+        var read = RemoteReadRequest(claim.position..<end, maxBytes: request.bytesMax)
+        read.minOneBatch = request.minOneBatch
+        read.isReadCommitted = stateMachine?.settings.isReadCommitted == true
+        let remote: RemoteRecords
+        switch partition.readRemote(read) {
+        case .records(let records): remote = records
+        case .pending: return []
+        case .failed:
+            result.error = .kafkaStorageError
+            return []
+        }
+        let aborted = AbortedRanges(remote.abortedTransactions)
+        var batches = RecordBatchSequence(remote.bytes)
+        var claimed = ByteWriter()
+        do throws(RecordBatchError) {
+            while !claim.isFull, let batch = try batches.next() {
+                let range = LogBatchRange(
+                    batch.baseOffset..<batch.nextOffset,
+                    isUndeliverable: batch.isControl || aborted.contains(batch.header))
+                if stateMachine?.acquire(range, for: &claim) == true { claimed.bytes(batch.bytes) }
+            }
+        } catch {
+            throw .corruptBatch(error)
+        }
+        result.isScanIncomplete = claim.count == 0 && !claim.isFull && !remote.bytes.isEmpty
+        return claimed.count == 0 ? [] : [.bytes(claimed.finish())]
     }
 
     /// Claims the available records in `slice`. Returns false if a corrupt batch follows the claimed records; the next
@@ -238,7 +277,7 @@ extension Partition {
     func initialShareOffset(_ strategy: ShareSettings.AutoOffsetReset) -> Offset? {
         switch strategy {
         case .earliest:
-            return log.logStartOffset
+            return log.earliestOffset
         case .latest:
             // A new leader's high watermark may be behind the offsets that consumers have already seen (KIP-207).
             return leader?.isHighWatermarkCurrent == true ? highWatermark : nil
@@ -246,6 +285,15 @@ extension Partition {
             guard replicaManager.descriptors.mayOpenFiles() else { return nil }
             do throws(LogError) {
                 let time = context.loop.wallTime + (.zero - length)
+                if log.remoteStartOffset != nil {
+                    guard let remote = replicaManager.remoteLogs?.timestamps(of: self) else {
+                        return nil
+                    }
+                    // Starting at the beginning of a remote segment delivers some older records but skips none.
+                    if let first = remote.first(where: { $0.maxTimestamp >= time }) {
+                        return first.offset
+                    }
+                }
                 // Starting at the beginning of a large batch delivers some older records but skips none.
                 let found: Offset? =
                     switch try log.search(

@@ -146,7 +146,7 @@ final class SharePartitionDriver {
         let log = partition.log
         do throws(CorruptShareStateError) {
             stateMachine = try SharePartition(
-                state, log: log.logStartOffset...log.logEndOffset,
+                state, log: log.earliestOffset...log.logEndOffset,
                 settings: shares.settings(of: group))
         } catch {
             return loadFailed(.corruptMessage)

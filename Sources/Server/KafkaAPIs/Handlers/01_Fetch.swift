@@ -10,7 +10,7 @@ internal import Wire
 internal import WireMessages
 
 /// The handler for Fetch (v4 to v18) on a broker listener, which returns records to consumers and followers, up to the
-/// request's size limit (KIP-74). Tiered storage is not supported.
+/// request's size limit (KIP-74).
 ///
 /// - v7: adds incremental fetch sessions (KIP-227).
 /// - v9: adds the current leader epoch for fencing (KIP-320).

@@ -8,8 +8,7 @@ internal import ServerCore
 internal import Wire
 internal import WireMessages
 
-/// The handler for ListOffsets (v1 to v11), which looks up offsets by timestamp (KIP-79). Tiered storage is not
-/// supported, so the earliest local offset is the log start offset and the tiered offsets are unknown.
+/// The handler for ListOffsets (v1 to v11), which looks up offsets by timestamp (KIP-79).
 ///
 /// - v2: adds the isolation level.
 /// - v4: adds the current leader epoch for fencing and returns the offset's leader epoch (KIP-320).

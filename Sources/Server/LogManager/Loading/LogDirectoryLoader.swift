@@ -1,3 +1,4 @@
+internal import Configuration
 internal import LogStorage
 internal import Model
 internal import Ports
@@ -118,8 +119,11 @@ final class LogDirectoryLoader: Sendable {
         let salvage = SalvagePolicy(
             store: SetAsideStore(in: open.handle.path, on: node.world.fileSystem),
             highWatermark: contents.highWatermarks[name] ?? .zero, repairsSegments: true)
+        var configuration = LogConfiguration()
+        configuration.adoptsRemoteSegments = node.configuration.settings.isTieredStorageEnabled
         let opened = try PartitionLog.open(
-            name, topicID: nil, in: path, history: contents.checkpointState(of: name),
+            name, topicID: nil, in: path, configuration: configuration,
+            history: contents.checkpointState(of: name),
             salvage: salvage,
             on: node.world.fileSystem, now: now
         ) { [self] remaining in

@@ -44,7 +44,8 @@ extension ReplicaManager {
         for part in parts {
             guard let partition = partitions[part.key],
                 partition.canServe(reader),
-                partition.readableEnd(for: reader) == seen[part.index].readableEnd,
+                partition.readableEnd(for: reader) == seen[part.index].readableEnd
+                    || partition.isRemoteReadPending(for: seen[part.index]),
                 !part.target.needsHighWatermark(partition.highWatermark)
             else {
                 watch.fire()

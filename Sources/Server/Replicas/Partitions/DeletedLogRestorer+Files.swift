@@ -153,7 +153,7 @@ extension DeletedLogRestorer {
         let end = log.logEndOffset
         restore.step = .finished(
             .inPlace(
-                start: log.logStartOffset, end: end,
+                start: log.earliestOffset, end: end,
                 lastEpoch: end > .zero
                     ? log.epoch(at: Offset(end.rawValue - 1)) ?? log.latestEpoch : nil,
                 hasOpenTransactions: log.producers?.open.isEmpty == false))

@@ -272,6 +272,7 @@ package final class FutureReplica {
         // The section fetched from the leader may end before the local log end offset if no local records follow it.
         guard log.logEndOffset == source.logEndOffset else { return partition.endResync() }
         if source.isOnDisk { try log.createFiles() }
+        try log.inheritRemoteSegments(of: source)
         try syncBeforeSwap()
     }
 

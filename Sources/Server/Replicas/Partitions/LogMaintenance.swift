@@ -48,7 +48,7 @@ package final class LogMaintenance: LogMaintainer {
             switch kind {
             case .highWatermark: offset = partition.highWatermark
             case .recoveryPoint: offset = partition.log.beginRecoveryPointCheckpoint()
-            case .logStart: offset = partition.log.logStartOffset
+            case .logStart: offset = partition.log.earliestOffset
             case .cleaner:
                 guard partition.log.cleanedUpTo > .zero else { continue }
                 offset = partition.log.cleanedUpTo
@@ -148,9 +148,11 @@ package final class LogMaintenance: LogMaintainer {
         guard partition.role != .idle else { return }
         do throws(LogError) {
             removeSegmentsBelowStart(of: partition)
+            partition.forgetRemoteSegmentsIfDisabled()
             let removal = try partition.log.deleteOldSegments(
                 highWatermark: partition.highWatermark, now: context.loop.wallTime)
             if let removal { handleDeletedSegments(removal, of: partition) }
+            replicaManager.remoteLogs?.applyLocalRetention(to: partition)
         } catch {
             partition.storageFailed(error)
         }
@@ -173,7 +175,8 @@ package final class LogMaintenance: LogMaintainer {
         }
     }
 
-    private func handleDeletedSegments(_ removal: SegmentRemoval, of partition: Partition) {
+    /// Reports and removes the segments that the log of `partition` has dropped.
+    package func handleDeletedSegments(_ removal: SegmentRemoval, of partition: Partition) {
         context.node.log.info(
             "segmentsDeleted",
             [

@@ -182,7 +182,7 @@ extension Partition {
             case .duplicate(let earlier):
                 outcome.baseOffset = earlier.firstOffset
                 if settings.hasAppendTimes { outcome.logAppendTime = earlier.timestamp }
-                outcome.logStartOffset = log.logStartOffset
+                outcome.logStartOffset = log.earliestOffset
                 return .appended(outcome, requiredOffset: earlier.lastOffset.next)
             }
         } catch {

@@ -56,14 +56,7 @@ extension Partition {
             return DeleteRecordsResult(error: .offsetOutOfRange)
         }
         do throws(LogError) {
-            if try advanceLogStartDurably(to: offset) {
-                context.node.log.info(
-                    "recordsDeleted", ["partition": name, "logStart": offset.rawValue])
-                replicaManager.maintenance.removeSegmentsBelowStart(of: self)
-                fetchWatches.recordChange()
-                // Wake parked follower fetches so that their responses carry the new log start offset.
-                fetchWatches.fireFollowers()
-            }
+            try deleteRecordsAsLeader(below: offset)
         } catch {
             storageFailed(error)
             return DeleteRecordsResult(error: .kafkaStorageError)
@@ -74,10 +67,20 @@ extension Partition {
         return nil
     }
 
+    /// Advances the log start offset, deletes the segments below it, and informs the followers.
+    func deleteRecordsAsLeader(below offset: Offset) throws(LogError) {
+        guard try advanceLogStartDurably(to: offset) else { return }
+        context.node.log.info("recordsDeleted", ["partition": name, "logStart": offset.rawValue])
+        replicaManager.maintenance.removeSegmentsBelowStart(of: self)
+        fetchWatches.recordChange()
+        // Wake parked follower fetches so that their responses carry the new log start offset.
+        fetchWatches.fireFollowers()
+    }
+
     /// Advances the log start offset and requests the sync that makes it durable. Returns true if the offset moved.
     @discardableResult
     func advanceLogStartDurably(to offset: Offset) throws(LogError) -> Bool {
-        let previous = log.logStartOffset
+        let previous = log.earliestOffset
         guard try log.advanceLogStart(to: offset) else { return false }
         try log.persistLogStart(after: previous)
         replicaManager.groupCommit.add(self)

@@ -14,6 +14,12 @@ extension Partition {
         let point = follower.truncationPoint(
             divergingEpoch: divergingEpoch, leaderEnd: leaderEnd, ownEpoch: own.epoch,
             ownEnd: own.offset)
+        if point < log.logStartOffset, let start = log.remoteStartOffset {
+            // The logs diverge among the remote segments, so this replica must start again from the leader's segments.
+            try truncateFullyAndStart(at: start)
+            replicaManager.followerListener?.followerOffsetsChanged(self)
+            return
+        }
         let target = max(point, log.logStartOffset)
         let impact = impact(ofTruncatingTo: target, leader: follower.leader)
         try setAside(Removal(reason: .truncation, impact: impact, offset: target)) {
@@ -78,6 +84,11 @@ extension Partition {
     {
         try log.truncateFully(
             andStartAt: offset, now: context.loop.wallTime, movingSegmentsTo: destination)
+        logRestarted(at: offset)
+    }
+
+    /// Updates the follower after its log was emptied and continues at `offset`.
+    func logRestarted(at offset: Offset) {
         truncationClassifier.truncated(to: offset)
         corruptRanges = []
         if log.isRecoveryPointLowered { context.controlPlane?.run { $0.requestCheckpoints() } }
@@ -90,7 +101,7 @@ extension Partition {
     /// Applies the high watermark and log start offset from the leader's fetch response.
     func applyLeaderHighWatermark(_ leaderHighWatermark: Offset, logStart: Offset) {
         if follower?.applyLeaderHighWatermark(leaderHighWatermark) == true { highWatermarkMoved() }
-        guard logStart > log.logStartOffset, logStart <= highWatermark else { return }
+        guard logStart > log.earliestOffset, logStart <= highWatermark else { return }
         do throws(LogError) {
             try advanceLogStartDurably(to: logStart)
             fetchWatches.recordChange()

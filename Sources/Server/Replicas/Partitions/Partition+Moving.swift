@@ -229,7 +229,7 @@ extension Partition {
         let opened = try PartitionLog.open(
             name, topicID: key.topicID, in: target, configuration: settings.log,
             history: LogCheckpointState(
-                recoveryPoint: end, logStartOffset: log.logStartOffset,
+                recoveryPoint: end, logStartOffset: log.earliestOffset,
                 cleanedUpTo: log.cleanedUpTo),
             on: fileSystem, now: context.loop.wallTime)
         precondition(
@@ -266,7 +266,7 @@ extension Partition {
         do throws(LogError) {
             if let leader { try log.beginEpoch(leader.leaderEpoch) }
             // The checkpoint files of the new directory do not have the log start offset yet.
-            try log.persistLogStart(after: log.logStartOffset)
+            try log.persistLogStart(after: log.earliestOffset)
             if log.logStartOffset > .zero { replicaManager.groupCommit.add(self) }
         } catch {
             storageFailed(error)

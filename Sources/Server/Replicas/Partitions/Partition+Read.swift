@@ -130,7 +130,7 @@ extension Partition {
         }
         var result = FetchPartitionResult()
         result.highWatermark = highWatermark
-        result.logStartOffset = log.logStartOffset
+        result.logStartOffset = log.earliestOffset
         result.lastStableOffset = log.lastStableOffset(highWatermark: highWatermark)
         result.readableEnd = readableEnd(for: reader)
         result.hasNewHighWatermark = target.needsHighWatermark(highWatermark)
@@ -165,6 +165,11 @@ extension Partition {
                     from: target.fetchOffset, to: slice.end
                 ).map { .init(producerID: $0.producerID, firstOffset: $0.firstOffset) }
             }
+            return result
+        } catch .offsetOutOfRange where isOnlyRemote(target.fetchOffset) {
+            readRemote(
+                target, for: reader, limit: limit, allowsOversizedBatch: allowsOversizedBatch,
+                into: &result)
             return result
         } catch {
             return failure(error, readingAt: target.fetchOffset, for: reader)
@@ -272,7 +277,7 @@ extension Partition {
         }
         var result = FetchPartitionResult()
         result.highWatermark = highWatermark
-        result.logStartOffset = log.logStartOffset
+        result.logStartOffset = log.earliestOffset
         result.divergingEpoch = own
         return result
     }

@@ -272,6 +272,7 @@ package final class Partition {
     /// changes of the same metadata update. Applying them earlier could commit records wrongly, because that update may
     /// also contain the election of a new leader.
     func useNewSettings() {
+        forgetRemoteSegmentsIfDisabled()
         if leader?.minInSyncChanged(to: settings.minInSync) == true { highWatermarkMoved() }
         // `flush.before.ack` may have changed.
         if role != .idle { syncIfNeeded() }

@@ -1,6 +1,6 @@
 internal import Configuration
 internal import Metadata
-internal import Model
+package import Model
 internal import Ports
 package import ServerCore
 
@@ -12,7 +12,7 @@ package final class ReplicaConnectionPool {
     package init(_ context: ShardContext) { self.context = context }
 
     /// Returns the connection to `replica`, or nil if the metadata has no endpoint for it.
-    func peer(of replica: BrokerID) -> PeerConnection? {
+    package func peer(of replica: BrokerID) -> PeerConnection? {
         let listener = context.node.configuration.interBrokerListener
         let endpoint = context.image.broker(replica)?.endpoint(of: listener)
         if let known = peers[replica], known.host == endpoint?.host, known.port == endpoint?.port {

@@ -43,6 +43,9 @@ package final class ReplicaManager {
     package unowned var corruptionListener: (any CorruptionListener)?
     package unowned var transactionCoordinator: (any TransactionCoordinatorClient)?
 
+    /// The shard's access to tiered storage, or nil if the broker has none. The manager owns this component.
+    package var remoteLogs: (any RemoteLogAccess)?
+
     package init(context: ShardContext, storage: BrokerStorage) {
         self.context = context
         self.storage = storage

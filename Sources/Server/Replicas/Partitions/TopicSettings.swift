@@ -1,5 +1,5 @@
 internal import Compression
-internal import Configuration
+package import Configuration
 package import LogStorage
 internal import Model
 package import Records
@@ -25,6 +25,8 @@ package struct TopicSettings: Sendable {
     let throttledFollowers: ThrottledReplicas
     /// The schemas that the topic accepts, or nil if it does not validate schema IDs.
     let schemas: TopicSchemaVerifier?
+    /// The tiered storage settings, or nil if the topic is not tiered.
+    package internal(set) var tiering: TieringConfiguration?
     private let validation: BatchValidationConfig
 
     init(_ topic: TopicConfiguration, producerExpiration: Duration, schemas: TopicSchemaVerifier?) {
@@ -51,6 +53,7 @@ package struct TopicSettings: Sendable {
         mayDeleteRecords = topic.hasDeletePolicy || !topic.isCompacted
         throttledLeaders = topic.throttledLeaders
         throttledFollowers = topic.throttledFollowers
+        tiering = topic.tiering
         validation = BatchValidationConfig(of: topic)
     }
 

@@ -20,18 +20,22 @@ package final class TopicSettingsCache {
         let resource = ConfigResource(.topic, topic)
         let overrides = context.image.config(of: resource)
         if overrides.isEmpty, let defaultTopicSettings { return defaultTopicSettings }
-        if context.image.canonicalConfig("remote.storage.enable", of: resource) == "true" {
-            warnOfTieredStorage(topic)
-        }
         var texts: [String: String] = [:]
         for (name, value) in overrides { texts[name] = value }
         let configuration = TopicConfiguration(overrides: texts, broker: context.brokerSettings)
-        let topicSettings = TopicSettings(
+        var topicSettings = TopicSettings(
             configuration,
             producerExpiration: context.brokerSettings.duration("producer.id.expiration.ms"),
             schemas: TopicSchemaVerifier(
                 configuration.schemaValidation, topic: topic,
                 directory: context.node.world.schemaDirectory))
+        // As in Kafka, the topics of the brokers themselves are never tiered.
+        if InternalTopics.contains(topic) || topic == "__remote_log_metadata" {
+            topicSettings.tiering = nil
+        }
+        if topicSettings.tiering != nil, !context.brokerSettings.isTieredStorageEnabled {
+            warnOfTieredStorage(topic)
+        }
         // Topics without overrides share one value. There may be thousands, and building one takes hundreds of lookups.
         if overrides.isEmpty {
             defaultTopicSettings = topicSettings
@@ -41,15 +45,15 @@ package final class TopicSettingsCache {
         return topicSettings
     }
 
-    /// Reports a topic that a Kafka controller has made tiered. Its replicas on this broker ignore the local retention
-    /// and hold the whole log, so they are safe as leaders (decision 0089).
+    /// Reports a tiered topic on a broker without tiered storage. Its replicas on this broker ignore the local
+    /// retention and keep their log start offsets, so they are safe as leaders (decision 0089).
     private func warnOfTieredStorage(_ topic: Identifier) {
         context.node.log.write(
             .warn, "tieredTopicStoredLocally", peer: topic.text,
             [
                 "topic": topic,
-                "cause": "Martlet has no tiered storage. It keeps all retained records on disk.",
-                "remedy": "Check the free disk space, or reassign the topic to Kafka brokers.",
+                "cause": "This broker has no tiered storage. It keeps its records on disk.",
+                "remedy": "Configure tiered storage as on the other nodes, and restart the broker.",
             ])
     }
 

@@ -13,9 +13,9 @@ package enum OffsetLookup {
         package static let latest: Int64 = -1
         static let earliest: Int64 = -2
         static let maxTimestamp: Int64 = -3
-        static let earliestLocal: Int64 = -4
+        package static let earliestLocal: Int64 = -4
         static let latestTiered: Int64 = -5
-        static let earliestPendingUpload: Int64 = -6
+        package static let earliestPendingUpload: Int64 = -6
 
         /// Returns the first request version that supports `timestamp`, or nil if no version does.
         static func firstVersion(of timestamp: Int64) -> Int16? {
@@ -32,7 +32,7 @@ package enum OffsetLookup {
 
     package struct PartitionLookup: Sendable {
         package let index: Int32
-        package let timestamp: Int64
+        package internal(set) var timestamp: Int64
         package let currentLeaderEpoch: LeaderEpoch
         package let reader: FetchClient
         package let version: Int16
@@ -83,6 +83,9 @@ package enum OffsetLookup {
     ) {
         var large: BatchTimestampSearch?
         let lookupResult = resolve(replicaManager, key, lookup, large: &large)
+        if lookupResult.error == .offsetMovedToTieredStorage {
+            return searchRemoteSegments(replicaManager, key, lookup, reply: reply)
+        }
         guard let large, let partition = replicaManager.partitions[key] else {
             return reply(lookupResult)
         }
@@ -121,7 +124,43 @@ package enum OffsetLookup {
         }
     }
 
-    /// Looks up the offset in a partition that this event loop owns.
+    /// Searches by timestamp in tiered storage, and continues in the local log if no remote record matches.
+    private static func searchRemoteSegments(
+        _ replicaManager: ReplicaManager, _ key: PartitionKey, _ lookup: PartitionLookup,
+        reply: @escaping (PartitionLookupResult) -> Void
+    ) {
+        guard let partition = replicaManager.partitions[key],
+            let remoteLogs = replicaManager.remoteLogs,
+            replicaManager.backgroundSearches < backgroundSearchesMax
+        else {
+            return reply(PartitionLookupResult(index: lookup.index, error: .leaderNotAvailable))
+        }
+        var lookup = lookup
+        if lookup.timestamp == SpecialTimestamp.maxTimestamp {
+            guard let remote = remoteLogs.timestamps(of: partition) else {
+                return reply(PartitionLookupResult(index: lookup.index, error: .leaderNotAvailable))
+            }
+            let local = partition.log.largestTimestamp ?? Timestamp(0)
+            lookup.timestamp = remote.reduce(local) { max($0, $1.maxTimestamp) }.rawValue
+        }
+        replicaManager.backgroundSearches += 1
+        remoteLogs.search(Timestamp(lookup.timestamp), from: lookup.searchStart, in: partition) {
+            result in
+            replicaManager.backgroundSearches -= 1
+            var lookupResult = PartitionLookupResult(index: lookup.index)
+            switch result {
+            case .failed(let error): lookupResult.error = error
+            case .found(let found): setResult(found, of: partition, lookup, &lookupResult)
+            case .notFound(let end):
+                lookup.searchStart = end
+                return resolve(replicaManager, key, lookup, reply: reply)
+            }
+            reply(lookupResult)
+        }
+    }
+
+    /// Looks up the offset in a partition that this event loop owns. A search by timestamp that must begin in tiered
+    /// storage returns OFFSET_MOVED_TO_TIERED_STORAGE.
     ///
     /// - Parameter large: Set if a search by timestamp stopped at a large batch. The result is then incomplete.
     package static func resolve(
@@ -172,12 +211,21 @@ package enum OffsetLookup {
             }
             setResult(partition.readableEnd(for: lookup.reader), of: partition, &lookupResult)
             lookupResult.epoch = partition.leader?.leaderEpoch.rawValue ?? -1
-        case SpecialTimestamp.earliest, SpecialTimestamp.earliestLocal:
+        case SpecialTimestamp.earliest:
+            setResult(log.earliestOffset, of: partition, &lookupResult)
+        case SpecialTimestamp.earliestLocal:
             setResult(log.logStartOffset, of: partition, &lookupResult)
         case SpecialTimestamp.latestTiered, SpecialTimestamp.earliestPendingUpload:
-            // Tiered storage is not supported, so the offset stays -1.
-            break
+            guard let end = partition.replicaManager.remoteLogs?.uploadedEnd(of: partition) else {
+                break
+            }
+            let offset = lookup.timestamp == SpecialTimestamp.latestTiered ? end - 1 : end
+            if offset >= log.earliestOffset { setResult(offset, of: partition, &lookupResult) }
         case SpecialTimestamp.maxTimestamp, 0...:
+            guard !partition.isOnlyRemote(max(lookup.searchStart, log.earliestOffset)) else {
+                lookupResult.error = .offsetMovedToTieredStorage
+                break
+            }
             let target =
                 lookup.timestamp >= 0 ? Timestamp(lookup.timestamp) : log.largestTimestamp
             var result = TimestampSearch.finished(nil)

@@ -90,11 +90,17 @@ extension ReplicaFetcher {
             member.sentFetchOffset == follower.logEnd, !member.isSyncing
         else { return }
         guard data.errorCode == .none else {
-            handlePartitionError(data.errorCode, member.partition)
+            handlePartitionError(data, member.partition)
             return
         }
         let isIdle = data.records?.isEmpty != false && data.divergingEpoch.endOffset < 0
         guard isIdle || replicaManager.descriptors.mayOpenFiles() else {
+            return delayPartition(key)
+        }
+        if let remoteLogs = replicaManager.remoteLogs, !isIdle,
+            remoteLogs.skipUploadedRecords(
+                of: member.partition, leaderStart: Offset(data.logStartOffset))
+        {
             return delayPartition(key)
         }
         do throws(LogError) {
@@ -134,20 +140,23 @@ extension ReplicaFetcher {
         }
     }
 
-    private func handlePartitionError(_ error: ErrorCode, _ partition: Partition) {
+    private func handlePartitionError(_ data: FetchResponse.PartitionData, _ partition: Partition) {
+        let error = data.errorCode
         if error == .offsetOutOfRange {
             handleOffsetOutOfRange(partition)
             return
         }
-        if error == .offsetMovedToTieredStorage {
+        if error == .offsetMovedToTieredStorage, let remoteLogs = replicaManager.remoteLogs {
+            remoteLogs.startFollower(partition, leaderStart: Offset(data.logStartOffset))
+        } else if error == .offsetMovedToTieredStorage {
             // Skipping to the leader's local log would let this replica join the ISR without the remote records. As
-            // leader it would then report a higher log start offset, and Kafka would delete them.
+            // leader it would then report a higher log start offset, and the records would be deleted.
             context.node.log.write(
                 .error, "tieredReplicaCannotCatchUp", peer: partition.name.topic.text,
                 [
                     "partition": partition.name,
-                    "cause": "The next records are in remote storage, which Martlet cannot read.",
-                    "remedy": "Reassign the replica to a Kafka broker.",
+                    "cause": "The next records are in tiered storage, which this broker lacks.",
+                    "remedy": "Configure tiered storage as on the leader, and restart the broker.",
                 ])
         }
         delayPartition(partition.key)

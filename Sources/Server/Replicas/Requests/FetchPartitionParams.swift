@@ -118,7 +118,7 @@ package struct FetchPartitionResult: Sendable {
     /// `ReadBarrier`).
     var omitsAcknowledgedRecords = false
     /// The offset up to which the reader could read when this result was built. A parked fetch is woken when it
-    /// changes.
+    /// changes. It is -1 while the records are being downloaded from tiered storage.
     var readableEnd: Offset = .none
     /// The partition's state if the reader is caught up, meaning that another read returns nothing and has no effect
     /// until the partition changes. Otherwise nil.
@@ -140,7 +140,7 @@ package struct FetchPartitionResult: Sendable {
     private static let expectedErrors: Set<ErrorCode> = [
         .offsetOutOfRange, .unknownTopicOrPartition, .unknownTopicId, .inconsistentTopicId,
         .notLeaderOrFollower, .replicaNotAvailable, .unknownLeaderEpoch, .fencedLeaderEpoch,
-        .kafkaStorageError,
+        .kafkaStorageError, .offsetMovedToTieredStorage,
     ]
 
     package static func failure(_ error: ErrorCode, leader: Leader? = nil) -> FetchPartitionResult {

@@ -11,6 +11,8 @@ public final class IOThrottler: Sendable {
 
     private let throttledUntil = Mutex(Instant.zero)
 
+    public init() {}
+
     /// Records that `bytes` were read or written, and returns the earliest time for the next unit of work.
     public func recordBytes(_ bytes: Int, at now: Instant, rate: Double) -> Instant {
         let seconds = min(Double(bytes) / max(rate, 1), Self.delaySecondsMax)

@@ -1,7 +1,7 @@
 internal import Configuration
-internal import Model
+public import Model
 internal import Ports
-internal import SASL
+public import SASL
 internal import Telemetry
 
 /// The SASL client configuration with which this node authenticates to other nodes on one listener.
@@ -51,7 +51,7 @@ final class SASLClientConfig: Sendable {
             nonce: SASLNonce.make { world.entropy.next() }, now: loop.wallTime)
     }
 
-    private func credentials() throws(ClientCredentials.InvalidOption) -> ClientCredentials {
+    func credentials() throws(ClientCredentials.InvalidOption) -> ClientCredentials {
         switch externalLogin {
         case .failure(let error): throw ClientCredentials.InvalidOption(error.description)
         case .success(let login?): return .external(login)
@@ -95,5 +95,20 @@ final class SASLClientConfig: Sendable {
                 "peer": address, "mechanism": mechanism.name,
                 "user": options["username"] ?? options["principal"] ?? "", "cause": failure,
             ])
+    }
+}
+
+extension Node {
+    /// Returns the TLS settings and the SASL credentials with which this node connects to `listener`, for a Kafka
+    /// client inside the broker process. A value is nil if the listener does not need it or the node has none for it.
+    public func clientSecurity(on listener: String) throws -> (
+        tls: TLSSettings?, credentials: ClientCredentials?
+    ) {
+        let current = boundConfiguration
+        let isEncrypted = current.securityProtocols[listener]?.isEncrypted == true
+        return (
+            isEncrypted ? try current.tlsSettings(of: listener) : nil,
+            try authConfig.clientConfig(on: listener)?.credentials()
+        )
     }
 }

@@ -96,6 +96,13 @@ enum MBeanCatalogue {
         ),
         ("kafka.server", "ReplicaFetcherManager", ["MaxLag"]),
         (
+            "kafka.server", "BrokerTopicMetrics",
+            [
+                "RemoteCopyLagBytes", "RemoteCopyLagSegments", "RemoteDeleteLagBytes",
+                "RemoteDeleteLagSegments", "RemoteLogSizeBytes", "RemoteLogMetadataCount",
+            ]
+        ),
+        (
             "kafka.server", "KafkaServer",
             ["BrokerState", "linux-disk-read-bytes", "linux-disk-write-bytes"]
         ),
@@ -143,6 +150,12 @@ enum MBeanCatalogue {
         "InvalidMagicNumberRecordsPerSec": "requests",
         "InvalidMessageCrcRecordsPerSec": "requests",
         "InvalidOffsetOrSequenceRecordsPerSec": "requests",
+        "RemoteCopyBytesPerSec": "bytes", "RemoteCopyRequestsPerSec": "requests",
+        "RemoteCopyErrorsPerSec": "requests", "RemoteFetchBytesPerSec": "bytes",
+        "RemoteFetchRequestsPerSec": "requests", "RemoteFetchErrorsPerSec": "requests",
+        "RemoteDeleteRequestsPerSec": "requests", "RemoteDeleteErrorsPerSec": "requests",
+        "BuildRemoteLogAuxStateRequestsPerSec": "requests",
+        "BuildRemoteLogAuxStateErrorsPerSec": "requests",
     ]
     private static let replicas: KeyValuePairs<String, String> = [
         "IsrShrinksPerSec": "shrinks", "IsrExpandsPerSec": "expands",

@@ -1,0 +1,38 @@
+public import Bytes
+public import ClientRuntime
+public import Model
+internal import Ports
+public import ServerCore
+public import TieredStorage
+
+/// The `RemoteLogMetadataClient` that uses the Kafka protocol. It passes each call to the loop of its `ClientRuntime`.
+public final class MetadataTopicClient: RemoteLogMetadataClient {
+    private let session: LoopBound<MetadataTopicSession>
+
+    /// - Parameter configure: Changes the client's configuration, which initially has the addresses of the brokers and
+    ///   the node's own credentials. It runs whenever the client reconnects, so it sees renewed credentials.
+    public init(
+        node: Node, settings: MetadataTopicSettings, runtime: ClientRuntime,
+        configure: @escaping @Sendable (inout ClientConfiguration) throws -> Void = { _ in }
+    ) {
+        session = LoopBound(
+            MetadataTopicSession(
+                node: node, settings: settings, runtime: runtime, configure: configure),
+            on: runtime.loop)
+    }
+
+    public func start(brokers: [Endpoint], listener: any RemoteLogMetadataListener) {
+        session.post { $0.start(brokers: brokers, listener: listener) }
+    }
+
+    public func catchUp(key: SharedBytes, completion: @escaping Completion) {
+        session.post { $0.submit(values: [], key: key, completion: completion) }
+    }
+
+    public func append(_ values: [SharedBytes], key: SharedBytes, completion: @escaping Completion)
+    {
+        session.post { $0.submit(values: values, key: key, completion: completion) }
+    }
+
+    public func close() { session.run { $0.close() } }
+}

@@ -1,0 +1,60 @@
+internal import ClientRuntime
+public import Configuration
+internal import Model
+internal import RemoteLogMetadata
+
+/// The settings of `__remote_log_metadata` and of its client, which are the broker's `rlmm.config.*` properties.
+public struct MetadataTopicSettings: Sendable {
+    private static let replicationFactorDefault = 3
+
+    /// The client's properties. The producer, the consumer and the admin client share them.
+    public private(set) var clientProperties: [String: String] = [:]
+    private let partitionCount: Int32
+    private let replicationFactor: Int16?
+    private let minInSyncReplicas: Int64?
+    private let retentionMs: Int64
+
+    /// Reads the settings. Throws if a number is invalid.
+    public init(_ settings: BrokerSettings) throws(ConfigError) {
+        let prefix =
+            (settings.text("remote.log.metadata.manager.impl.prefix") ?? "")
+            + "remote.log.metadata."
+        func number(_ name: String, in range: ClosedRange<Int64>) throws(ConfigError) -> Int64? {
+            guard let text = settings.fromFile[prefix + name] else { return nil }
+            guard let value = Int64(text.filter { !$0.isWhitespace }), range.contains(value) else {
+                throw ConfigError(
+                    prefix + name, value: text,
+                    allowed: "an integer from \(range.lowerBound) to \(range.upperBound)")
+            }
+            return value
+        }
+        partitionCount = Int32(try number("topic.num.partitions", in: 1...10_000) ?? 50)
+        replicationFactor = try number("topic.replication.factor", in: 1...32_767).map { Int16($0) }
+        minInSyncReplicas = try number("topic.min.isr", in: 1...32_767)
+        retentionMs = try number("topic.retention.ms", in: -1...Int64.max) ?? -1
+        for client in ["admin.", "consumer.", "producer.", "common.client."] {
+            for (name, value) in settings.fromFile where name.hasPrefix(prefix + client) {
+                clientProperties[String(name.dropFirst((prefix + client).count))] = value
+            }
+        }
+    }
+
+    /// Returns the topic to create. Unlike Kafka's default, the default replication factor fits a small cluster.
+    func newTopic(brokerCount: Int) -> NewTopic {
+        let replicas =
+            replicationFactor ?? Int16(min(max(brokerCount, 1), Self.replicationFactorDefault))
+        // With a minimum of one in-sync replica, a single failure could lose metadata (KAFKA-19858).
+        let minInSync = minInSyncReplicas ?? (replicas >= 3 ? 2 : 1)
+        return NewTopic(
+            name: RemoteLogMetadataTopic.name, partitionCount: partitionCount,
+            replicationFactor: replicas,
+            configs: [
+                ConfigSetting("cleanup.policy", "delete"),
+                ConfigSetting("min.insync.replicas", String(minInSync)),
+                ConfigSetting("remote.storage.enable", "false"),
+                ConfigSetting("retention.bytes", "-1"),
+                ConfigSetting("retention.ms", String(retentionMs)),
+                ConfigSetting("unclean.leader.election.enable", "false"),
+            ])
+    }
+}

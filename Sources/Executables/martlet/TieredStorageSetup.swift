@@ -1,0 +1,87 @@
+internal import ClientRuntime
+internal import ClientSetup
+internal import Configuration
+internal import Model
+internal import ObjectAccess
+internal import ObjectStore
+internal import Ports
+internal import RemoteLogClient
+internal import RemoteStorage
+internal import ServerCore
+internal import Telemetry
+internal import TextFormats
+internal import TieredStorage
+
+/// The validated settings of a broker's tiered storage.
+struct TieredStorageSetup {
+    private let storage: RemoteStorageSettings
+    private let metadata: MetadataTopicSettings
+    private let limits: ObjectStoreLimits
+
+    /// Returns nil unless the node is a broker with tiered storage. Throws if a setting is invalid.
+    init?(_ configuration: NodeConfiguration) throws {
+        let settings = configuration.settings
+        guard configuration.isBroker, settings.isTieredStorageEnabled else { return nil }
+        let listenerSetting = "remote.log.metadata.manager.listener.name"
+        if let name = settings.text(listenerSetting),
+            !configuration.advertisedListeners.contains(where: { $0.listener == name.uppercased() })
+        {
+            throw ConfigError(
+                listenerSetting, value: name, allowed: "one of the broker's listeners")
+        }
+        // The back end reads these three settings and the properties with its prefix.
+        var properties = settings.fromFile
+        for name in [
+            "remote.log.storage.url", "remote.log.storage.manager.class.name",
+            "remote.log.storage.manager.impl.prefix",
+        ] {
+            properties[name] = settings.text(name)
+        }
+        storage = try RemoteStorageSettings(properties: properties)
+        metadata = try MetadataTopicSettings(settings)
+        var limits = ObjectStoreLimits()
+        limits.readThreads = settings.int("remote.log.reader.threads")
+        limits.writeThreads = settings.int("remote.log.manager.copier.thread.pool.size")
+        self.limits = limits
+        var client = ClientConfiguration(bootstrapServers: [])
+        try Self.configure(&client, with: metadata.clientProperties)
+    }
+
+    /// Applies the `rlmm.config.` properties of the metadata client. They replace the broker's own credentials only if
+    /// they include `security.protocol`.
+    private static func configure(
+        _ client: inout ClientConfiguration, with values: [String: String]
+    )
+        throws
+    {
+        let properties = Properties(values)
+        try client.update(from: properties)
+        if let servers = properties["bootstrap.servers"] {
+            client.bootstrapServers = try ServerAddress.list(servers)
+        }
+        guard properties["security.protocol"] != nil else { return }
+        try client.updateSecurity(
+            from: properties, jaasFile: { () throws(ConfigError) in try JavaOptions.jaasFile() },
+            warn: { _ in })
+    }
+
+    /// Creates the object store and the client's thread. Neither contacts a server until a topic is tiered.
+    func makeBackend(in world: NodeEnvironment, identityProvider: any IdentityProvider, log: Log)
+        throws
+        -> TieredStorageBackend
+    {
+        for warning in storage.warnings { log.warn("configuration", ["warning": warning]) }
+        let store = ThreadedObjectStore(storage.location, limits: limits) {
+            log.write(.warn, "objectStoreWarning", peer: "store", ["cause": $0])
+        }
+        let manager = try RemoteStorageManager(
+            store: store, settings: storage, fileSystem: world.fileSystem, entropy: world.entropy)
+        let runtime = try ClientThread.startPermanently(
+            name: "remote-metadata", identityProvider: identityProvider)
+        return TieredStorageBackend(storage: manager) { [metadata] node in
+            MetadataTopicClient(node: node, settings: metadata, runtime: runtime) {
+                try Self.configure(&$0, with: metadata.clientProperties)
+            }
+        }
+    }
+}

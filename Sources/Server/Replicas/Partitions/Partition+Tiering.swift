@@ -1,0 +1,104 @@
+internal import Bytes
+package import LogStorage
+internal import Metadata
+package import Model
+internal import Ports
+internal import ProducerState
+internal import Replication
+internal import ServerCore
+internal import Telemetry
+
+/// The replica's part in tiered storage. The shard's `RemoteLogAccess` does the rest.
+extension Partition {
+    /// Returns true if the record at `offset` is retained, but only in tiered storage.
+    package func isOnlyRemote(_ offset: Offset) -> Bool {
+        guard let start = log.remoteStartOffset else { return false }
+        return offset >= start && offset < log.logStartOffset
+    }
+
+    /// Reads from tiered storage. The read fails on a broker that has no tiered storage.
+    package func readRemote(_ request: RemoteReadRequest) -> RemoteReadResult {
+        replicaManager.remoteLogs?.read(request, from: self) ?? .failed
+    }
+
+    /// Completes `result` for a fetch whose offset is only in tiered storage.
+    func readRemote(
+        _ target: FetchPartitionParams, for reader: FetchClient, limit: Int,
+        allowsOversizedBatch: Bool, into result: inout FetchPartitionResult
+    ) {
+        guard case .consumer(let isReadCommitted, _) = reader else {
+            result.error = .offsetMovedToTieredStorage
+            return
+        }
+        guard target.fetchOffset < result.readableEnd else { return }
+        var request = RemoteReadRequest(
+            target.fetchOffset..<result.readableEnd, maxBytes: min(limit, target.maxBytes))
+        (request.minOneBatch, request.isReadCommitted) = (allowsOversizedBatch, isReadCommitted)
+        switch readRemote(request) {
+        case .failed: result = .failure(.kafkaStorageError)
+        case .pending: (result.readableEnd, result.hasMore) = (.none, true)
+        case .records(let records):
+            result.records = records.bytes.isEmpty ? [] : [.bytes(records.bytes)]
+            result.hasMore = records.end < result.readableEnd
+            result.isResponseFull = limit < target.maxBytes && result.hasMore
+            guard isReadCommitted else { return }
+            result.abortedTransactions = records.abortedTransactions.map {
+                .init(producerID: $0.producerID, firstOffset: $0.firstOffset)
+            }
+        }
+    }
+
+    /// Returns true if `result` lacks records from tiered storage that are still being downloaded.
+    func isRemoteReadPending(for result: FetchPartitionResult) -> Bool {
+        result.readableEnd == .none && replicaManager.remoteLogs?.isReadPending(in: self) == true
+    }
+
+    /// Wakes the fetches that wait for a read from tiered storage.
+    package func remoteReadFinished() {
+        fetchWatches.fireAll()
+        for sharePartition in sharePartitions { sharePartition.logAdvanced() }
+    }
+
+    /// Advances the leader's log start offset past expired remote segments.
+    package func expireRecords(below offset: Offset) {
+        do throws(LogError) {
+            try deleteRecordsAsLeader(below: min(offset, highWatermark))
+        } catch {
+            storageFailed(error)
+        }
+    }
+
+    /// Restarts a follower's log from `state`, which comes from a remote segment of the leader's log.
+    package func restartLog(from state: LogContinuation, at offset: Offset, leaderStart: Offset)
+        throws(LogError)
+    {
+        guard !areAppendsBlocked, !isTruncationPending, offset > log.logEndOffset else { return }
+        let removal = Removal(
+            reason: .logReset, impact: impact(ofRestartingAt: offset), offset: nil)
+        try setAside(removal) { [self] destination throws(LogError) in
+            context.node.log.info(
+                "restartedFromTieredStorage",
+                ["partition": name, "from": log.logEndOffset.rawValue, "to": offset.rawValue])
+            // The follower's offsets must match the log even if the disk fills up after the truncation.
+            defer { if log.logEndOffset == offset { logRestarted(at: offset) } }
+            try log.restart(
+                from: state, remoteStart: leaderStart, now: context.loop.wallTime,
+                movingSegmentsTo: destination)
+        }
+        replicaManager.followerListener?.followerOffsetsChanged(self)
+    }
+
+    /// Advances the log start offset to the local log if the topic exists and no longer uses tiered storage (KIP-950).
+    func forgetRemoteSegmentsIfDisabled() {
+        guard log.hasTieredMarker, settings.tiering == nil, !isOffline,
+            context.image.topic(key.topicID) != nil
+        else { return }
+        do throws(LogError) {
+            try advanceLogStartDurably(to: log.logStartOffset)
+            try log.forgetRemoteSegments()
+            fetchWatches.fireAll()
+        } catch {
+            storageFailed(error)
+        }
+    }
+}

@@ -1,0 +1,120 @@
+package import Bytes
+package import LogStorage
+package import Metadata
+package import Model
+package import Ports
+package import ProducerState
+
+/// The interface through which a shard's replicas reach their records in tiered storage (KIP-405). No method waits for
+/// the object store.
+package protocol RemoteLogAccess: AnyObject {
+    /// Reads batches from `offsets`, which must begin below the local log. After a `pending` result,
+    /// `Partition.remoteReadFinished` is called when the read should be repeated.
+    func read(_ request: RemoteReadRequest, from partition: Partition) -> RemoteReadResult
+    /// Returns true if a read of `partition` is pending.
+    func isReadPending(in partition: Partition) -> Bool
+    /// Finds the first record whose timestamp is at or after `target`, among the remote records from `start` on.
+    func search(
+        _ target: Timestamp, from start: Offset, in partition: Partition,
+        then: @escaping (RemoteSearchResult) -> Void)
+    /// Returns a summary of the remote segments, or nil while their metadata is being loaded or is incomplete.
+    func timestamps(of partition: Partition) -> [(offset: Offset, maxTimestamp: Timestamp)]?
+    /// Returns the offset below which all records are uploaded, or nil while the metadata is being loaded.
+    func uploadedEnd(of partition: Partition) -> Offset?
+    /// Restarts a follower behind the remote segments, because its leader no longer has the next records locally.
+    /// Does nothing while an earlier attempt is in progress.
+    func startFollower(_ partition: Partition, leaderStart: Offset)
+    /// Lets an empty follower start behind the segments that its leader has uploaded (KIP-1023). Returns true while the
+    /// follower must discard the records that it fetches.
+    func skipUploadedRecords(of partition: Partition, leaderStart: Offset) -> Bool
+    /// Deletes the local segments that are uploaded and exceed the local retention.
+    func applyLocalRetention(to partition: Partition)
+    /// Returns the state of a partition's tiered storage, or nil unless the partition is tiered and this broker leads.
+    func status(of partition: Partition) -> RemoteLogStatus?
+    /// Called after the shard has applied a metadata update.
+    func metadataChanged(_ delta: MetadataDelta)
+}
+
+/// The parameters of a read from tiered storage.
+package struct RemoteReadRequest: Sendable {
+    /// The first offset to read, and the offset that the reader must not reach.
+    package var offsets: Range<Offset>
+    package var maxBytes: Int
+    /// True if the first batch is returned even if it exceeds `maxBytes` (KIP-74).
+    package var minOneBatch = true
+    /// True if the result must list the aborted transactions.
+    package var isReadCommitted = false
+
+    package init(_ offsets: Range<Offset>, maxBytes: Int) {
+        (self.offsets, self.maxBytes) = (offsets, maxBytes)
+    }
+}
+
+/// Complete batches from tiered storage whose checksums have been verified.
+package struct RemoteRecords: Sendable {
+    package var bytes = SharedBytes.empty
+    /// The offset at which the next read continues.
+    package var end: Offset
+    package var abortedTransactions: [AbortedTransaction] = []
+
+    package init(end: Offset) { self.end = end }
+}
+
+package enum RemoteReadResult: Sendable {
+    case records(RemoteRecords)
+    /// The records are being downloaded.
+    case pending
+    /// The read has failed. The cause has been logged, and the client should retry.
+    case failed
+}
+
+package enum RemoteSearchResult: Sendable {
+    case found(TimestampOffset)
+    /// No record below this offset matches.
+    case notFound(below: Offset)
+    case failed(ErrorCode)
+}
+
+/// The failure of an operation on tiered storage.
+package struct RemoteLogFailure: Error, Hashable, Sendable {
+    package enum Cause: Hashable, Sendable {
+        case store(ObjectStorageError.Kind)
+        /// An object is truncated or has invalid contents.
+        case corrupt
+        /// A key is missing or wrong.
+        case encryption
+        /// Another cluster writes to the bucket.
+        case foreignBucket
+        /// The topic `__remote_log_metadata` is unavailable or lacks a segment.
+        case metadata
+        /// The local log could not be read or changed.
+        case localLog
+    }
+
+    package let cause: Cause
+    package let description: String
+    package var time = Timestamp.none
+
+    package init(_ cause: Cause, _ description: String) {
+        (self.cause, self.description) = (cause, description)
+    }
+}
+
+/// The state of a partition's tiered storage, as its leader sees it.
+package struct RemoteLogStatus: Hashable, Sendable {
+    /// False until the leader has read the metadata of the remote segments. The numbers are incomplete until then.
+    package var isMetadataLoaded = false
+    package var remoteBytes: Int64 = 0
+    package var remoteSegments = 0
+    /// The last uploaded offset, or -1 if there is none.
+    package var highestTieredOffset = Offset.none
+    /// The size and the number of the sealed segments that are not uploaded yet.
+    package var copyLagBytes: Int64 = 0
+    package var copyLagSegments = 0
+    /// The latest failure of each kind of operation. The next success clears it.
+    package var copyFailure: RemoteLogFailure?
+    package var readFailure: RemoteLogFailure?
+    package var deleteFailure: RemoteLogFailure?
+
+    package init() {}
+}

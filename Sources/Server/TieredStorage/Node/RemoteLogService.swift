@@ -1,0 +1,82 @@
+internal import Bytes
+internal import Configuration
+internal import Metadata
+internal import Model
+internal import Ports
+internal import RemoteLogMetadata
+internal import RemoteStorage
+internal import Replicas
+package import ServerCore
+internal import Telemetry
+
+/// The state of tiered storage that all event loops of a broker share.
+package final class RemoteLogService: Sendable {
+    let storage: RemoteStorageManager
+    let metadata: RemoteMetadataStore
+    let readCache: RemoteReadCache
+    let ownership: BucketOwnership
+    /// The limiters for `remote.log.manager.copy.max.bytes.per.second` and its counterpart for fetches.
+    let copyQuota = IOThrottler()
+    let fetchQuota = IOThrottler()
+
+    package init(_ backend: TieredStorageBackend, node: Node) {
+        storage = backend.storage
+        metadata = RemoteMetadataStore(backend.makeMetadataClient(node), log: node.log)
+        ownership = BucketOwnership(of: backend.storage, clusterID: node.clusterID)
+        let settings = node.configuration.settings
+        readCache = RemoteReadCache(
+            bytesMax: min(
+                settings.int("remote.log.reader.cache.bytes"), (node.memory.limit ?? .max) / 8),
+            readerCount: settings.int("remote.log.reader.threads"),
+            queuedLoadsMax: settings.int("remote.log.reader.max.pending.tasks"),
+            gauge: node.metrics.gauge(MetricCatalog.remoteReadCacheBytes))
+    }
+
+    /// Closes the connections to the metadata topic.
+    package func close() { metadata.close() }
+}
+
+extension ShardContext {
+    /// Returns a thread-safe function that runs `body` on this loop, unless the logs have been closed by then.
+    func callback<Value: Sendable>(_ body: @escaping (Value) -> Void) -> @Sendable (Value) -> Void {
+        let bound = LoopBound((context: self, body: body), on: loop)
+        return { value in bound.post { if !$0.context.isClosed { $0.body(value) } } }
+    }
+
+    /// Charges `bytes` to a quota whose rate is the setting `name`. Returns the time at which work may continue.
+    func throttle(_ bytes: Int, by quota: IOThrottler, rate name: String) -> Instant {
+        let rate = brokerSettings.int(name)
+        return rate == .max ? loop.now : quota.recordBytes(bytes, at: loop.now, rate: Double(rate))
+    }
+}
+
+extension RemoteLogFailure {
+    init(_ error: RemoteStorageError) {
+        switch error {
+        case .store(let cause): self.init(.store(cause.kind), error.description)
+        case .corrupt: self.init(.corrupt, error.description)
+        case .encryption: self.init(.encryption, error.description)
+        }
+    }
+
+    /// The fields of the log line that reports this failure.
+    func logFields(operation: String, partition: TopicPartition) -> LogFields {
+        ["operation": operation, "partition": partition, "cause": description]
+    }
+}
+
+/// A partition as the keys of its objects and its metadata records identify it.
+struct RemotePartitionName: Sendable {
+    let topic: Identifier
+    let key: PartitionKey
+
+    func objects(of segment: RemoteSegmentMetadata) -> RemoteSegment {
+        RemoteSegment(name: name(of: segment), customMetadata: segment.customMetadata)
+    }
+
+    func name(of segment: RemoteSegmentMetadata) -> RemoteSegmentName {
+        RemoteSegmentName(
+            topic: topic.text, topicID: key.topicID.uuid, partition: key.partition,
+            startOffset: segment.startOffset, segmentID: segment.id)
+    }
+}

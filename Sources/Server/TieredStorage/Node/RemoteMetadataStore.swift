@@ -1,0 +1,111 @@
+internal import Bytes
+internal import Configuration
+internal import Metadata
+internal import Model
+internal import Ports
+internal import RemoteLogMetadata
+internal import Replicas
+public import ServerCore
+internal import Synchronization
+internal import Telemetry
+
+/// The broker's replay of `__remote_log_metadata`, and its way to write there (Kafka's
+/// `TopicBasedRemoteLogMetadataManager`). Every broker replays all partitions of the topic.
+final class RemoteMetadataStore: RemoteLogMetadataListener {
+    typealias Completion = (RemoteLogFailure?) -> Void
+
+    private let client: any RemoteLogMetadataClient
+    private let log: Log
+    private let cache = Mutex(RemoteLogMetadataCache())
+    private let isStarted = Mutex(false)
+    private let lossCause = Mutex<String?>(nil)
+
+    init(_ client: any RemoteLogMetadataClient, log: Log) {
+        (self.client, self.log) = (client, log)
+    }
+
+    /// The reason why the replayed metadata is unreliable, or nil. No data is deleted while there is such a reason.
+    var loss: RemoteLogFailure? {
+        lossCause.withLock { $0 }.map { RemoteLogFailure(.metadata, $0) }
+    }
+
+    var partitions: [PartitionKey] { cache.withLock { $0 }.partitions }
+
+    subscript(key: PartitionKey) -> RemoteSegmentList? { cache.withLock { $0[key] } }
+
+    /// Starts to read the topic, unless that has happened already.
+    func start(in context: ShardContext) {
+        isStarted.withLock { isStarted in
+            guard !isStarted else { return }
+            isStarted = true
+            let listener = context.node.remoteLogMetadataListener
+            client.start(
+                brokers: context.image.allBrokers.compactMap { $0.endpoint(of: listener) },
+                listener: self)
+        }
+    }
+
+    func close() { client.close() }
+
+    /// Calls `then` on the loop of `context` when all metadata that the partition had before this call is replayed.
+    func catchUp(_ key: PartitionKey, in context: ShardContext, then: @escaping Completion) {
+        start(in: context)
+        client.catchUp(
+            key: RemoteLogMetadataTopic.partitioningKey(of: key),
+            completion: completion(in: context, then))
+    }
+
+    /// Appends the changes, and calls `then` on the loop of `context` when they are replayed.
+    func append(
+        _ changes: [RemoteLogEvent.Change], of name: RemotePartitionName, in context: ShardContext,
+        then: @escaping Completion
+    ) {
+        guard !changes.isEmpty, loss == nil else { return then(loss) }
+        do {
+            let values = try changes.map {
+                try RemoteLogEvent($0, topic: name.topic, partition: name.key)
+                    .encoded(by: context.nodeID, at: context.loop.wallTime)
+            }
+            client.append(
+                values, key: RemoteLogMetadataTopic.partitioningKey(of: name.key),
+                completion: completion(in: context, then))
+        } catch {
+            then(RemoteLogFailure(.metadata, "A metadata record cannot be encoded: \(error)"))
+        }
+    }
+
+    private func completion(in context: ShardContext, _ then: @escaping Completion)
+        -> RemoteLogMetadataClient.Completion
+    {
+        context.callback { [self] (cause: String?) in
+            let topic = RemoteLogMetadataTopic.name
+            then(
+                loss ?? cause.map { RemoteLogFailure(.metadata, "\(topic) is unavailable: \($0)") })
+        }
+    }
+
+    func received(_ value: SharedBytes) {
+        do throws(DecodeError) {
+            guard let event = try RemoteLogEvent(decoding: value) else { return }
+            cache.withLock { _ = $0.apply(event) }
+        } catch {
+            log.write(.error, "remoteLogMetadataSkipped", peer: "metadata", ["cause": error])
+        }
+    }
+
+    func recordsLost(cause: String) {
+        let message =
+            "\(RemoteLogMetadataTopic.name) has lost records, so this broker no longer uploads or "
+            + "deletes segments. \(cause) Restore the topic, and then restart the broker."
+        lossCause.withLock { $0 = message }
+        log.write(.error, "remoteLogMetadataLost", peer: "metadata", ["cause": message])
+    }
+}
+
+extension Node {
+    /// The name of the listener through which the broker reaches `__remote_log_metadata`.
+    public var remoteLogMetadataListener: String {
+        configuration.settings.text("remote.log.metadata.manager.listener.name")?.uppercased()
+            ?? configuration.interBrokerListener
+    }
+}

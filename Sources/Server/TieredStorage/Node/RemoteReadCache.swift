@@ -1,0 +1,189 @@
+internal import Bytes
+internal import Model
+internal import RemoteStorage
+internal import Replicas
+internal import Synchronization
+internal import Telemetry
+
+/// A function that repeats the reads of one partition. It is a class, so that a download notifies it only once.
+final class ReadWaiter: Sendable {
+    let wake: @Sendable () -> Void
+
+    init(_ wake: @escaping @Sendable () -> Void) { self.wake = wake }
+}
+
+/// The manifests, indexes and blocks of records that a broker has downloaded or is downloading (decision 0258).
+///
+/// A download reserves its memory before it starts, so the cache is also the memory budget of all remote reads. The
+/// least recently used entries are evicted first. A new entry is protected until it has been read, or for
+/// `protectionTime`, so that many readers take turns instead of evicting each other's blocks.
+final class RemoteReadCache: Sendable {
+    enum Part: Hashable, Sendable {
+        case manifest
+        case index(RemoteIndexKind)
+        case block(Int)
+    }
+
+    struct Key: Hashable, Sendable {
+        let segment: UUID
+        let part: Part
+    }
+
+    enum Value: Sendable {
+        case manifest(SegmentManifest)
+        case bytes(SharedBytes)
+
+        fileprivate var size: Int {
+            switch self {
+            case .manifest(let manifest): manifest.memorySize
+            case .bytes(let bytes): bytes.count
+            }
+        }
+    }
+
+    enum Lookup {
+        case finished(Result<Value, RemoteLogFailure>)
+        /// Another reader has started the download.
+        case loading
+        /// The caller must download the entry and pass the result to `complete`.
+        case reserved
+        /// The cache has no memory for the entry, or too many downloads are in progress.
+        case full
+    }
+
+    private struct Entry {
+        /// The outcome of the download, or nil while the download is in progress.
+        var result: Result<Value, RemoteLogFailure>?
+        var size: Int
+        var waiters: [ReadWaiter] = []
+        /// The time until which the entry is not evicted. A failure is reported until then, and retried afterwards.
+        var protectedUntil = Instant.distantFuture
+        var lastUse = 0
+    }
+
+    private struct State {
+        var entries: [Key: Entry] = [:]
+        var bytes = 0
+        var loadCount = 0
+        var useCount = 0
+
+        mutating func remove(_ key: Key) { bytes -= entries.removeValue(forKey: key)?.size ?? 0 }
+
+        /// Evicts unprotected entries until at most `target` bytes are in use, as far as that is possible.
+        mutating func evict(downTo target: Int, now: Instant) {
+            let candidates = entries.filter { $0.value.protectedUntil <= now }
+            for (key, _) in candidates.sorted(by: { $0.value.lastUse < $1.value.lastUse })
+            where bytes > target {
+                remove(key)
+            }
+        }
+    }
+
+    private static let protectionTime = Duration.seconds(2)
+    private static let failureTime = Duration.milliseconds(500)
+    /// The least size that is charged for an entry, which limits the number of entries.
+    static let entryBytesMin = 8 << 10
+    /// The number of entries that are admitted whatever their size, so that a single reader always makes progress.
+    private static let entriesMin = 8
+
+    let bytesMax: Int
+    private let readerCount: Int
+    private let queuedLoadsMax: Int
+    private let gauge: Gauge
+    private let state = Mutex(State())
+
+    init(bytesMax: Int, readerCount: Int, queuedLoadsMax: Int, gauge: Gauge) {
+        (self.bytesMax, self.readerCount) = (bytesMax, readerCount)
+        (self.queuedLoadsMax, self.gauge) = (queuedLoadsMax, gauge)
+    }
+
+    /// The preferred size of one download.
+    var blockBytes: Int { min(bytesMax / 128, 2 << 20) }
+
+    /// The number of bytes that are downloaded ahead of a sequential reader.
+    var readAheadBytes: Int { min(bytesMax / 4, 64 << 20) }
+
+    /// Returns an entry, or reserves `size` bytes for its download.
+    ///
+    /// - Parameter waiter: The reader to wake after the download. Nil means that the entry is only read ahead.
+    func lookUp(_ key: Key, size: Int, waiter: ReadWaiter?, now: Instant) -> Lookup {
+        state.withLock { state in
+            defer { gauge.set(Int64(state.bytes)) }
+            state.useCount += 1
+            if let known = state.entries[key], case .failure? = known.result,
+                known.protectedUntil <= now
+            {
+                state.remove(key)
+            }
+            let known = state.entries[key]
+            var entry = known ?? Entry(size: max(size, Self.entryBytesMin))
+            if known == nil, !reserve(entry.size, isReadAhead: waiter == nil, in: &state, now: now)
+            {
+                return .full
+            }
+            entry.lastUse = state.useCount
+            if let waiter, entry.result == nil, !entry.waiters.contains(where: { $0 === waiter }) {
+                entry.waiters.append(waiter)
+            }
+            state.entries[key] = entry
+            return entry.result.map { .finished($0) } ?? (known == nil ? .reserved : .loading)
+        }
+    }
+
+    private func reserve(_ size: Int, isReadAhead: Bool, in state: inout State, now: Instant)
+        -> Bool
+    {
+        // Reading ahead leaves a quarter of the memory, and most of the queue, to the readers that are waiting.
+        let limit = isReadAhead ? bytesMax / 4 * 3 : bytesMax
+        let loadsMax = readerCount + (isReadAhead ? readerCount : queuedLoadsMax)
+        guard state.loadCount < loadsMax else { return false }
+        if state.bytes + size > limit { state.evict(downTo: limit - limit / 8 - size, now: now) }
+        guard state.bytes + size <= limit || !isReadAhead && state.entries.count < Self.entriesMin
+        else { return false }
+        state.bytes += size
+        state.loadCount += 1
+        return true
+    }
+
+    /// Stores the outcome of a download that `lookUp` has reserved, and wakes its readers.
+    func complete(_ key: Key, with result: Result<Value, RemoteLogFailure>, now: Instant) {
+        let waiters = state.withLock { state in
+            guard let loading = state.entries[key], loading.result == nil else {
+                preconditionFailure("only a download in progress can complete")
+            }
+            var entry = Entry(result: result, size: Self.entryBytesMin, lastUse: loading.lastUse)
+            entry.protectedUntil = now + Self.failureTime
+            if case .success(let value) = result {
+                entry.size = max(value.size, entry.size)
+                entry.protectedUntil = now + Self.protectionTime
+            }
+            state.entries[key] = entry
+            state.bytes += entry.size - loading.size
+            state.loadCount -= 1
+            if state.bytes > bytesMax { state.evict(downTo: bytesMax, now: now) }
+            gauge.set(Int64(state.bytes))
+            return loading.waiters
+        }
+        for waiter in waiters { waiter.wake() }
+    }
+
+    /// Ends the protection of an entry that its reader no longer needs.
+    func release(_ key: Key) {
+        state.withLock { state in
+            if case .success? = state.entries[key]?.result {
+                state.entries[key]?.protectedUntil = .zero
+            }
+        }
+    }
+
+    /// Replaces the downloaded entries of a corrupt segment with `failure`, so that they are downloaded again later.
+    func invalidate(_ keys: [Key], because failure: RemoteLogFailure, now: Instant) {
+        state.withLock { state in
+            for key in keys {
+                guard case .success? = state.entries[key]?.result else { continue }
+                state.entries[key]?.result = .failure(failure)
+                state.entries[key]?.protectedUntil = now + Self.failureTime
+            }
+        }
+    }
+}

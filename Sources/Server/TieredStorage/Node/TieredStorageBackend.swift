@@ -1,0 +1,49 @@
+public import Bytes
+public import Model
+public import RemoteStorage
+public import ServerCore
+
+/// A broker's access to the topic `__remote_log_metadata`. Its methods are thread-safe and do not block.
+///
+/// A `key` selects a partition of the topic as a record's key would, but the records have no keys.
+public protocol RemoteLogMetadataClient: AnyObject, Sendable {
+    /// A completion runs exactly once, on any thread. It receives nil, or the cause of a failure.
+    typealias Completion = @Sendable (_ failure: String?) -> Void
+
+    /// Creates the topic if it is missing, and starts to read all its partitions. This method is called once, and
+    /// before any other method.
+    ///
+    /// - Parameter brokers: The endpoints of all registered brokers on the listener that the client must use.
+    func start(brokers: [Endpoint], listener: any RemoteLogMetadataListener)
+
+    /// Completes when the listener has received all records that the partition had before this call.
+    func catchUp(key: SharedBytes, completion: @escaping Completion)
+
+    /// Appends records, and completes when the listener has received them. After a failure, the records may or may not
+    /// be in the topic.
+    func append(_ values: [SharedBytes], key: SharedBytes, completion: @escaping Completion)
+
+    /// Closes the connections and releases the listener.
+    func close()
+}
+
+/// The receiver of the records that a `RemoteLogMetadataClient` reads.
+public protocol RemoteLogMetadataListener: AnyObject, Sendable {
+    /// Receives the value of the next record of a partition.
+    func received(_ value: SharedBytes)
+    /// Called if the topic has lost records that the listener may have received.
+    func recordsLost(cause: String)
+}
+
+/// The parts of tiered storage that the environment of a broker supplies.
+public struct TieredStorageBackend: Sendable {
+    let storage: RemoteStorageManager
+    let makeMetadataClient: @Sendable (Node) -> any RemoteLogMetadataClient
+
+    public init(
+        storage: RemoteStorageManager,
+        makeMetadataClient: @escaping @Sendable (Node) -> any RemoteLogMetadataClient
+    ) {
+        (self.storage, self.makeMetadataClient) = (storage, makeMetadataClient)
+    }
+}

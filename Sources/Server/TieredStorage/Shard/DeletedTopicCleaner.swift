@@ -1,0 +1,96 @@
+internal import Configuration
+internal import Metadata
+internal import Model
+internal import Ports
+internal import RemoteLogMetadata
+internal import Replicas
+internal import ServerCore
+internal import Telemetry
+
+/// Deletes the remote segments of topics that were deleted and can no longer be undeleted (decision 0259).
+///
+/// Every broker that has seen the deletion can do this work, so it does not depend on the topic's former leaders. A
+/// topic that is merely unknown is left alone, because the broker's metadata may be stale or incomplete.
+final class DeletedTopicCleaner {
+    /// The number of task intervals for which a broker leaves the work to each live broker with a lower ID.
+    private static let intervalsPerRank = 10
+    /// The number of deleted topics that the broker remembers, and the time for which it remembers a topic that has no
+    /// segments. A former leader may still add a segment during that time.
+    private static let topicsMax = 100_000
+    private static let memoryTime = Duration.hours(1)
+
+    private let service: RemoteLogService
+    private let context: ShardContext
+    /// The time at which this broker saw each topic disappear for good.
+    private var deletionTimes: [TopicID: Instant] = [:]
+    private var isRunning = false
+
+    init(service: RemoteLogService, context: ShardContext) {
+        (self.service, self.context) = (service, context)
+    }
+
+    func metadataChanged(_ delta: MetadataDelta) {
+        var changed = delta.changedDeletedTopics
+        delta.deletedTopics.forEach { id, _ in changed.append(id) }
+        for id in changed where isGone(id) && deletionTimes.count < Self.topicsMax {
+            deletionTimes[id] = context.loop.now
+        }
+    }
+
+    private func isGone(_ id: TopicID) -> Bool {
+        context.image.topic(id) == nil && context.image.deletedTopic(id) == nil
+    }
+
+    /// Starts to delete the segments that are due, unless a deletion is in progress.
+    func run() {
+        guard !isRunning, service.metadata.loss == nil else { return }
+        let keys = service.metadata.partitions.filter { isGone($0.topicID) }
+        let (now, remaining) = (context.loop.now, Set(keys.map(\.topicID)))
+        deletionTimes = deletionTimes.filter {
+            remaining.contains($0.key) || now - $0.value < Self.memoryTime
+        }
+        let due = keys.filter { deletion(of: $0) != nil }
+        guard !due.isEmpty else { return }
+        isRunning = true
+        service.ownership.confirm(
+            context.callback { [self] (failure: RemoteLogFailure?) in
+                delete(due[...], after: failure)
+            })
+    }
+
+    private func deletion(of key: PartitionKey) -> SegmentDeletion? {
+        guard let list = service.metadata[key], isGone(key.topicID) else { return nil }
+        let rank = context.image.allBrokers.count {
+            $0.id < context.nodeID && $0.isMartlet && !$0.isFenced
+        }
+        let interval = context.brokerSettings.duration("remote.log.manager.task.interval.ms")
+        let due: [RemoteSegmentMetadata]
+        if let time = deletionTimes[key.topicID] {
+            let delay = min(interval, Self.memoryTime) * (rank * Self.intervalsPerRank)
+            due = context.loop.now - time >= delay ? Array(list.segments) : []
+        } else {
+            due = rank == 0 ? list.segments.filter { $0.state == .deleteStarted } : []
+        }
+        guard !due.isEmpty else { return nil }
+        return SegmentDeletion(
+            due, of: RemotePartitionName(topic: list.topic, key: key), service: service,
+            context: context)
+    }
+
+    /// Deletes the segments of `keys`, one partition at a time. After a failure, the next pass starts again.
+    private func delete(_ keys: ArraySlice<PartitionKey>, after failure: RemoteLogFailure?) {
+        if let failure {
+            context.node.log.write(
+                .warn, "remoteLogOperationFailed", peer: "deleteTopic",
+                ["operation": "deleteTopic", "cause": failure.description])
+        }
+        var keys = failure == nil ? keys : []
+        while let key = keys.first {
+            if let deletion = deletion(of: key) {
+                return deletion.run { [self, keys] in delete(keys, after: $0) }
+            }
+            keys.removeFirst()
+        }
+        isRunning = false
+    }
+}

@@ -1,0 +1,176 @@
+internal import Configuration
+internal import LogStorage
+package import Metadata
+package import Model
+internal import Ports
+internal import RemoteLogMetadata
+package import Replicas
+internal import ServerCore
+internal import Telemetry
+
+/// The tiered storage of one shard's replicas. It runs their tasks every `remote.log.manager.task.interval.ms`, and
+/// serves their remote reads. Confined to the shard's loop.
+package final class RemoteLogManager: RemoteLogAccess {
+    /// The number of followers that start from tiered storage at the same time.
+    private static let followerStartsMax = 16
+    /// The most bytes of remote records that one loop iteration verifies and copies.
+    private static let iterationBytesMax = 8 << 20
+
+    unowned let replicaManager: ReplicaManager
+    let context: ShardContext
+    let service: RemoteLogService
+    let connections: ReplicaConnectionPool
+    let copies = OperationQueue()
+    let deletions = OperationQueue()
+    let followerStarts = OperationQueue()
+    private(set) var partitions: [PartitionKey: TieredPartition] = [:]
+    private var topicMetrics: [Identifier: TieredTopicMetrics] = [:]
+    /// The cleaner of deleted topics. Only the first shard has it.
+    private var cleaner: DeletedTopicCleaner?
+    private var iterationBytes = 0
+    private var hasStarted = false
+
+    package init(_ replicaManager: ReplicaManager, service: RemoteLogService) {
+        (self.replicaManager, self.service) = (replicaManager, service)
+        context = replicaManager.context
+        connections = ReplicaConnectionPool(context)
+        followerStarts.limit = Self.followerStartsMax
+        if context.index == 0 { cleaner = DeletedTopicCleaner(service: service, context: context) }
+    }
+
+    // MARK: Periodic work
+
+    package func metadataChanged(_ delta: MetadataDelta) {
+        cleaner?.metadataChanged(delta)
+        guard !hasStarted else { return }
+        hasStarted = true
+        runTasks()
+    }
+
+    private func runTasks() {
+        guard !context.isClosed else { return }
+        let (settings, shardCount) = (context.brokerSettings, context.node.world.dataLoops.count)
+        copies.limit = max(
+            settings.int("remote.log.manager.copier.thread.pool.size") / shardCount, 1)
+        deletions.limit = max(
+            settings.int("remote.log.manager.expiration.thread.pool.size") / shardCount, 1)
+        if context.image.topicID(named: RemoteLogMetadataTopic.name) != nil {
+            service.metadata.start(in: context)
+        }
+        partitions = partitions.filter { $0.value.isCurrent }
+        let relevant = replicaManager.partitions.values.filter {
+            $0.role != .idle
+                && ($0.settings.tiering != nil
+                    || service.metadata[$0.key]?.segments.isEmpty == false)
+        }
+        cleaner?.run()
+        runTasks(of: relevant.sorted { $0.name < $1.name }[...])
+    }
+
+    /// Runs the tasks of `remaining` in time slices, and then schedules the next pass.
+    private func runTasks(of remaining: ArraySlice<Partition>) {
+        var remaining = remaining
+        while !context.isClosed, let partition = remaining.popFirst() {
+            if replicaManager.partitions[partition.key] === partition, partition.role != .idle {
+                tiered(partition).runTasks()
+            }
+            if context.timeSliceScheduler.isSliceOver {
+                return context.timeSliceScheduler.enqueue(isExpensive: true) {
+                    [weak self, remaining] in
+                    self?.runTasks(of: remaining)
+                }
+            }
+        }
+        updateGauges()
+        let interval = context.brokerSettings.duration("remote.log.manager.task.interval.ms")
+        context.loop.scheduleTimer(at: context.loop.now + interval) { [weak self] in
+            self?.runTasks()
+        }
+    }
+
+    private func updateGauges() {
+        let byTopic = Dictionary(grouping: partitions.values, by: \.name.topic)
+        topicMetrics = topicMetrics.filter { byTopic[$0.key] != nil }
+        for (topic, metrics) in topicMetrics {
+            metrics.setGauges(
+                byTopic[topic, default: []].filter(\.isCurrent).flatMap(\.gaugeSamples))
+        }
+    }
+
+    /// Returns the state of `partition` for its current role, and creates it if the role has changed.
+    private func tiered(_ partition: Partition) -> TieredPartition {
+        if let known = partitions[partition.key], known.isCurrent { return known }
+        let topic = partition.name.topic
+        let metrics =
+            topicMetrics[topic] ?? TieredTopicMetrics(topic, registry: context.node.metrics)
+        topicMetrics[topic] = metrics
+        let created = TieredPartition(partition, manager: self, metrics: metrics)
+        partitions[partition.key] = created
+        created.loadMetadata()
+        return created
+    }
+
+    /// The number of bytes that remote reads may still process in this loop iteration.
+    var readAllowance: Int {
+        min(Self.iterationBytesMax, context.node.memory.responseSizeMax / 4) - iterationBytes
+    }
+
+    func chargeRead(_ bytes: Int) {
+        guard bytes > 0 else { return }
+        if iterationBytes == 0 { context.loop.atEndOfIteration { self.iterationBytes = 0 } }
+        iterationBytes += bytes
+    }
+
+    // MARK: Requests of the replicas
+
+    package func read(_ request: RemoteReadRequest, from partition: Partition) -> RemoteReadResult {
+        tiered(partition).read(request)
+    }
+
+    package func isReadPending(in partition: Partition) -> Bool {
+        partitions[partition.key].map { $0.isReadPending && $0.isCurrent } ?? false
+    }
+
+    package func search(
+        _ target: Timestamp, from start: Offset, in partition: Partition,
+        then: @escaping (RemoteSearchResult) -> Void
+    ) {
+        RemoteTimestampSearch(for: target, from: start, in: tiered(partition), then: then).start()
+    }
+
+    package func timestamps(of partition: Partition) -> [(offset: Offset, maxTimestamp: Timestamp)]?
+    {
+        let tiered = tiered(partition)
+        let log = tiered.remoteLog()
+        let parts = log.parts()
+        guard tiered.isLoaded, log.gaps(between: parts).isEmpty else { return nil }
+        return parts.map { ($0.offsets.lowerBound, $0.segment.maxTimestamp) }
+    }
+
+    package func uploadedEnd(of partition: Partition) -> Offset? {
+        guard partition.settings.tiering != nil else { return nil }
+        let tiered = tiered(partition)
+        return tiered.isLoaded ? tiered.remoteLog().uploadedEnd : nil
+    }
+
+    package func startFollower(_ partition: Partition, leaderStart: Offset) {
+        // The leader may have applied the topic's configuration before this broker.
+        if partition.settings.tiering != nil {
+            tiered(partition).startFollower(leaderStart: leaderStart)
+        }
+    }
+
+    package func skipUploadedRecords(of partition: Partition, leaderStart: Offset) -> Bool {
+        partition.settings.tiering != nil
+            && tiered(partition).skipUploadedRecords(leaderStart: leaderStart)
+    }
+
+    package func applyLocalRetention(to partition: Partition) {
+        if partition.settings.tiering != nil { tiered(partition).applyLocalRetention() }
+    }
+
+    package func status(of partition: Partition) -> RemoteLogStatus? {
+        guard partition.settings.tiering != nil, partition.role == .leader else { return nil }
+        return tiered(partition).status()
+    }
+}

@@ -1,0 +1,110 @@
+internal import Bytes
+internal import Configuration
+internal import LogManager
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import Records
+internal import RemoteLogMetadata
+internal import Replicas
+internal import ServerCore
+internal import Synchronization
+
+/// A search for the first remote record whose timestamp is at or after a target. Confined to the partition's loop.
+final class RemoteTimestampSearch {
+    /// The number of bytes that one step of the search reads.
+    private static let stepBytes = 256 << 10
+
+    private let target: Timestamp
+    private let tiered: TieredPartition
+    /// No record below this offset matches.
+    private var offset: Offset
+    private var completion: ((RemoteSearchResult) -> Void)?
+    private var timer: TimerID?
+    private var context: ShardContext { tiered.context }
+
+    init(
+        for target: Timestamp, from start: Offset, in tiered: TieredPartition,
+        then completion: @escaping (RemoteSearchResult) -> Void
+    ) {
+        (self.target, offset, self.tiered, self.completion) = (target, start, tiered, completion)
+    }
+
+    func start() {
+        let timeout = context.brokerSettings.duration("remote.list.offsets.request.timeout.ms")
+        timer = context.loop.scheduleTimer(at: context.loop.now + timeout) { [self] in
+            timer = nil
+            finish(.failed(.requestTimedOut))
+        }
+        advance()
+    }
+
+    private func finish(_ result: RemoteSearchResult) {
+        if let timer = timer.take() { context.loop.cancelTimer(timer) }
+        completion.take()?(result)
+    }
+
+    private func advance() {
+        guard completion != nil else { return }
+        guard tiered.isCurrent else { return finish(.failed(.notLeaderOrFollower)) }
+        do throws(ReadInterruption) {
+            guard let batch = try nextCandidate() else { return finish(.notFound(below: offset)) }
+            search(batch)
+        } catch {
+            // librdkafka retries after LEADER_NOT_AVAILABLE but not after KAFKA_STORAGE_ERROR.
+            guard tiered.wait(after: error) else { return finish(.failed(.leaderNotAvailable)) }
+            tiered.waitingSearches.append(advance)
+        }
+    }
+
+    /// Returns the next batch whose largest timestamp reaches the target, or nil if the local log follows.
+    private func nextCandidate() throws(ReadInterruption) -> RecordBatchView? {
+        let remote = tiered.remoteLog()
+        offset = max(offset, remote.startOffset)
+        while offset < remote.localOffsets.lowerBound {
+            let part = try tiered.part(at: offset, in: remote)
+            let end = part.offsets.upperBound
+            guard part.segment.maxTimestamp >= target else {
+                offset = end
+                continue
+            }
+            offset = min(max(offset, try tiered.cached(part.segment).offset(before: target)), end)
+            guard offset < min(end, remote.localOffsets.lowerBound) else { continue }
+            let records = try tiered.records(
+                for: RemoteReadRequest(offset..<end, maxBytes: Self.stepBytes))
+            var batches = RecordBatchSequence(records.bytes)
+            do throws(RecordBatchError) {
+                while let batch = try batches.next() {
+                    if batch.maxTimestamp >= target { return batch }
+                }
+            } catch {
+                throw .failed(RemoteLogFailure(.corrupt, "\(error)"))
+            }
+            offset = records.bytes.isEmpty ? end : records.end
+        }
+        return nil
+    }
+
+    /// Searches a batch on the directory's background thread, because the batch may be large and compressed.
+    private func search(_ batch: RecordBatchView) {
+        let search = BatchTimestampSearch(batch: batch, target: target, start: offset)
+        let resume = context.callback { [self] (result: Result<TimestampOffset?, LogError>) in
+            switch result {
+            case .success(let found?):
+                finish(tiered.isCurrent ? .found(found) : .failed(.notLeaderOrFollower))
+            case .success(nil):
+                offset = search.nextOffset
+                advance()
+            case .failure(let error):
+                _ = tiered.wait(after: .failed(RemoteLogFailure(.corrupt, "\(error)")))
+                finish(.failed(.corruptMessage))
+            }
+        }
+        tiered.partition.directory.background.perform { [node = context.node] in
+            resume(
+                node.largeDecompression.withLock { _ in
+                    Result { () throws(LogError) in try search.run() }
+                })
+        }
+    }
+}

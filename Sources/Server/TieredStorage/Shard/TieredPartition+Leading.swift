@@ -1,0 +1,190 @@
+internal import Bytes
+internal import Configuration
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import RemoteLogMetadata
+internal import Replicas
+internal import ServerCore
+internal import Telemetry
+
+/// The work of a partition's leader: uploads, remote retention and deletions.
+extension TieredPartition {
+    private var sealedSegments: [LocalSegment] {
+        partition.log.sealedSegments.map { LocalSegment($0.offsets, size: Int64($0.size)) }
+    }
+
+    private var retention: RemoteRetention {
+        let configuration = partition.log.configuration
+        return RemoteRetention(age: configuration.retentionAge, bytes: configuration.retentionBytes)
+    }
+
+    /// Returns the size of the local segments that end above `offset`, including the active segment.
+    private func localBytes(above offset: Offset) -> Int64 {
+        partition.log.size(ofSegmentsEndingAbove: offset)
+    }
+
+    /// Runs `operation` when `queue` has room and the bucket is known to belong to this cluster.
+    private func enqueue(
+        in queue: OperationQueue, completion: @escaping (RemoteLogFailure?) -> Void,
+        _ operation: @escaping (@escaping (RemoteLogFailure?) -> Void) -> Void
+    ) {
+        queue.enqueue { [self] done in
+            let end = { (failure: RemoteLogFailure?) in
+                done()
+                completion(failure)
+            }
+            service.ownership.confirm(
+                context.callback { [self] (failure: RemoteLogFailure?) in
+                    if failure == nil, mayLead { operation(end) } else { end(failure) }
+                })
+        }
+    }
+
+    // MARK: Uploads
+
+    /// Returns the next segment to upload and its remote offsets, or nil if no segment is due.
+    private func nextCopy() throws(LogError) -> (segment: SealedSegment, offsets: Range<Offset>)? {
+        guard let tiering = partition.settings.tiering, !tiering.isCopyDisabled else { return nil }
+        let (log, remote) = (partition.log, remoteLog())
+        let stable = log.lastStableOffset(highWatermark: partition.highWatermark)
+        guard let next = remote.segmentsAwaitingCopy(among: sealedSegments).first,
+            let offsets = remote.copyOffsets(of: next, lastStableOffset: stable),
+            let segment = log.sealedSegments.first(where: { $0.offsets == next.offsets }),
+            tiering.isCopyDue(
+                age: context.loop.wallTime - (try log.newestTime(of: segment)),
+                laterBytes: localBytes(above: offsets.upperBound))
+        else { return nil }
+        return (segment, offsets)
+    }
+
+    func scheduleCopy() {
+        guard mayLead, copying.mayStart(at: context.loop.now) else { return }
+        do throws(LogError) {
+            guard try nextCopy() != nil else { return copying.failure = nil }
+        } catch {
+            return copyEnded(RemoteLogFailure(.localLog, "\(error)"))
+        }
+        copying.isRunning = true
+        enqueue(in: manager.copies, completion: copyEnded) { [self] end in
+            do throws(LogError) {
+                try startCopy(then: end)
+            } catch {
+                end(RemoteLogFailure(.localLog, "\(error)"))
+            }
+        }
+    }
+
+    private func startCopy(then end: @escaping (RemoteLogFailure?) -> Void) throws(LogError) {
+        guard let (segment, offsets) = try nextCopy() else { return end(nil) }
+        guard manager.replicaManager.descriptors.mayOpenFiles() else {
+            return end(RemoteLogFailure(.localLog, "The broker has too few file descriptors."))
+        }
+        let source = try partition.log.uploadSource(for: segment, now: context.loop.wallTime)
+        guard
+            let metadata = RemoteSegmentMetadata(
+                id: UUID.random { context.node.world.entropy.next() }, offsets: offsets,
+                maxTimestamp: source.newestTime, size: Int32(clamping: segment.size),
+                leaderEpochs: remoteLog().epochs,
+                hasTransactionIndex: !source.transactionIndex.isEmpty)
+        else { return end(RemoteLogFailure(.localLog, "\(source.path) has no leader epoch.")) }
+        let isWanted = { [self] in isCurrent && partition.settings.tiering?.isCopyDisabled == false
+        }
+        metrics.count(MetricCatalog.remoteCopyRequests)
+        SegmentCopy(metadata, from: source, of: partition, service: service, isWanted: isWanted) {
+            [self] failure in
+            if service.metadata[partition.key]?.state(of: metadata.id) == .copyFinished {
+                metrics.count(MetricCatalog.remoteCopyBytes, segment.size)
+                context.node.log.info(
+                    "segmentUploaded",
+                    [
+                        "partition": partition.name, "from": metadata.startOffset.rawValue,
+                        "to": metadata.endOffset.rawValue, "bytes": segment.size,
+                    ])
+            }
+            end(failure)
+        }.start()
+    }
+
+    private func copyEnded(_ failure: RemoteLogFailure?) {
+        if failure != nil { metrics.count(MetricCatalog.remoteCopyErrors) }
+        finish(\.copying, "copy", failure) { [self] in scheduleCopy() }
+    }
+
+    // MARK: Retention and deletion
+
+    /// Advances the log start offset past the remote segments that exceed the topic's retention.
+    func expireSegments() {
+        guard mayLead, partition.settings.tiering != nil else { return }
+        let remote = remoteLog()
+        let start = remote.retainedStart(
+            retention, unuploadedBytes: localBytes(above: remote.uploadedEnd),
+            now: context.loop.wallTime)
+        if start > remote.startOffset { partition.expireRecords(below: start) }
+    }
+
+    func segmentsToDelete() -> [RemoteSegmentMetadata] {
+        let (log, remote) = (partition.log, remoteLog())
+        guard partition.settings.tiering != nil else {
+            // Tiered storage was disabled (KIP-950). The log must durably start at its local segments first.
+            let isLocal = log.durableLogStartOffset == log.logStartOffset
+            return isLocal ? remote.list.segments.filter { $0.lastEpoch <= leaderEpoch } : []
+        }
+        return remote.segmentsToDelete(
+            retention, durableStart: log.durableLogStartOffset, leaderEpoch: leaderEpoch,
+            now: context.loop.wallTime)
+    }
+
+    func scheduleDeletion() {
+        guard mayLead, deleting.mayStart(at: context.loop.now) else { return }
+        deleting.isRunning = true
+        enqueue(in: manager.deletions, completion: deletionEnded) { [self] end in
+            let deletion = SegmentDeletion(
+                segmentsToDelete(), of: name, service: service, context: context)
+            metrics.count(MetricCatalog.remoteDeleteRequests, deletion.segments.count)
+            deletion.run(then: end)
+        }
+    }
+
+    private func deletionEnded(_ failure: RemoteLogFailure?) {
+        if failure != nil { metrics.count(MetricCatalog.remoteDeleteErrors) }
+        finish(\.deleting, "delete", failure) { [self] in
+            guard mayLead else { return }
+            if segmentsToDelete().isEmpty { deleting.failure = nil } else { scheduleDeletion() }
+        }
+    }
+
+    // MARK: Reporting
+
+    func status() -> RemoteLogStatus {
+        let remote = remoteLog()
+        let parts = remote.parts()
+        let awaiting = remote.segmentsAwaitingCopy(among: sealedSegments)
+        var status = RemoteLogStatus()
+        status.isMetadataLoaded = isLoaded
+        status.remoteBytes = parts.reduce(0) { $0 + Int64($1.segment.size) }
+        status.remoteSegments = parts.count
+        if remote.uploadedEnd > remote.startOffset {
+            status.highestTieredOffset = remote.uploadedEnd - 1
+        }
+        status.copyLagBytes = awaiting.reduce(0) { $0 + $1.size }
+        status.copyLagSegments = awaiting.count
+        status.copyFailure = service.metadata.loss ?? loading.failure ?? copying.failure
+        (status.readFailure, status.deleteFailure) = (readFailure, deleting.failure)
+        return status
+    }
+
+    /// Computes the gauges from the current state, so that they stay accurate during an outage (KAFKA-19995).
+    func updateGauges(dueForDeletion due: [RemoteSegmentMetadata]) {
+        guard partition.role == .leader, partition.settings.tiering != nil else { return }
+        let status = status()
+        gaugeSamples = [
+            (MetricCatalog.remoteCopyLagBytes, status.copyLagBytes),
+            (MetricCatalog.remoteCopyLagSegments, Int64(status.copyLagSegments)),
+            (MetricCatalog.remoteDeleteLagBytes, due.reduce(0) { $0 + Int64($1.size) }),
+            (MetricCatalog.remoteDeleteLagSegments, Int64(due.count)),
+            (MetricCatalog.remoteLogSizeBytes, status.remoteBytes),
+            (MetricCatalog.remoteLogMetadataCount, Int64(remoteLog().list.segments.count)),
+        ]
+    }
+}

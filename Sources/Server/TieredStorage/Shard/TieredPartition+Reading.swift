@@ -1,0 +1,243 @@
+internal import Bytes
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import ProducerState
+internal import Records
+internal import RemoteLogMetadata
+internal import Replicas
+internal import ServerCore
+internal import Telemetry
+
+/// Reads from tiered storage. A read uses only cached data. If data is missing, the read starts its download and
+/// returns, and the reader repeats the read when it is woken. One fetch can therefore wait for many partitions.
+extension TieredPartition {
+    private static let quotaSetting = "remote.log.manager.fetch.max.bytes.per.second"
+    /// The number of readers whose places in the segments are remembered.
+    private static let cursorsMax = 1_024
+    /// The number of segments that reading ahead may reach.
+    private static let readAheadSegmentsMax = 16
+
+    func read(_ request: RemoteReadRequest) -> RemoteReadResult {
+        let start = request.offsets.lowerBound
+        guard request.maxBytes > 0 || request.minOneBatch else {
+            return .records(RemoteRecords(end: start))
+        }
+        do throws(ReadInterruption) {
+            let time = context.throttle(0, by: service.fetchQuota, rate: Self.quotaSetting)
+            guard time <= context.loop.now else { throw .throttled(until: time) }
+            let records = try records(for: request)
+            _ = context.throttle(
+                records.bytes.count, by: service.fetchQuota, rate: Self.quotaSetting)
+            metrics.count(MetricCatalog.remoteFetchRequests)
+            metrics.count(MetricCatalog.remoteFetchBytes, records.bytes.count)
+            readFailure = nil
+            return .records(records)
+        } catch {
+            return wait(after: error) ? .pending : .failed
+        }
+    }
+
+    /// Arranges for the readers to be woken. Returns false, and reports the failure, if the read has failed.
+    func wait(after interruption: ReadInterruption) -> Bool {
+        switch interruption {
+        case .failed(let failure):
+            metrics.count(MetricCatalog.remoteFetchRequests)
+            metrics.count(MetricCatalog.remoteFetchErrors)
+            readFailure = report(failure, "read")
+            return false
+        case .throttled(let time) where time < wakeTime:
+            wakeTime = time
+            context.loop.scheduleTimer(at: time) { [self] in
+                wakeTime = .distantFuture
+                wakeReaders()
+            }
+        case .throttled, .downloading: break
+        }
+        isReadPending = true
+        return true
+    }
+
+    func wakeReaders() {
+        guard isReadPending, !context.isClosed else { return }
+        isReadPending = false
+        partition.remoteReadFinished()
+        let searches = waitingSearches
+        waitingSearches = []
+        for resume in searches { resume() }
+    }
+
+    /// Returns the remote segment that has the record at `offset`.
+    func part(at offset: Offset, in remote: RemoteLog) throws(ReadInterruption) -> RemoteLog.Part {
+        if let part = remote.part(at: offset) { return part }
+        if !isLoaded, loading.failure == nil { throw .downloading }
+        throw .failed(
+            loading.failure
+                ?? RemoteLogFailure(
+                    .metadata,
+                    "\(RemoteLogMetadataTopic.name) has no segment with offset \(offset.rawValue). If "
+                        + "this persists, the records are lost. Run martlet delete-records to skip them."
+                ))
+    }
+
+    func cached(_ segment: RemoteSegmentMetadata) -> CachedSegment {
+        CachedSegment(segment, of: name, service: service, loop: context.loop, waiter: waiter)
+    }
+
+    /// Returns batches from one segment. The result is empty only if the first batch exceeds a limit of the request.
+    func records(for request: RemoteReadRequest) throws(ReadInterruption) -> RemoteRecords {
+        let remote = remoteLog()
+        var offset = request.offsets.lowerBound
+        while offset < remote.localOffsets.lowerBound {
+            let part = try part(at: offset, in: remote)
+            if let records = try records(of: part, in: remote, for: request) { return records }
+            // Compaction has removed the last offsets of the segment, before the topic became tiered.
+            offset = part.offsets.upperBound
+        }
+        return try readingLocalLog { () throws(LogError) in
+            let slice = try partition.log.read(
+                from: offset, upTo: request.offsets.upperBound, maxBytes: request.maxBytes,
+                minOneBatch: request.minOneBatch)
+            var records = RemoteRecords(end: slice.end)
+            records.bytes = try slice.load()
+            records.abortedTransactions = try partition.log.abortedTransactions(
+                from: offset, to: slice.end)
+            return records
+        }
+    }
+
+    /// Returns the batches of `part`, or nil if the part has no batch.
+    private func records(
+        of part: RemoteLog.Part, in remote: RemoteLog, for request: RemoteReadRequest
+    )
+        throws(ReadInterruption) -> RemoteRecords?
+    {
+        let offset = part.offsets.lowerBound
+        var segment = cached(part.segment)
+        var cursor = try seek(to: offset, in: &segment)
+        guard cursor.position < segment.size, cursor.nextOffset < part.offsets.upperBound else {
+            return nil
+        }
+        let start = cursor.position
+        let batches = try batches(
+            of: &segment, at: &cursor,
+            below: min(part.offsets.upperBound, request.offsets.upperBound),
+            for: request)
+        var records = RemoteRecords(end: batches.last?.nextOffset ?? offset)
+        guard !batches.isEmpty else { return records }
+        if request.isReadCommitted, batches.contains(where: \.isTransactional) {
+            records.abortedTransactions = try abortedTransactions(in: offset..<records.end, remote)
+        }
+        // The response gets a copy, because a slice would keep the whole block in memory outside the cache's budget.
+        records.bytes =
+            batches.count == 1
+            ? batches[0].bytes.detached() : CachedSegment.joined(batches.map(\.bytes))
+        try segment.release(start..<cursor.position)
+        if cursor.isSequential { readAhead(in: part, from: cursor.position, remote) }
+        cursor.isSequential = true
+        cursors[offset] = nil
+        remember(cursor, for: records.end)
+        return records
+    }
+
+    /// Returns a cursor at the first batch that ends at or above `offset`, or at the end of the segment.
+    private func seek(to offset: Offset, in segment: inout CachedSegment) throws(ReadInterruption)
+        -> SegmentCursor
+    {
+        var cursor: SegmentCursor
+        if let known = cursors[offset], known.segment == segment.metadata.id {
+            cursor = known
+        } else {
+            cursor = try segment.cursor(before: offset)
+            cursor.isSequential = cursors[offset]?.isSequential ?? false
+        }
+        // An interrupted seek continues where it stopped.
+        defer { remember(cursor, for: offset) }
+        while true {
+            guard manager.readAllowance > 0 else { throw .throttled(until: context.loop.now) }
+            guard cursor.nextOffset < offset, let batch = try segment.batch(at: &cursor),
+                batch.nextOffset <= offset
+            else { return cursor }
+            manager.chargeRead(batch.sizeInBytes)
+            cursor.advance(past: batch)
+        }
+    }
+
+    private func remember(_ cursor: SegmentCursor, for offset: Offset) {
+        if cursors.count >= Self.cursorsMax { cursors = [:] }
+        cursors[offset] = cursor
+    }
+
+    /// Returns the batches from `cursor` on that are cached and fit the request. Throws only for the first batch.
+    private func batches(
+        of segment: inout CachedSegment, at cursor: inout SegmentCursor, below bound: Offset,
+        for request: RemoteReadRequest
+    ) throws(ReadInterruption) -> [RecordBatchView] {
+        var batches: [RecordBatchView] = []
+        var remainingBytes = request.maxBytes
+        do throws(ReadInterruption) {
+            while batches.isEmpty || remainingBytes > 0 && manager.readAllowance > 0,
+                let batch = try segment.batch(at: &cursor), batch.nextOffset <= bound,
+                batch.sizeInBytes <= remainingBytes || batches.isEmpty && request.minOneBatch
+            {
+                batches.append(batch)
+                remainingBytes -= batch.sizeInBytes
+                manager.chargeRead(batch.sizeInBytes)
+                cursor.advance(past: batch)
+            }
+        } catch {
+            // The next read starts at the batch that has caused the interruption.
+            if batches.isEmpty { throw error }
+        }
+        return batches
+    }
+
+    private func readAhead(in first: RemoteLog.Part, from position: Int, _ remote: RemoteLog) {
+        var (part, position, remainingBytes) = (first, position, service.readCache.readAheadBytes)
+        for _ in 0..<Self.readAheadSegmentsMax {
+            guard cached(part.segment).readAhead(from: position, count: remainingBytes) else {
+                return
+            }
+            remainingBytes -= Int(part.segment.size) - position
+            let end = part.offsets.upperBound
+            guard remainingBytes > 0, end < remote.localOffsets.lowerBound,
+                let next = remote.part(at: end)
+            else { return }
+            (part, position) = (next, 0)
+        }
+    }
+
+    /// Returns the aborted transactions that overlap `offsets`. Their markers may be in any later segment, remote or
+    /// local. The search ends at the first marker at which all these transactions had ended (KAFKA-17801).
+    private func abortedTransactions(in offsets: Range<Offset>, _ remote: RemoteLog)
+        throws(ReadInterruption) -> [AbortedTransaction]
+    {
+        var found: [AbortedTransaction] = []
+        var offset = offsets.lowerBound
+        while offset < remote.localOffsets.lowerBound {
+            let part = try part(at: offset, in: remote)
+            for transaction in try cached(part.segment).abortedTransactions()
+            where part.offsets.contains(transaction.lastOffset) {
+                if transaction.firstOffset < offsets.upperBound { found.append(transaction) }
+                if transaction.lastStableOffset >= offsets.upperBound { return found }
+            }
+            offset = part.offsets.upperBound
+        }
+        let local = try readingLocalLog { [offset] () throws(LogError) in
+            try partition.log.abortedTransactions(from: offset, to: offsets.upperBound)
+        }
+        return found + local
+    }
+
+    private func readingLocalLog<Value>(_ body: () throws(LogError) -> Value)
+        throws(ReadInterruption)
+        -> Value
+    {
+        do throws(LogError) {
+            return try body()
+        } catch {
+            _ = partition.errorCode(reading: error)
+            throw .failed(RemoteLogFailure(.localLog, "\(error)"))
+        }
+    }
+}

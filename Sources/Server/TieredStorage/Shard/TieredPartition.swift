@@ -1,0 +1,206 @@
+internal import Configuration
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import RemoteLogMetadata
+internal import Replicas
+internal import Replication
+internal import ServerCore
+internal import Telemetry
+
+/// The tiered storage of one replica, for one role and leader epoch (Kafka's `RLMTask`). Confined to the partition's
+/// loop. The `RemoteLogManager` replaces this object when the role, the epoch or `remote.storage.enable` changes.
+final class TieredPartition {
+    /// The progress of one kind of operation, of which at most one runs at a time.
+    struct Activity {
+        var isRunning = false
+        /// The failure of the last operation, or nil if it succeeded.
+        var failure: RemoteLogFailure?
+        var failureCount = 0
+        /// The end of the backoff after the last failure.
+        var retryTime = Instant.zero
+
+        func mayStart(at now: Instant) -> Bool { !isRunning && now >= retryTime }
+    }
+
+    let partition: Partition
+    unowned let manager: RemoteLogManager
+    let metrics: TieredTopicMetrics
+    let name: RemotePartitionName
+    let leaderEpoch: LeaderEpoch
+    private let role: Partition.RoleKind
+    private let isTiered: Bool
+
+    /// True once the replayed metadata includes everything that was written before this object was created.
+    private(set) var isLoaded = false
+    var loading = Activity()
+    var copying = Activity()
+    var deleting = Activity()
+    var startingFollower = Activity()
+    private var hasTriedToSkip = false
+    /// The values of the gauges at the last pass.
+    var gaugeSamples: [(metric: MetricDefinition, value: Int64)] = []
+
+    var readFailure: RemoteLogFailure?
+    /// True from an interrupted read until the readers are woken.
+    var isReadPending = false
+    /// The time of the earliest timer that wakes the readers.
+    var wakeTime = Instant.distantFuture
+    /// The places at which recent reads have stopped, by the offset that their readers will request.
+    var cursors: [Offset: SegmentCursor] = [:]
+    /// The searches by timestamp that wait for a download.
+    var waitingSearches: [() -> Void] = []
+    private(set) lazy var waiter = makeWaiter()
+
+    init(_ partition: Partition, manager: RemoteLogManager, metrics: TieredTopicMetrics) {
+        (self.partition, self.manager, self.metrics) = (partition, manager, metrics)
+        name = RemotePartitionName(topic: partition.name.topic, key: partition.key)
+        (leaderEpoch, role) = (partition.assigned.leaderEpoch, partition.role)
+        isTiered = partition.settings.tiering != nil
+    }
+
+    private func makeWaiter() -> ReadWaiter {
+        let wake = LoopBound<() -> Void>({ [weak self] in self?.wakeReaders() }, on: context.loop)
+        return ReadWaiter { wake.run { $0() } }
+    }
+
+    var context: ShardContext { partition.context }
+    var service: RemoteLogService { manager.service }
+
+    /// True while the replica has the role for which this object was created.
+    var isCurrent: Bool {
+        !context.isClosed && manager.partitions[partition.key] === self && !partition.isOffline
+            && manager.replicaManager.partitions[partition.key] === partition
+            && partition.assigned.leaderEpoch == leaderEpoch && partition.role == role
+            && (partition.settings.tiering != nil) == isTiered
+    }
+
+    /// True if this replica may upload and delete segments. A leader without a lease may have been replaced.
+    var mayLead: Bool {
+        isCurrent && isLoaded && role == .leader && service.metadata.loss == nil
+            && context.node.lease.isRenewing(at: context.loop.clock)
+    }
+
+    /// Returns the remote segments together with the current state of the local log.
+    func remoteLog() -> RemoteLog {
+        let log = partition.log
+        return RemoteLog(
+            service.metadata[partition.key] ?? RemoteSegmentList(topic: name.topic),
+            epochs: log.epochEntries.map { EpochStart($0.epoch, at: $0.startOffset) },
+            startOffset: log.earliestOffset,
+            localOffsets: min(log.logStartOffset, log.logEndOffset)..<log.logEndOffset)
+    }
+
+    // MARK: Tasks
+
+    func loadMetadata() {
+        guard !isLoaded, loading.mayStart(at: context.loop.now) else { return }
+        loading.isRunning = true
+        service.metadata.catchUp(partition.key, in: context) { [self] failure in
+            isLoaded = failure == nil
+            finish(\.loading, "load", failure) { [self] in runTasks() }
+            wakeReaders()
+        }
+    }
+
+    func runTasks() {
+        guard isCurrent else { return }
+        guard isLoaded else {
+            loadMetadata()
+            return updateGauges(dueForDeletion: [])
+        }
+        let lost = remoteLog().lostEpochs()
+        if !lost.isEmpty {
+            context.node.log.warn("leaderEpochsRestored", ["partition": partition.name])
+            partition.log.restoreLeaderEpochs(
+                lost.map { LeaderEpochCache.Entry(epoch: $0.epoch, startOffset: $0.startOffset) })
+        }
+        guard role == .leader else { return }
+        expireSegments()
+        let due = segmentsToDelete()
+        if !due.isEmpty { scheduleDeletion() }
+        scheduleCopy()
+        updateGauges(dueForDeletion: due)
+    }
+
+    /// Ends an operation, and calls `next` at once after a success or after a backoff following a failure.
+    func finish(
+        _ activity: ReferenceWritableKeyPath<TieredPartition, Activity>, _ operation: String,
+        _ failure: RemoteLogFailure?, next: @escaping () -> Void
+    ) {
+        guard let failure else {
+            self[keyPath: activity] = Activity()
+            return next()
+        }
+        let (settings, count) = (context.brokerSettings, self[keyPath: activity].failureCount)
+        let backoff = settings.duration("remote.log.manager.task.retry.backoff.ms").doubled(
+            count, upTo: settings.duration("remote.log.manager.task.retry.backoff.max.ms"))
+        let time = context.loop.now + backoff
+        self[keyPath: activity] = Activity(
+            failure: report(failure, operation), failureCount: count + 1, retryTime: time)
+        context.loop.scheduleTimer(at: time, next)
+    }
+
+    /// Logs a failure, and returns it with the current time.
+    func report(_ failure: RemoteLogFailure, _ operation: String) -> RemoteLogFailure {
+        context.node.log.write(
+            .warn, "remoteLogOperationFailed", peer: operation,
+            failure.logFields(operation: operation, partition: partition.name))
+        var stamped = failure
+        stamped.time = context.loop.wallTime
+        return stamped
+    }
+
+    // MARK: Local log
+
+    func applyLocalRetention() {
+        guard isLoaded, service.metadata.loss == nil, let tiering = partition.settings.tiering,
+            !tiering.isCopyDisabled, !partition.areAppendsBlocked
+        else { return }
+        do throws(LogError) {
+            let removal = try partition.log.deleteUploadedSegments(
+                below: remoteLog().uploadedEnd, age: tiering.localRetention,
+                bytes: tiering.localRetentionBytes, highWatermark: partition.highWatermark,
+                now: context.loop.wallTime)
+            guard let removal else { return }
+            manager.replicaManager.maintenance.handleDeletedSegments(removal, of: partition)
+        } catch {
+            partition.storageFailed(error)
+        }
+    }
+
+    /// Makes one attempt to start a new, empty follower behind the uploaded segments. Returns true during the attempt.
+    func skipUploadedRecords(leaderStart: Offset) -> Bool {
+        guard FollowerStart.maySkipUploadedRecords(partition),
+            !partition.assigned.inSyncReplicas.contains(context.nodeID)
+        else { return false }
+        if !hasTriedToSkip { startFollower(leaderStart: leaderStart) }
+        hasTriedToSkip = true
+        return startingFollower.isRunning
+    }
+
+    func startFollower(leaderStart: Offset) {
+        guard startingFollower.mayStart(at: context.loop.now), case .follower(let leader) = role
+        else {
+            return
+        }
+        startingFollower.isRunning = true
+        manager.followerStarts.enqueue { [self] done in
+            let completion = { [self] (failure: RemoteLogFailure?) in
+                if failure != nil { metrics.count(MetricCatalog.buildRemoteLogAuxStateErrors) }
+                done()
+                // The replica fetcher requests the next attempt.
+                finish(\.startingFollower, "startFollower", failure) {}
+            }
+            guard isCurrent, let connection = manager.connections.peer(of: leader) else {
+                return completion(nil)
+            }
+            metrics.count(MetricCatalog.buildRemoteLogAuxStateRequests)
+            FollowerStart(
+                partition: partition, leaderStart: leaderStart, leader: connection,
+                service: service,
+                isWanted: { [self] in isCurrent }, completion: completion
+            ).run()
+        }
+    }
+}

@@ -1,0 +1,165 @@
+internal import Bytes
+internal import Configuration
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import RemoteLogMetadata
+internal import RemoteStorage
+internal import Replicas
+internal import Replication
+internal import ServerCore
+internal import Wire
+internal import WireMessages
+
+/// One attempt to restart a follower behind a remote segment (Kafka's `TierStateMachine`). Confined to the
+/// partition's loop.
+///
+/// The follower asks its leader where the leader's local log starts. It chooses a segment that ends there or later,
+/// confirms that the leader's log contains the segment, and takes the leader epochs and the producers from the segment.
+struct FollowerStart {
+    private static let requestTimeout = Duration.seconds(30)
+    /// The number of segments that one attempt offers to the leader. The first fails only after an unclean election.
+    private static let candidatesMax = 16
+
+    let partition: Partition
+    /// The leader's log start offset.
+    let leaderStart: Offset
+    let leader: PeerConnection
+    let service: RemoteLogService
+    /// Returns false once the leader epoch has ended.
+    let isWanted: () -> Bool
+    /// Called once. It receives nil if the log has restarted or the attempt is no longer wanted.
+    let completion: (RemoteLogFailure?) -> Void
+
+    private var context: ShardContext { partition.context }
+
+    /// Returns true if the replica may skip the segments that its leader has uploaded but still keeps (KIP-1023).
+    static func maySkipUploadedRecords(_ partition: Partition) -> Bool {
+        partition.log.logStartOffset == partition.log.logEndOffset
+            && partition.context.brokerSettings.flag("follower.fetch.last.tiered.offset.enable")
+    }
+
+    func run() {
+        let skipsUploaded = Self.maySkipUploadedRecords(partition)
+        var lookup = ListOffsetsRequest.ListOffsetsPartition()
+        lookup.partitionIndex = partition.key.partition
+        lookup.currentLeaderEpoch = partition.assigned.leaderEpoch.rawValue
+        lookup.timestamp =
+            skipsUploaded
+            ? OffsetLookup.SpecialTimestamp.earliestPendingUpload
+            : OffsetLookup.SpecialTimestamp.earliestLocal
+        var request = ListOffsetsRequest()
+        request.replicaID = context.nodeID.rawValue
+        request.topics = [.init(name: partition.name.topic, partitions: [lookup])]
+        leader.send(
+            request, versions: skipsUploaded ? 11...11 : 8...9, timeout: Self.requestTimeout
+        ) {
+            result in
+            guard case .success(let response) = result,
+                let found = response.topics.first?.partitions.first, found.errorCode == .none,
+                found.offset >= 0
+            else { return fail("The leader did not report the start of its local log.") }
+            guard Offset(found.offset) > max(partition.log.logEndOffset, leaderStart) else {
+                return completion(nil)
+            }
+            findSegment(reaching: Offset(found.offset))
+        }
+    }
+
+    private func fail(_ reason: String) {
+        completion(isWanted() ? RemoteLogFailure(.metadata, reason) : nil)
+    }
+
+    private func findSegment(reaching offset: Offset) {
+        service.metadata.catchUp(partition.key, in: context) { failure in
+            guard failure == nil, isWanted() else { return completion(failure) }
+            let candidates = service.metadata[partition.key]?.followerStarts(
+                atOrAbove: offset, countMax: Self.candidatesMax)
+            confirm((candidates ?? [])[...], reaching: offset)
+        }
+    }
+
+    /// Finds the first segment whose last record the leader has in the same epoch. The leader then has all its records.
+    private func confirm(_ candidates: ArraySlice<RemoteSegmentMetadata>, reaching offset: Offset) {
+        guard let segment = candidates.first, isWanted() else {
+            return fail("No remote segment of the leader's log reaches offset \(offset.rawValue).")
+        }
+        var lookup = OffsetForLeaderEpochRequest.OffsetForLeaderPartition()
+        lookup.partition = partition.key.partition
+        lookup.currentLeaderEpoch = partition.assigned.leaderEpoch.rawValue
+        lookup.leaderEpoch = segment.lastEpoch.rawValue
+        var request = OffsetForLeaderEpochRequest()
+        request.replicaID = context.nodeID.rawValue
+        request.topics = [.init(topic: partition.name.topic, partitions: [lookup])]
+        leader.send(request, versions: 3...4, timeout: Self.requestTimeout) { result in
+            guard case .success(let response) = result,
+                let end = response.topics.first?.partitions.first, end.errorCode == .none
+            else { return fail("The leader did not report the end of a leader epoch.") }
+            if end.leaderEpoch == segment.lastEpoch.rawValue,
+                end.endOffset > segment.endOffset.rawValue
+            {
+                download(segment)
+            } else {
+                confirm(candidates.dropFirst(), reaching: offset)
+            }
+        }
+    }
+
+    private func download(_ segment: RemoteSegmentMetadata) {
+        let name = RemotePartitionName(topic: partition.name.topic, key: partition.key)
+        let storage = service.storage
+        storage.readManifest(
+            of: name.objects(of: segment),
+            completion: step { (manifest: SegmentManifest) in
+                storage.readIndex(
+                    .leaderEpoch, of: manifest,
+                    completion: step { (epochs: SharedBytes) in
+                        storage.readIndex(
+                            .producerSnapshot, of: manifest,
+                            completion: step { (producers: SharedBytes) in
+                                restart(behind: segment, epochs: epochs, producers: producers)
+                            })
+                    })
+            })
+    }
+
+    /// Returns a completion that continues with `next` on the loop, unless the download failed or is no longer wanted.
+    private func step<Value: Sendable>(_ next: @escaping (Value) -> Void)
+        -> RemoteStorageManager.Completion<Value>
+    {
+        context.callback { (result: Result<Value, RemoteStorageError>) in
+            switch result {
+            case .failure(let error): completion(RemoteLogFailure(error))
+            case .success(let value): if isWanted() { next(value) } else { completion(nil) }
+            }
+        }
+    }
+
+    private func restart(
+        behind segment: RemoteSegmentMetadata, epochs: SharedBytes, producers: SharedBytes
+    ) {
+        let offset = segment.offsets.upperBound
+        let corrupt = "The remote segment that ends before offset \(offset.rawValue) is corrupt"
+        let state: LogContinuation
+        do throws(LogError) {
+            state = try LogContinuation(
+                at: offset, leaderEpochs: epochs, producerSnapshot: producers,
+                producerExpiration: partition.log.configuration.producerExpiration,
+                now: context.loop.wallTime)
+        } catch {
+            return completion(RemoteLogFailure(.corrupt, "\(corrupt): \(error)"))
+        }
+        guard state.lastEpoch == segment.lastEpoch else {
+            return completion(
+                RemoteLogFailure(.corrupt, "\(corrupt): its leader epochs contradict its metadata.")
+            )
+        }
+        do throws(LogError) {
+            try partition.restartLog(from: state, at: offset, leaderStart: max(leaderStart, .zero))
+            completion(nil)
+        } catch {
+            partition.storageFailed(error)
+            completion(RemoteLogFailure(.localLog, "\(error)"))
+        }
+    }
+}

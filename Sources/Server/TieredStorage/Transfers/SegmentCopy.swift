@@ -1,0 +1,174 @@
+internal import Bytes
+internal import Configuration
+internal import LogManager
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import RemoteLogMetadata
+internal import RemoteStorage
+internal import Replicas
+internal import ServerCore
+internal import Telemetry
+
+/// One attempt of a leader to upload a segment. It verifies the segment, records the start of the copy, uploads the
+/// objects and records the end of the copy. Each attempt has a new segment ID. Confined to the partition's loop.
+final class SegmentCopy {
+    private typealias StepResult = Result<SegmentVerification, SegmentVerification.Failure>
+    private typealias UploadResult = Result<UploadedSegment, RemoteStorageError>
+
+    private static let quotaSetting = "remote.log.manager.copy.max.bytes.per.second"
+    private static let quotaCheckInterval = Duration.seconds(1)
+    private static let customMetadataSetting = "remote.log.metadata.custom.metadata.max.bytes"
+
+    private let metadata: RemoteSegmentMetadata
+    private let source: SegmentUploadSource
+    private let partition: Partition
+    private let service: RemoteLogService
+    private let isWanted: () -> Bool
+    private let completion: (RemoteLogFailure?) -> Void
+    private var context: ShardContext { partition.context }
+    private var name: RemotePartitionName {
+        RemotePartitionName(topic: partition.name.topic, key: partition.key)
+    }
+
+    /// - Parameters:
+    ///   - isWanted: Returns false once the leader epoch has ended. The log may then have been truncated.
+    ///   - completion: Called once. It receives nil if the copy has finished or is no longer wanted.
+    init(
+        _ metadata: RemoteSegmentMetadata, from source: SegmentUploadSource,
+        of partition: Partition,
+        service: RemoteLogService, isWanted: @escaping () -> Bool,
+        completion: @escaping (RemoteLogFailure?) -> Void
+    ) {
+        (self.metadata, self.source, self.partition) = (metadata, source, partition)
+        (self.service, self.isWanted, self.completion) = (service, isWanted, completion)
+    }
+
+    func start() {
+        verify(
+            SegmentVerification(
+                path: source.path, offsets: metadata.offsets, size: Int(metadata.size),
+                indexInterval: partition.log.configuration.indexIntervalBytes))
+    }
+
+    /// Verifies the segment in steps on the directory's background thread. The copy quota paces the steps.
+    private func verify(_ progress: SegmentVerification) {
+        guard isWanted() else { return completion(nil) }
+        guard !progress.isComplete else { return recordStart(progress) }
+        let start = progress.position
+        let resume: @Sendable (StepResult) -> Void = context.callback { [self] result in
+            switch result {
+            case .failure(let failure): verificationFailed(failure)
+            case .success(let next):
+                let time = context.throttle(
+                    next.position - start, by: service.copyQuota, rate: Self.quotaSetting)
+                wait(until: time, atRate: context.brokerSettings.int(Self.quotaSetting), next)
+            }
+        }
+        partition.directory.background.perform { [fileSystem = context.node.world.fileSystem] in
+            var next = progress
+            do throws(SegmentVerification.Failure) {
+                try next.step(on: fileSystem)
+                resume(.success(next))
+            } catch {
+                resume(.failure(error))
+            }
+        }
+    }
+
+    /// Waits for the copy quota. A change of the quota or of the leader ends the wait early.
+    private func wait(until time: Instant, atRate rate: Int, _ progress: SegmentVerification) {
+        guard time > context.loop.now, isWanted(),
+            context.brokerSettings.int(Self.quotaSetting) == rate
+        else { return verify(progress) }
+        context.loop.scheduleTimer(at: min(time, context.loop.now + Self.quotaCheckInterval)) {
+            self.wait(until: time, atRate: rate, progress)
+        }
+    }
+
+    private func verificationFailed(_ failure: SegmentVerification.Failure) {
+        guard isWanted() else { return completion(nil) }
+        switch failure {
+        case .file(let error): completion(RemoteLogFailure(.localLog, "\(error)"))
+        case .corrupt(let offset, let reason):
+            partition.replicaManager.corruptionListener?.reportCorruption(
+                in: partition.key, offset..<offset.next)
+            completion(
+                RemoteLogFailure(
+                    .localLog,
+                    "\(source.path) is corrupt at offset \(offset.rawValue): \(reason). The segment is "
+                        + "uploaded after the log scrubber has repaired it."))
+        }
+    }
+
+    private func recordStart(_ verified: SegmentVerification) {
+        service.metadata.append([.added(metadata)], of: name, in: context) { [self] failure in
+            guard failure == nil, isWanted(), let file = verified.file else {
+                return completion(failure)
+            }
+            let resume = context.callback(uploaded)
+            service.storage.upload(upload(of: file, verified), completion: resume)
+        }
+    }
+
+    private func upload(of file: any File, _ verified: SegmentVerification) -> SegmentUpload {
+        var indexes: [RemoteIndexKind: SegmentUpload.Source] = [
+            .offset: .bytes(SharedBytes(verified.offsetIndex)),
+            .timestamp: .bytes(SharedBytes(verified.timeIndex)),
+            .producerSnapshot: .bytes(source.producerSnapshot),
+            .leaderEpoch: .bytes(source.leaderEpochs),
+        ]
+        if metadata.hasTransactionIndex { indexes[.transaction] = .bytes(source.transactionIndex) }
+        let summary = SegmentUpload.Summary(
+            endOffset: metadata.endOffset, maxTimestamp: metadata.maxTimestamp,
+            brokerID: context.nodeID.rawValue, eventTime: context.loop.wallTime,
+            leaderEpochs: metadata.leaderEpochs.map {
+                SegmentUpload.Epoch(epoch: $0.epoch, startOffset: $0.startOffset)
+            })
+        return SegmentUpload(
+            name: name.name(of: metadata), summary: summary,
+            log: .file(file, size: Int(metadata.size)), indexes: indexes)
+    }
+
+    private func uploaded(_ result: UploadResult) {
+        guard isWanted() else { return abandon(nil) }
+        switch result {
+        case .failure(let error): abandon(RemoteLogFailure(error))
+        case .success(let uploaded):
+            let size = uploaded.customMetadata?.count ?? 0
+            guard size <= context.brokerSettings.int(Self.customMetadataSetting) else {
+                let message =
+                    "The custom metadata has \(size) bytes. Raise \(Self.customMetadataSetting)."
+                return abandon(RemoteLogFailure(.metadata, message))
+            }
+            recordEnd(customMetadata: uploaded.customMetadata)
+        }
+    }
+
+    private func recordEnd(customMetadata: SharedBytes?) {
+        let change = RemoteLogEvent.Change.updated(
+            id: metadata.id, state: .copyFinished, customMetadata: customMetadata)
+        service.metadata.append([change], of: name, in: context) { [self] failure in
+            // After a failure the record may still arrive, so the objects must stay.
+            guard failure == nil else { return completion(failure) }
+            guard service.metadata[partition.key]?.state(of: metadata.id) == .copyFinished else {
+                // The segment was deleted during the upload, possibly before its objects existed.
+                return abandon(nil)
+            }
+            completion(nil)
+        }
+    }
+
+    /// Deletes the objects of a copy that can never finish. A leader deletes its metadata later, and repeats this
+    /// deletion then.
+    private func abandon(_ failure: RemoteLogFailure?) {
+        let resume = context.callback { [self] (result: Result<Void, RemoteStorageError>) in
+            if case .failure(let error) = result {
+                context.node.log.debug(
+                    "remoteCopyCleanupFailed", ["partition": partition.name, "cause": error])
+            }
+            completion(failure)
+        }
+        service.storage.delete(name.objects(of: metadata), completion: resume)
+    }
+}

@@ -1,0 +1,142 @@
+public import Model
+
+/// The remote segments of a partition as one replica sees them. The replica's leader epochs determine which remote
+/// records belong to its log, because an unclean election can leave segments of another history in the bucket.
+public struct RemoteLog: Sendable {
+    /// A finished segment, and the offsets that a reader takes from it.
+    public struct Part: Sendable {
+        public let segment: RemoteSegmentMetadata
+        public let offsets: Range<Offset>
+    }
+
+    public let list: RemoteSegmentList
+    /// The replica's leader epochs in ascending order.
+    public let epochs: [EpochStart]
+    /// The first retained offset.
+    public let startOffset: Offset
+    /// The offsets in the replica's local segments.
+    public let localOffsets: Range<Offset>
+
+    public init(
+        _ list: RemoteSegmentList, epochs: [EpochStart], startOffset: Offset,
+        localOffsets: Range<Offset>
+    ) {
+        precondition(
+            startOffset <= localOffsets.lowerBound, "the local log cannot begin before the log")
+        (self.list, self.epochs) = (list, epochs)
+        (self.startOffset, self.localOffsets) = (startOffset, localOffsets)
+    }
+
+    /// Returns the offset up to which `segment` has the records of this log, or nil if it has no such record.
+    func matchingEnd(of segment: RemoteSegmentMetadata) -> Offset? {
+        var end = segment.offsets.upperBound
+        for entry in segment.leaderEpochs.reversed() {
+            defer { end = entry.startOffset }
+            let next = epochs.firstIndexAfter { $0.epoch > entry.epoch }
+            guard next > 0, epochs[next - 1].epoch == entry.epoch else { continue }
+            let ownEnd = next < epochs.count ? epochs[next].startOffset : localOffsets.upperBound
+            let sharedEnd = min(end, ownEnd)
+            if max(entry.startOffset, epochs[next - 1].startOffset) < sharedEnd { return sharedEnd }
+        }
+        return nil
+    }
+
+    /// Returns the segment that continues this log furthest from `offset`, or nil if no segment has that record.
+    public func part(at offset: Offset) -> Part? {
+        var best: Part?
+        for segment in list.finishedSegments(containing: offset) {
+            guard let end = matchingEnd(of: segment), end > best?.offsets.upperBound ?? offset
+            else {
+                continue
+            }
+            best = Part(segment: segment, offsets: offset..<end)
+        }
+        return best
+    }
+
+    /// Returns the readable parts from the start of the log on. They end at the first gap in the local offsets, and
+    /// skip gaps below the local offsets.
+    public func parts() -> [Part] {
+        var parts: [Part] = []
+        var offset = startOffset
+        while offset < localOffsets.upperBound {
+            if let part = part(at: offset) {
+                parts.append(part)
+                offset = part.offsets.upperBound
+            } else if offset < localOffsets.lowerBound {
+                let next = list.segments(reaching: offset).first { $0.startOffset > offset }
+                offset = min(next?.startOffset ?? Offset(.max), localOffsets.lowerBound)
+            } else {
+                break
+            }
+        }
+        return parts
+    }
+
+    /// Returns the offset ranges below the local offsets that `parts` do not cover, in ascending order.
+    public func gaps(between parts: [Part]) -> [Range<Offset>] {
+        var gaps: [Range<Offset>] = []
+        var offset = startOffset
+        for range in parts.map(\.offsets) + [localOffsets] {
+            if offset < range.lowerBound { gaps.append(offset..<range.lowerBound) }
+            offset = max(offset, range.upperBound)
+        }
+        return gaps
+    }
+
+    /// The first local offset that is not uploaded. A replica may delete its segments below this offset.
+    ///
+    /// Only segments that match the log completely count, because a new follower must be able to start behind them.
+    public var uploadedEnd: Offset {
+        var end = localOffsets.lowerBound
+        for segment in list.segments(reaching: end) {
+            guard segment.startOffset <= end else { break }
+            let next = segment.offsets.upperBound
+            if segment.state == .copyFinished, next > end, matchingEnd(of: segment) == next {
+                end = next
+            }
+        }
+        return end
+    }
+
+    /// True if the leader epochs do not reach back to the start of the log, because their checkpoint was lost.
+    var lacksEpochs: Bool {
+        startOffset < min(epochs.first?.startOffset ?? Offset(.max), localOffsets.lowerBound)
+    }
+
+    /// Returns the leader epochs that the remote segments have before the replica's own epochs. The result is empty
+    /// unless the replica has lost its leader epoch checkpoint.
+    public func lostEpochs() -> [EpochStart] {
+        guard lacksEpochs else { return [] }
+        var next = epochs.first ?? EpochStart(LeaderEpoch(.max), at: localOffsets.lowerBound)
+        var restored: [EpochStart] = []
+        while next.startOffset > startOffset {
+            let offset = next.startOffset - 1
+            let candidates = list.finishedSegments(containing: offset).filter {
+                $0.epoch(at: offset).map { $0 <= next.epoch } ?? false
+            }
+            // A segment that also has the next record is certain to match. Otherwise the latest history is chosen.
+            let chosen =
+                candidates.first { $0.epoch(at: next.startOffset) == next.epoch }
+                ?? candidates.max { $0.epoch(at: offset) ?? .none < $1.epoch(at: offset) ?? .none }
+            guard let entries = chosen?.leaderEpochs.filter({ $0.startOffset <= offset }),
+                let first = entries.first
+            else { break }
+            restored += entries.reversed()
+            next = first
+        }
+        return restored.reversed()
+    }
+}
+
+extension RemoteSegmentList {
+    /// Returns the finished segments behind which a follower could continue at or above `offset`, nearest first. The
+    /// follower must confirm with its leader that a segment belongs to the leader's log.
+    public func followerStarts(atOrAbove offset: Offset, countMax: Int) -> [RemoteSegmentMetadata] {
+        guard offset > .zero else { return [] }
+        let found = segments(reaching: offset - 1).filter {
+            $0.state == .copyFinished && $0.offsets.upperBound >= offset
+        }
+        return Array(found.sorted { $0.endOffset < $1.endOffset }.prefix(countMax))
+    }
+}

@@ -1,0 +1,128 @@
+public import Bytes
+internal import InternalRecords
+public import Model
+
+/// The topic that stores the metadata of all remote segments.
+public enum RemoteLogMetadataTopic {
+    public static let name: Identifier = "__remote_log_metadata"
+
+    /// Returns the bytes whose Murmur2 hash selects the partition of this topic for the segments of `partition`. They
+    /// are the hash code of Kafka's `RemoteLogMetadataTopicPartitioner`.
+    public static func partitioningKey(of partition: PartitionKey) -> SharedBytes {
+        func folded(_ value: UInt64) -> Int32 { Int32(truncatingIfNeeded: value ^ (value >> 32)) }
+        let id = partition.topicID.uuid
+        var writer = ByteWriter(capacity: 4)
+        writer.int32(((31 &+ folded(id.low)) &* 31 &+ folded(id.high)) &* 31 &+ partition.partition)
+        return writer.finish()
+    }
+}
+
+/// A record of `RemoteLogMetadataTopic` that adds a segment or changes its state.
+public struct RemoteLogEvent: Sendable {
+    public enum Change: Sendable {
+        case added(RemoteSegmentMetadata)
+        case updated(id: UUID, state: RemoteSegmentState, customMetadata: SharedBytes?)
+    }
+
+    private static let frameVersion: UInt32 = 1
+
+    public let topic: Identifier
+    public let partition: PartitionKey
+    public let change: Change
+
+    public init(_ change: Change, topic: Identifier, partition: PartitionKey) {
+        (self.change, self.topic, self.partition) = (change, topic, partition)
+    }
+
+    /// Decodes the value of a record. Returns nil for the record types 2 and 3, which no broker writes.
+    public init?(decoding value: SharedBytes) throws(DecodeError) {
+        var reader = ByteReader(value)
+        guard try reader.unsignedVarint() == Self.frameVersion else {
+            throw .invalidValue("frame version of a remote log metadata record")
+        }
+        let (type, version) = (try reader.unsignedVarint(), try reader.unsignedVarint())
+        guard version == 0 else { throw .unsupportedVersion(Int(version)) }
+        switch type {
+        case 0: try self.init(try RemoteLogSegmentMetadataRecord(from: &reader, version: 0))
+        case 1: try self.init(try RemoteLogSegmentMetadataUpdateRecord(from: &reader, version: 0))
+        case 2, 3: return nil
+        default: throw .invalidValue("type of a remote log metadata record")
+        }
+        try reader.finish()
+    }
+
+    private init(_ record: RemoteLogSegmentMetadataRecord) throws(DecodeError) {
+        let epochs = record.segmentLeaderEpochs.map {
+            EpochStart(LeaderEpoch($0.leaderEpoch), at: Offset($0.offset))
+        }
+        guard record.startOffset <= record.endOffset, record.endOffset < .max,
+            record.remoteLogSegmentState == RemoteSegmentState.copyStarted.rawValue,
+            var segment = RemoteSegmentMetadata(
+                id: record.remoteLogSegmentID.id,
+                offsets: Offset(record.startOffset)..<Offset(record.endOffset + 1),
+                maxTimestamp: Timestamp(record.maxTimestampMs), size: record.segmentSizeInBytes,
+                leaderEpochs: epochs.sorted { $0.epoch < $1.epoch },
+                hasTransactionIndex: !record.txnIndexEmpty)
+        else { throw .invalidValue("remote segment") }
+        if let custom = record.customMetadata { segment.customMetadata = custom.detached() }
+        let source = record.remoteLogSegmentID.topicIDPartition
+        self.init(
+            .added(segment), topic: source.name,
+            partition: PartitionKey(TopicID(source.id), source.partition))
+    }
+
+    private init(_ record: RemoteLogSegmentMetadataUpdateRecord) throws(DecodeError) {
+        guard let state = RemoteSegmentState(rawValue: record.remoteLogSegmentState) else {
+            throw .invalidValue("RemoteLogSegmentState")
+        }
+        let source = record.remoteLogSegmentID.topicIDPartition
+        self.init(
+            .updated(
+                id: record.remoteLogSegmentID.id, state: state,
+                customMetadata: record.customMetadata?.detached()),
+            topic: source.name, partition: PartitionKey(TopicID(source.id), source.partition))
+    }
+
+    /// Encodes the event as the value of a record that `broker` writes at `time`.
+    ///
+    /// - Throws: An encoding error if the topic name is too long for the record.
+    public func encoded(by broker: BrokerID, at time: Timestamp) throws -> SharedBytes {
+        var writer = ByteWriter()
+        writer.unsignedVarint(Self.frameVersion)
+        switch change {
+        case .added(let segment):
+            writer.bytes([0, 0] as [UInt8])
+            var record = self.record(adding: segment)
+            (record.brokerID, record.eventTimestampMs) = (broker.rawValue, time.rawValue)
+            try record.encode(to: &writer, version: 0)
+        case .updated(let id, let state, let customMetadata):
+            writer.bytes([1, 0] as [UInt8])
+            var record = RemoteLogSegmentMetadataUpdateRecord()
+            record.remoteLogSegmentID = .init(
+                topicIDPartition: .init(
+                    name: topic, id: partition.topicID.uuid, partition: partition.partition), id: id
+            )
+            (record.brokerID, record.eventTimestampMs) = (broker.rawValue, time.rawValue)
+            (record.customMetadata, record.remoteLogSegmentState) = (customMetadata, state.rawValue)
+            try record.encode(to: &writer, version: 0)
+        }
+        return writer.finish()
+    }
+
+    private func record(adding segment: RemoteSegmentMetadata) -> RemoteLogSegmentMetadataRecord {
+        var record = RemoteLogSegmentMetadataRecord()
+        record.remoteLogSegmentID = .init(
+            topicIDPartition: .init(
+                name: topic, id: partition.topicID.uuid, partition: partition.partition),
+            id: segment.id)
+        record.startOffset = segment.startOffset.rawValue
+        record.endOffset = segment.endOffset.rawValue
+        record.maxTimestampMs = segment.maxTimestamp.rawValue
+        record.segmentLeaderEpochs = segment.leaderEpochs.map {
+            .init(leaderEpoch: $0.epoch.rawValue, offset: $0.startOffset.rawValue)
+        }
+        record.segmentSizeInBytes = segment.size
+        record.txnIndexEmpty = !segment.hasTransactionIndex
+        return record
+    }
+}

@@ -1,0 +1,122 @@
+internal import Bytes
+public import Model
+
+/// The remote segments of one partition, from all leaders and in all states except `deleteFinished`.
+public struct RemoteSegmentList: Sendable {
+    public let topic: Identifier
+    /// The segments in ascending order of start offset. They may overlap, because replicas roll at different offsets.
+    public private(set) var segments: ArraySlice<RemoteSegmentMetadata> = []
+    /// The highest end of any finished segment whose deletion has started.
+    public private(set) var deletedEnd = Offset.zero
+    /// The largest number of offsets in any segment. It limits the search for the segments that contain an offset.
+    private var spanMax: Int64 = 0
+
+    public init(topic: Identifier) { self.topic = topic }
+
+    /// Returns the segments that end at or above `offset`, and possibly some earlier segments.
+    public func segments(reaching offset: Offset) -> ArraySlice<RemoteSegmentMetadata> {
+        segments[firstIndex(startingAbove: max(offset, .zero) - spanMax)...]
+    }
+
+    /// Returns the finished segments that contain `offset`.
+    func finishedSegments(containing offset: Offset) -> [RemoteSegmentMetadata] {
+        segments(reaching: offset).prefix { $0.startOffset <= offset }.filter {
+            $0.state == .copyFinished && $0.endOffset >= offset
+        }
+    }
+
+    /// Returns the state of a segment, or nil if the segment is unknown or deleted.
+    public func state(of id: UUID) -> RemoteSegmentState? {
+        index(of: id).map { segments[$0].state }
+    }
+
+    private func firstIndex(startingAbove offset: Offset) -> Int {
+        var (low, high) = (segments.startIndex, segments.endIndex)
+        while low < high {
+            let middle = low + (high - low) / 2
+            if segments[middle].startOffset > offset { high = middle } else { low = middle + 1 }
+        }
+        return low
+    }
+
+    /// Searches from both ends, because copies finish at the end of the list and deletions happen at its start.
+    private func index(of id: UUID) -> Int? {
+        var (low, high) = (segments.startIndex, segments.endIndex - 1)
+        while low <= high {
+            if segments[high].id == id { return high }
+            if segments[low].id == id { return low }
+            (low, high) = (low + 1, high - 1)
+        }
+        return nil
+    }
+
+    fileprivate mutating func add(_ segment: RemoteSegmentMetadata) -> Bool {
+        let end = firstIndex(startingAbove: segment.startOffset)
+        let start = firstIndex(startingAbove: segment.startOffset - 1)
+        if let known = segments[start..<end].firstIndex(where: { $0.id == segment.id }) {
+            return segments[known].state.allows(.copyStarted)
+        }
+        segments.insert(segment, at: end)
+        spanMax = max(spanMax, segment.offsets.upperBound - segment.startOffset)
+        return true
+    }
+
+    fileprivate mutating func update(
+        _ id: UUID, to state: RemoteSegmentState, customMetadata: SharedBytes?
+    ) -> Bool {
+        guard let index = index(of: id), segments[index].state.allows(state) else { return false }
+        if segments[index].state == .copyFinished, state == .deleteStarted {
+            deletedEnd = max(deletedEnd, segments[index].offsets.upperBound)
+        }
+        segments[index].state = state
+        if let customMetadata { segments[index].customMetadata = customMetadata }
+        if state == .deleteFinished { remove(at: index) }
+        return true
+    }
+
+    /// Moves the shorter side of the list, so that deleting the oldest segment takes constant time.
+    private mutating func remove(at index: Int) {
+        guard index - segments.startIndex < segments.endIndex - index else {
+            segments.remove(at: index)
+            return
+        }
+        for position in (segments.startIndex..<index).reversed() {
+            segments.swapAt(position, position + 1)
+        }
+        _ = segments.popFirst()
+        // Appending to a slice does not always release the space before its first element.
+        if segments.startIndex > segments.count { segments = ArraySlice(segments.map { $0 }) }
+    }
+}
+
+/// The result of replaying `RemoteLogMetadataTopic` (Kafka's `RemotePartitionMetadataStore`).
+public struct RemoteLogMetadataCache: Sendable {
+    private var lists: [PartitionKey: RemoteSegmentList] = [:]
+
+    public init() {}
+
+    /// The partitions that have segments, in a stable order.
+    public var partitions: [PartitionKey] {
+        lists.lazy.filter { !$0.value.segments.isEmpty }.map(\.key).sorted { first, second in
+            let (left, right) = (first.topicID.uuid, second.topicID.uuid)
+            return (left.high, left.low, first.partition) < (
+                right.high, right.low, second.partition
+            )
+        }
+    }
+
+    /// Returns the segments of a partition, or nil if the partition never had a segment.
+    public subscript(partition: PartitionKey) -> RemoteSegmentList? { lists[partition] }
+
+    /// Applies the next event of its partition. Returns false, and changes nothing, if the segment is unknown or its
+    /// state does not allow the change. A former leader that finishes a copy too late causes such an event.
+    @discardableResult
+    public mutating func apply(_ event: RemoteLogEvent) -> Bool {
+        switch event.change {
+        case .added(let segment):
+            lists[event.partition, default: RemoteSegmentList(topic: event.topic)].add(segment)
+        case .updated(let id, let state, let customMetadata):
+            lists[event.partition]?.update(id, to: state, customMetadata: customMetadata) ?? false
+        }
+    }
+}

@@ -1,0 +1,100 @@
+public import Bytes
+public import Model
+
+/// The state of a remote segment. The raw values are the values in Kafka's records.
+public enum RemoteSegmentState: Int8, Sendable {
+    case copyStarted, copyFinished, deleteStarted, deleteFinished
+
+    /// Returns true if a segment in this state may change to `next`. Repeating a state is allowed.
+    func allows(_ next: RemoteSegmentState) -> Bool {
+        switch next {
+        case .copyStarted: self == .copyStarted
+        case .copyFinished: self == .copyStarted || self == .copyFinished
+        case .deleteStarted: self != .deleteFinished
+        case .deleteFinished: self == .deleteStarted || self == .deleteFinished
+        }
+    }
+}
+
+/// A leader epoch and the offset of its first record.
+public struct EpochStart: Hashable, Sendable {
+    public let epoch: LeaderEpoch
+    public let startOffset: Offset
+
+    public init(_ epoch: LeaderEpoch, at startOffset: Offset) {
+        (self.epoch, self.startOffset) = (epoch, startOffset)
+    }
+}
+
+/// The description of one attempt to upload a segment (Kafka's `RemoteLogSegmentMetadata`).
+public struct RemoteSegmentMetadata: Sendable {
+    /// The fields that most segments lack. They are stored separately, so that a typical segment needs no allocation.
+    private final class Details: Sendable {
+        let leaderEpochs: [EpochStart]
+        let customMetadata: SharedBytes?
+
+        init(_ leaderEpochs: [EpochStart], _ customMetadata: SharedBytes?) {
+            (self.leaderEpochs, self.customMetadata) = (leaderEpochs, customMetadata)
+        }
+    }
+
+    public let id: UUID
+    public let startOffset: Offset
+    /// The last offset of the segment.
+    public let endOffset: Offset
+    public let maxTimestamp: Timestamp
+    private var details: Details?
+    /// The size of the segment in bytes, before compression and encryption.
+    public let size: Int32
+    /// The leader epoch of the segment's last record.
+    public let lastEpoch: LeaderEpoch
+    public internal(set) var state = RemoteSegmentState.copyStarted
+    /// False if the segment is known to abort no transaction.
+    public let hasTransactionIndex: Bool
+
+    /// Creates a segment whose copy has started. Returns nil if the offsets, the size or the epochs are invalid.
+    ///
+    /// - Parameter leaderEpochs: The epochs in ascending order. Epochs without records in the segment are dropped.
+    public init?(
+        id: UUID, offsets: Range<Offset>, maxTimestamp: Timestamp, size: Int32,
+        leaderEpochs: [EpochStart], hasTransactionIndex: Bool
+    ) {
+        var epochs: [EpochStart] = []
+        for entry in leaderEpochs where entry.startOffset < offsets.upperBound {
+            let start = max(entry.startOffset, offsets.lowerBound)
+            if let last = epochs.last, last.epoch >= entry.epoch || last.startOffset > start {
+                return nil
+            }
+            if epochs.last?.startOffset == start { epochs.removeLast() }
+            epochs.append(EpochStart(entry.epoch, at: start))
+        }
+        guard let last = epochs.last, !offsets.isEmpty, offsets.lowerBound >= .zero, size >= 0
+        else { return nil }
+        self.id = id
+        startOffset = offsets.lowerBound
+        endOffset = offsets.upperBound - 1
+        self.maxTimestamp = maxTimestamp
+        self.size = size
+        lastEpoch = last.epoch
+        self.hasTransactionIndex = hasTransactionIndex
+        details = last.startOffset == startOffset ? nil : Details(epochs, nil)
+    }
+
+    public var offsets: Range<Offset> { startOffset..<endOffset.next }
+
+    /// The epochs that have records in the segment, in ascending order. The list is never empty.
+    public var leaderEpochs: [EpochStart] {
+        details?.leaderEpochs ?? [EpochStart(lastEpoch, at: startOffset)]
+    }
+
+    /// The bytes that the storage back end returned for the upload.
+    public internal(set) var customMetadata: SharedBytes? {
+        get { details?.customMetadata }
+        set { details = Details(leaderEpochs, newValue) }
+    }
+
+    /// Returns the leader epoch of the record at `offset`, or nil if the segment does not contain the offset.
+    func epoch(at offset: Offset) -> LeaderEpoch? {
+        offset > endOffset ? nil : leaderEpochs.last { $0.startOffset <= offset }?.epoch
+    }
+}

@@ -1,0 +1,189 @@
+import Configuration
+import Model
+import RemoteLogMetadata
+import Testing
+
+@Suite("Tiered storage decisions")
+struct RemoteLogTests {
+    private let unlimited = RemoteRetention(age: nil, bytes: nil)
+    private var bucket = Bucket()
+
+    private func deleted(
+        from log: RemoteLog, _ retention: RemoteRetention? = nil, durableStart: Int64 = 0,
+        epoch: Int32 = 9
+    ) -> [UUID] {
+        log.segmentsToDelete(
+            retention ?? unlimited, durableStart: Offset(durableStart),
+            leaderEpoch: LeaderEpoch(epoch), now: Timestamp(1_000)
+        ).map(\.id)
+    }
+
+    private func start(of log: RemoteLog, _ retention: RemoteRetention, local: Int64 = 0) -> Int64 {
+        log.retainedStart(retention, unuploadedBytes: local, now: Timestamp(1_000)).rawValue
+    }
+
+    // MARK: Uploads
+
+    @Test mutating func `an unfinished copy is not read and does not count as uploaded`() {
+        bucket.add(0..<10, state: .copyStarted)
+        let log = bucket.log(local: 0..<30)
+        #expect(log.part(at: .zero) == nil)
+        #expect(log.uploadedEnd == .zero)
+    }
+
+    @Test mutating func `the uploaded offsets end at the first gap`() {
+        bucket.add(0..<10)
+        bucket.add(20..<30)
+        #expect(bucket.log(local: 0..<40).uploadedEnd == Offset(10))
+    }
+
+    @Test mutating func `a new leader uploads its segment that overlaps the last remote segment`() {
+        bucket.add(0..<10)
+        let sealed = [0..<7, 7..<14, 14..<21].map { LocalSegment(range($0), size: 1) }
+        let awaiting = bucket.log(local: 0..<25).segmentsAwaitingCopy(among: sealed)
+        #expect(awaiting.map(\.offsets) == [range(7..<14), range(14..<21)])
+    }
+
+    /// KAFKA-15241.
+    @Test
+    mutating func `after an unclean election the discarded records are neither read nor counted`() {
+        bucket.add(0..<10)
+        bucket.add(10..<20)
+        bucket.add(20..<30)
+        let log = bucket.log(local: 0..<40, epochs: [0: 0, 2: 15])
+        #expect(log.uploadedEnd == Offset(10))
+        #expect(log.part(at: Offset(12))?.offsets == range(12..<15))
+        #expect(log.part(at: Offset(15)) == nil)
+        #expect(log.part(at: Offset(25)) == nil)
+    }
+
+    @Test func `a segment with an open transaction is not uploaded`() {
+        let (log, segment) = (bucket.log(local: 0..<20), LocalSegment(range(0..<10), size: 1))
+        #expect(log.copyOffsets(of: segment, lastStableOffset: Offset(9)) == nil)
+        #expect(log.copyOffsets(of: segment, lastStableOffset: Offset(10)) == range(0..<10))
+    }
+
+    /// Redpanda issue 26052.
+    @Test mutating func `uploads continue after records were deleted in the middle of a segment`() {
+        let segment = LocalSegment(range(0..<10), size: 1)
+        let before = bucket.log(start: 4, local: 4..<20, epochs: [0: 4])
+        #expect(before.copyOffsets(of: segment, lastStableOffset: Offset(20)) == range(0..<10))
+        bucket.add(0..<10, epochs: [0: 4])
+        #expect(bucket.log(start: 4, local: 4..<20, epochs: [0: 4]).uploadedEnd == Offset(10))
+    }
+
+    /// KAFKA-15388.
+    @Test func `an upload includes the offsets of segments that compaction has emptied`() {
+        let segment = LocalSegment(range(10..<20), size: 1)
+        let log = bucket.log(local: 0..<30)
+        #expect(log.copyOffsets(of: segment, lastStableOffset: Offset(30)) == range(0..<20))
+    }
+
+    @Test func `a delayed upload is due when either lag is reached`() {
+        var tiering = TieringConfiguration()
+        (tiering.copyLag, tiering.copyLagBytes) = (.seconds(10), 100)
+        #expect(!tiering.isCopyDue(age: .seconds(9), laterBytes: 99))
+        #expect(tiering.isCopyDue(age: .seconds(10), laterBytes: 0))
+        #expect(tiering.isCopyDue(age: .zero, laterBytes: 100))
+    }
+
+    // MARK: Retention
+
+    /// KAFKA-20091.
+    @Test mutating func `a segment expires only when it is older than the retention time`() {
+        bucket.add(0..<10, time: 499)
+        bucket.add(10..<20, time: 500)
+        bucket.add(20..<30, time: 0)
+        let retention = RemoteRetention(age: .milliseconds(500), bytes: nil)
+        #expect(start(of: bucket.log(local: 30..<40), retention) == 10)
+    }
+
+    @Test mutating func `retention by size counts the remote segments and the local remainder`() {
+        for index in Int64(0)..<4 { bucket.add(index * 10..<index * 10 + 10) }
+        let (log, retention) = (bucket.log(local: 30..<50), RemoteRetention(age: nil, bytes: 250))
+        #expect(start(of: log, retention, local: 49) == 10)
+        #expect(start(of: log, retention, local: 50) == 20)
+    }
+
+    /// KAFKA-16890.
+    @Test mutating func `an overlapping segment stays readable after the earlier segment expires`()
+    {
+        let first = bucket.add(0..<10, time: 0)
+        let second = bucket.add(7..<14, time: 1_000)
+        let retention = RemoteRetention(age: .milliseconds(500), bytes: nil)
+        #expect(start(of: bucket.log(local: 14..<20), retention) == 10)
+        let log = bucket.log(start: 10, local: 14..<20, epochs: [0: 10])
+        #expect(deleted(from: log, retention, durableStart: 10) == [first])
+        #expect(log.part(at: Offset(10))?.segment.id == second)
+    }
+
+    @Test mutating func `a segment is deleted only after the higher log start offset is durable`() {
+        bucket.add(0..<10)
+        let retention = RemoteRetention(age: .milliseconds(1), bytes: nil)
+        let log = bucket.log(start: 10, local: 10..<20, epochs: [0: 10])
+        #expect(deleted(from: log, retention, durableStart: 0) == [])
+    }
+
+    @Test
+    mutating func `a new leader advances its log start past segments that its predecessor deleted`()
+    {
+        let first = bucket.add(0..<10)
+        bucket.add(10..<20)
+        bucket.update(first, to: .deleteStarted)
+        #expect(start(of: bucket.log(local: 20..<30), unlimited) == 10)
+    }
+
+    @Test mutating func `missing metadata does not advance the log start offset`() {
+        bucket.add(10..<20)
+        let log = bucket.log(local: 20..<30)
+        #expect(log.gaps(between: log.parts()) == [range(0..<10)])
+        #expect(start(of: log, unlimited) == 0)
+    }
+
+    // MARK: Deletion
+
+    /// KAFKA-16511, KAFKA-17062 and KAFKA-17428.
+    @Test mutating func `an unfinished copy is deleted only after another copy has replaced it`() {
+        let abandoned = bucket.add(0..<10, state: .copyStarted)
+        let interrupted = bucket.add(0..<10, state: .deleteStarted)
+        #expect(deleted(from: bucket.log(local: 0..<20)) == [interrupted])
+        bucket.add(0..<10)
+        #expect(deleted(from: bucket.log(local: 0..<20)) == [abandoned, interrupted])
+    }
+
+    @Test mutating func `a replaced leader does not delete the segments of a later epoch`() {
+        bucket.add(0..<10, epochs: [5: 0])
+        let log = bucket.log(start: 20, local: 20..<30, epochs: [3: 20])
+        #expect(deleted(from: log, durableStart: 20, epoch: 3) == [])
+    }
+
+    @Test mutating func `segments that an unclean election discarded are kept until they expire`() {
+        let discarded = bucket.add(0..<10, time: 400)
+        let log = bucket.log(local: 0..<5, epochs: [3: 0])
+        #expect(deleted(from: log, RemoteRetention(age: .milliseconds(600), bytes: nil)) == [])
+        #expect(
+            deleted(from: log, RemoteRetention(age: .milliseconds(599), bytes: nil)) == [discarded])
+    }
+
+    // MARK: Followers and recovery
+
+    @Test mutating func `lost leader epochs are restored from the remote segments`() {
+        bucket.add(0..<10, epochs: [0: 0, 1: 4])
+        bucket.add(10..<20, epochs: [1: 10, 3: 15])
+        let log = bucket.log(local: 20..<30, epochs: [4: 20])
+        #expect(log.lostEpochs() == starts([0: 0, 1: 4, 1: 10, 3: 15]))
+        #expect(deleted(from: log, RemoteRetention(age: .zero, bytes: nil)) == [])
+        #expect(bucket.log(local: 20..<30, epochs: [0: 0, 1: 4, 3: 15]).lostEpochs() == [])
+    }
+
+    @Test
+    mutating func `a follower is offered the finished segments that reach the leader's local log`()
+    {
+        bucket.add(0..<10)
+        let far = bucket.add(8..<25)
+        let near = bucket.add(10..<20)
+        bucket.add(10..<18, state: .copyStarted)
+        let found = bucket.list.followerStarts(atOrAbove: Offset(15), countMax: 5)
+        #expect(found.map(\.id) == [near, far])
+    }
+}
