@@ -25,6 +25,11 @@ struct CommittedLog {
         ends.lazy.filter { $0.epoch <= epoch }.map(\.end).max() ?? .zero
     }
 
+    /// Returns the size of the committed batches that end above `offset`.
+    func byteCount(from offset: Offset) -> Int {
+        fingerprints[fingerprints.firstIndex(endingAfter: offset)...].reduce(0) { $0 + $1.size }
+    }
+
     /// Appends batches that the leader of `epoch` committed.
     ///
     /// - Parameter moreRecords: The records in those batches, if the log is compacted.

@@ -86,6 +86,16 @@ public enum Invariant: String, CaseIterable, Sendable {
     /// A corrupt batch is never sent to a consumer.
     case damageIsNotSent
 
+    // Tiered storage invariants, checked on the replicas and the bucket.
+    /// The bucket has every retained record that any replica has deleted locally.
+    case tieredRecordsAreInTheBucket
+    /// A consumer skips only the offsets that are below a replica's log start offset.
+    case consumersSkipNoRecords
+    /// The objects of expired segments and of deleted topics are removed within a bounded time.
+    case noObjectsLeak
+    /// No broker uploads to a bucket that belongs to another cluster.
+    case foreignBucketsAreUntouched
+
     // Client-visible invariants.
     /// A leader rejects a request whose leader epoch differs from its own (KIP-320).
     case epochsAreFenced

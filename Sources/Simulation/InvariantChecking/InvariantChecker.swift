@@ -38,6 +38,8 @@ public final class InvariantChecker {
     private var shareObserver: ShareTrafficObserver?
     /// Called when an invariant is violated.
     public var onViolation: () -> Void = {}
+    /// The invariants of tiered storage, or nil if the cluster has no tiered storage.
+    package var tiering: TieredStorageInvariants?
     /// Called when a topic deletion is committed, before most brokers have applied it. This is a good time to produce
     /// to the topic.
     package var onTopicDeleted: (TopicID) -> Void = { _ in }
@@ -207,6 +209,7 @@ public final class InvariantChecker {
             metadata.state(of: status.key, at: epoch)
         }
         setAside.observe(status, of: incarnation)
+        tiering?.observe(status, committed: partitions.partitionStates[status.key]?.committed)
     }
 
     /// Observes the leader lease and the metadata image of one of a node's event loops. `image` is called only if the

@@ -8,6 +8,7 @@ internal import Ports
 internal import ServerCore
 public import SimulatedIO
 internal import Telemetry
+internal import TieredStorage
 
 /// A host with a disk, on which one node of the cluster can be started, crashed and restarted.
 public final class SimulatedNode: @unchecked Sendable {
@@ -40,6 +41,8 @@ public final class SimulatedNode: @unchecked Sendable {
     private let hasListenerLoop: Bool
     /// The server and event loops of each process that has run on this node.
     private var servers: [(server: BrokerServer, loops: [SimulatedLoop])] = []
+    /// The bucket of the node's tiered storage, or nil if the node has no tiered storage.
+    var objectStore: SimulatedObjectStore?
     /// True while the node serves clients.
     public private(set) var isServing = false
     /// The error with which the node exited on its own, or nil.
@@ -168,6 +171,7 @@ public final class SimulatedNode: @unchecked Sendable {
             let server = try BrokerServer.start(
                 configuration, world: world, logging: logging(), metrics: Metrics(),
                 processStats: { nil },
+                tieredStorage: objectStore?.backend(for: process, in: world, configuration),
                 serving: { [weak self] in self?.isServing = true },
                 failed: { [weak self] cause in self?.failed(process, cause) })
             servers.append((server, loops))

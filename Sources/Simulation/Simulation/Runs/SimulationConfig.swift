@@ -41,6 +41,7 @@ public struct SimulationConfig: Equatable, Sendable {
         case .wipedVoters: WipedVotersScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .balancer: BalancerScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .targeted: TargetedFaultScenario(seed: seed, recordsTimeline: recordsTimeline)
+        case .tiered: TieredStorageScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .streams: ConsumerGroupScenario(seed: seed, .streams, recordsTimeline: recordsTimeline)
         }
     }

@@ -25,6 +25,7 @@ extension SlowClusterScenario: SimulationRun {}
 extension WipedVotersScenario: SimulationRun {}
 extension BalancerScenario: SimulationRun {}
 extension TargetedFaultScenario: SimulationRun {}
+extension TieredStorageScenario: SimulationRun {}
 
 /// The kind of simulation that a seed executes. The raw values are the command-line flags.
 public enum SimulationKind: String, Sendable {
@@ -45,6 +46,8 @@ public enum SimulationKind: String, Sendable {
     case balancer = "--balancer"
     /// The simulation of scripted sequences of faults. It runs only when requested explicitly.
     case targeted = "--targeted"
+    /// The simulation of tiered storage. It runs only when requested explicitly.
+    case tiered = "--tiered"
 
     /// Derives the simulation kind from a seed. Of every eight seeds, one tests consumer groups, one transactions and
     /// one share groups.

@@ -1,0 +1,148 @@
+internal import Broker
+internal import Bytes
+package import Model
+internal import Records
+internal import RemoteStorage
+package import SimulatedIO
+
+/// The invariants of tiered storage. They read the bucket directly, and do not rely on the brokers' metadata.
+package final class TieredStorageInvariants {
+    private struct PartitionState {
+        /// The highest log start offset, and the highest local start offset, that any replica has had.
+        var start = Offset.zero
+        var localStart = Offset.zero
+        /// The highest offset below which a client has requested the deletion of records.
+        var requestedStart = Offset.zero
+    }
+
+    private struct Segment {
+        var objects: Set<RemoteObjectKind> = []
+        var offsets: Range<Offset>?
+        /// True after the first deletion of an object. A write that arrives later leaves an orphan that no broker knows.
+        var wasDeleted = false
+    }
+
+    private let keys = RemoteObjectKeys(prefix: "")
+    private let report: (Invariant, String) -> Void
+    /// The `retention.bytes` of each tiered topic, or nil if the topic retains all records.
+    private var topics: [Identifier: Int?] = [:]
+    private var partitions: [TopicPartition: PartitionState] = [:]
+    private var segments: [TopicPartition: [RemoteSegmentName: Segment]] = [:]
+    package private(set) var uploadCount = 0
+
+    package init(_ store: SimulatedObjectStore, report: @escaping (Invariant, String) -> Void) {
+        self.report = report
+        store.onChange = { [weak self] in self?.objectChanged($0, content: $1) }
+    }
+
+    /// Starts to check a tiered topic.
+    package func watch(_ topic: Identifier, retentionBytes: Int?) {
+        topics[topic] = .some(retentionBytes)
+    }
+
+    /// Allows the removal of a topic's objects, because the topic is deleted or its tiered storage is disabled.
+    package func release(_ topic: Identifier) { topics[topic] = nil }
+
+    package func allowDeletion(_ partition: TopicPartition, upTo offset: Offset) {
+        let known = partitions[partition]?.requestedStart ?? .zero
+        partitions[partition, default: PartitionState()].requestedStart = max(known, offset)
+    }
+
+    /// Returns the offsets that some replica of the partition has had only in the bucket.
+    package func remoteOffsets(of partition: TopicPartition) -> Range<Offset> {
+        partitions[partition].map { $0.start..<$0.localStart } ?? Offset.zero..<Offset.zero
+    }
+
+    func observe(_ status: LocalReplicaStatus, committed: CommittedLog?) {
+        guard let retentionBytes = topics[status.partition.topic] else { return }
+        var state = partitions[status.partition] ?? PartitionState()
+        guard status.earliestOffset > state.start || status.logStartOffset > state.localStart else {
+            return
+        }
+        if status.earliestOffset > max(state.start, state.requestedStart) {
+            // Retention counts the overlap between the segments of different leaders twice, as Kafka does.
+            let left = committed?.byteCount(from: status.earliestOffset) ?? 0
+            if left < retentionBytes.map({ $0 / 2 }) ?? .max {
+                report(
+                    .logStartRespectsRetention,
+                    "\(status.partition) begins at \(status.earliestOffset.rawValue), which leaves only "
+                        + "\(left) bytes")
+            }
+        }
+        state.start = max(state.start, status.earliestOffset)
+        state.localStart = max(state.localStart, status.logStartOffset)
+        partitions[status.partition] = state
+        checkBucket(status.partition)
+    }
+
+    private func objectChanged(_ key: String, content: SharedBytes?) {
+        guard let (name, kind) = keys.parse(key) else { return }
+        let partition = TopicPartition(Identifier(name.topic), name.partition)
+        var segment = segments[partition]?[name] ?? Segment()
+        if let content {
+            if !segment.wasDeleted { segment.objects.insert(kind) }
+            if kind == .log { segment.offsets = Self.offsets(in: content) }
+            if kind == .manifest { uploadCount += 1 }
+        } else {
+            segment.objects.remove(kind)
+            segment.wasDeleted = true
+        }
+        segments[partition, default: [:]][name] = segment
+        if content == nil { checkBucket(partition) }
+    }
+
+    /// Returns the offsets of the batches in a segment, or nil if the segment is empty or corrupt.
+    private static func offsets(in segment: SharedBytes) -> Range<Offset>? {
+        var (batches, offsets) = (RecordBatchSequence(segment), Range<Offset>?.none)
+        do throws(RecordBatchError) {
+            while let batch = try batches.next() {
+                try batch.checkCRC()
+                offsets = (offsets?.lowerBound ?? batch.baseOffset)..<batch.nextOffset
+            }
+            return offsets
+        } catch {
+            return nil
+        }
+    }
+
+    private func checkBucket(_ partition: TopicPartition) {
+        guard topics[partition.topic] != nil else { return }
+        let needed = remoteOffsets(of: partition)
+        let complete = segments[partition, default: [:]].values
+            .filter { $0.objects.count == RemoteObjectKind.allCases.count }.compactMap(\.offsets)
+        var end = needed.lowerBound
+        for offsets in complete.sorted(by: { $0.lowerBound < $1.lowerBound })
+        where offsets.lowerBound <= end {
+            end = max(end, offsets.upperBound)
+        }
+        guard end < needed.upperBound else { return }
+        report(
+            .tieredRecordsAreInTheBucket,
+            "\(partition): a replica's local log begins at \(needed.upperBound.rawValue), but the bucket "
+                + "lacks offset \(end.rawValue)")
+    }
+
+    /// Checks the step of a consumer from `position` to the record at `offset`, in a topic without transactions.
+    package func checkRead(of partition: TopicPartition, from position: Offset, at offset: Offset) {
+        let start = remoteOffsets(of: partition).lowerBound
+        guard offset != position, max(offset, position) > start else { return }
+        report(
+            .consumersSkipNoRecords,
+            "\(partition): a consumer at \(position.rawValue) received \(offset.rawValue), but the log "
+                + "begins at \(start.rawValue)")
+    }
+
+    /// Describes a segment whose objects should have been removed, or returns nil if there is none.
+    ///
+    /// - Parameter starts: The current log start offset of each partition. A released topic must have no objects.
+    package func leak(below starts: [TopicPartition: Offset] = [:]) -> String? {
+        segments.flatMap { partition, segments in
+            let start = topics[partition.topic] == nil ? Offset(.max) : starts[partition] ?? .zero
+            return segments.filter {
+                let isIncomplete = $0.value.objects.count < RemoteObjectKind.allCases.count
+                return !$0.value.objects.isEmpty
+                    && (isIncomplete || $0.value.offsets?.upperBound ?? .zero <= start)
+            }.map { keys.key(.log, of: $0.key) }
+        }.min()
+    }
+}
