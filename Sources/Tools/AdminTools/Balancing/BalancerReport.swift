@@ -19,7 +19,8 @@ enum BalancerReport {
                 "\(load.id.rawValue)", racks[load.id]?.text ?? "-",
                 change(load.before.replicas, load.after.replicas),
                 change(load.before.leaders, load.after.leaders),
-                change(size(load.before.bytes), size(load.after.bytes)),
+                change(
+                    TextFormatting.size(load.before.bytes), TextFormatting.size(load.after.bytes)),
             ]
         }
         var lines = table([["BROKER", "RACK", "REPLICAS", "LEADERS", "DISK"]] + loads) + [""]
@@ -33,7 +34,7 @@ enum BalancerReport {
                     move.from == move.to
                         ? "elect \(list(Array(move.to.prefix(1))))"
                         : change(list(move.from), list(move.to)),
-                    move.addedReplicas.isEmpty ? "-" : size(move.copiedBytes),
+                    move.addedReplicas.isEmpty ? "-" : TextFormatting.size(move.copiedBytes),
                 ]
             }
             lines += table([["PARTITION", "REPLICAS", "COPIES"]] + moves) + [""]
@@ -42,7 +43,8 @@ enum BalancerReport {
             plan.moves.isEmpty
                 ? "No \(layout.partitions.contains(where: \.isReassigning) ? "further " : "")partition needs to move."
                 : "The plan changes \(counted(plan.moves.count, "partition")) and copies "
-                    + "\(counted(plan.copiedReplicas, "replica")) (\(size(plan.copiedBytes))).")
+                    + "\(counted(plan.copiedReplicas, "replica")) (\(TextFormatting.size(plan.copiedBytes)))."
+        )
         return lines + plan.obstacles.map { "Note: \($0)" }
     }
 
@@ -93,21 +95,10 @@ enum BalancerReport {
     /// Returns one line about the balancer's progress.
     static func progress(_ state: BalancerState) -> String {
         let remaining =
-            "\(counted(state.pendingMoves, "partition")) left (\(size(state.pendingBytes))), "
+            "\(counted(state.pendingMoves, "partition")) left (\(TextFormatting.size(state.pendingBytes))), "
             + "\(state.moves.count) in progress."
         return [state.pendingMoves > 0 ? remaining : nil, state.detail].compactMap(\.self).joined(
             separator: " ")
-    }
-
-    /// Returns a size such as `512 B` or `1.5 GiB`.
-    static func size(_ bytes: Int64) -> String {
-        guard bytes >= 1024 else { return "\(bytes) B" }
-        var (value, units) = (Double(bytes) / 1024, ["KiB", "MiB", "GiB", "TiB", "PiB"][...])
-        while value >= 1024, units.count > 1 {
-            value /= 1024
-            units.removeFirst()
-        }
-        return "\(TextFormatting.fixed(value, 1)) \(units.first ?? "")"
     }
 
     static func table(_ rows: [[String]]) -> [String] {

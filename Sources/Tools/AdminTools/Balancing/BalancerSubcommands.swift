@@ -89,7 +89,7 @@ enum BalancerSubcommands {
             ["Balancer:", state.phase.rawValue],
             ["Self-balancing:", state.isSelfBalancing ? "on" : "off"],
             ["Progress:", BalancerReport.progress(state)],
-            ["Throttle:", state.throttle.map { BalancerReport.size($0) + "/s" } ?? ""],
+            ["Throttle:", state.throttle.map { TextFormatting.size($0) + "/s" } ?? ""],
             ["Drained brokers:", BalancerOperation.list(requests.drainedBrokers)],
             ["Rebalance:", requests.rebalanceID == nil ? "" : "requested"],
             ["Replication factors:", factors.map { "\($0)=\($1)" }.joined(separator: ", ")],

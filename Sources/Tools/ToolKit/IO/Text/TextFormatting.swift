@@ -55,4 +55,15 @@ package enum TextFormatting {
             row.enumerated().map { padRight($1, widths[$0]) + "\t" }.joined()
         }
     }
+
+    /// Returns a size such as `512 B` or `1.5 GiB`.
+    package static func size(_ bytes: Int64) -> String {
+        guard bytes >= 1024 else { return "\(bytes) B" }
+        var (value, units) = (Double(bytes) / 1024, ["KiB", "MiB", "GiB", "TiB", "PiB"][...])
+        while value >= 1024, units.count > 1 {
+            value /= 1024
+            units.removeFirst()
+        }
+        return "\(fixed(value, 1)) \(units.first ?? "")"
+    }
 }
