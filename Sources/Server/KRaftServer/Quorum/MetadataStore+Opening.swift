@@ -47,7 +47,7 @@ extension MetadataStore {
     /// 0146). Call this before the Raft state machine is created.
     ///
     /// - Parameter partitionDirectories: The log directories that hold the node's partitions. A partition log proves
-    ///   that the node has lost its metadata, whereas a node without partition logs may be new.
+    ///   that the node has lost its metadata, unless a restore wrote the log. A node without partition logs may be new.
     package func updateMarkers(
         _ configuration: NodeConfiguration, partitionDirectories: [String]
     ) throws(MetadataStoreError) {
@@ -58,15 +58,18 @@ extension MetadataStore {
         if isEmpty, configuration.isBroker, configuration.bootstrapServers.count <= 1 {
             isAlone = try Self.voters(configuration, files) == [configuration.nodeID]
         }
+        let restoredMarker = "\(directory)/\(QuorumMarkerName.restored)"
+        let isRestored = fileSystem.exists(restoredMarker)
         var hasPartitions = false
         do throws(LogError) {
-            for path in partitionDirectories where isEmpty && !hasPartitions {
+            for path in partitionDirectories where isEmpty && !isRestored && !hasPartitions {
                 hasPartitions = try !LogDirectory.logs(in: path, on: fileSystem).isEmpty
             }
         } catch {
             throw .log(error)
         }
         do throws(FileError) {
+            if isRestored, !isEmpty { try fileSystem.remove(restoredMarker) }
             if !configuration.settings.flag("controller.quorum.wait.for.all.voters") {
                 if newVoterMarker.exists { try newVoterMarker.remove() }
                 if isEmpty, dataLossMarker.exists { try dataLossMarker.remove() }
