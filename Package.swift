@@ -2,7 +2,7 @@
 // The module graph. A module imports only from its own layer and from the layers below it.
 //
 //   Executables     martlet, simulate
-//   Applications    Tools, Console, Connect, Schemas, Streams, Simulation
+//   Applications    Tools, Console, Backup, Connect, Schemas, Streams, Simulation
 //   Adapters        implementations of the server's interfaces that use the client
 //   Client, Server  the Kafka client; the broker and the controller. Neither layer imports the other.
 //   IO              the log on disk, the operating system, sockets and HTTP
@@ -169,6 +169,10 @@ let sources: KeyValuePairs<String, [Target]> = [
             "MartletConnect", uses: "ConnectCapture", "ConnectDatagen", "ConnectElasticsearch",
             "ConnectFiles", "ConnectHTTP", "ConnectMirror", for: .size),
     ],
+    "Sources/Backup": [
+        module("BackupCore", uses: "Cryptography", "InternalRecords", "Records"),
+        module("BackupRuntime", uses: "BackupCore", "ClientRuntime", "LogStorage", "ObjectAccess"),
+    ],
     "Sources/Console": [
         module("Diagnostics", uses: "ClientRuntime", "Platform", for: .size),
         module(
@@ -182,7 +186,8 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("AdminTools", uses: "Balancing", "LogStorage", "ToolKit", for: .size),
         module("ClientTools", uses: "RegistryClient", "ToolKit"),
         module("StorageTools", uses: "LogStorage", "RegistryServer", "ToolKit", for: .size),
-        module("NodeTools", uses: "Balancing", "StorageTools", for: .size),
+        module("BackupTools", uses: "BackupRuntime", "ObjectStore", "StorageTools", for: .size),
+        module("NodeTools", uses: "BackupTools", "Balancing", for: .size),
         module(
             "Tools", uses: "AdminTools", "ClientTools", "MartletConnect", "NodeTools", "WebConsole",
             for: .size),
@@ -191,7 +196,8 @@ let sources: KeyValuePairs<String, [Target]> = [
         executable("martlet", uses: "Broker", "ChildSupervision", "RemoteLogClient", "Tools")
             .linking(withoutExportedSymbols()),
         executable(
-            "simulate", uses: "ConnectCore", "MartletStreamsSimulation", "Platform", "RegistryCore"
+            "simulate", uses: "BackupRuntime", "ConnectCore", "MartletStreamsSimulation",
+            "Platform", "RegistryCore"
         )
         .excluding("simulate.md").linking(nonAtomicReferenceCounting()),
     ],
@@ -296,6 +302,9 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
         tests("ConnectMirrorTests"),
         tests("ConnectVerificationTests", uses: "TestSupport"),
     ],
+    "Tests/Backup": [
+        tests("BackupCoreTests")
+    ],
     "Tests/Console": [
         tests("WebConsoleTests", uses: "TestSupport")
     ],
@@ -321,9 +330,10 @@ let libraryNames = [
 ]
 
 // A broker runs almost none of this code. Keeping it apart from the broker's code saves memory (decision 0131).
-let foldersLinkedLast = ["Client", "Streams", "Schemas", "Connect", "Console", "Tools"].map {
-    "Sources/\($0)"
-}
+let foldersLinkedLast = ["Client", "Streams", "Schemas", "Connect", "Backup", "Console", "Tools"]
+    .map {
+        "Sources/\($0)"
+    }
 
 // Only MartletStreamsDSL and MartletStreamsTesting avoid Linux-only code. They use `Span`, which needs macOS 26.
 let package = Package(

@@ -10,6 +10,7 @@ enum Layer: String, Sendable {
     case streams = "Streams"
     case schemas = "Schemas"
     case connect = "Connect"
+    case backup = "Backup"
     case console = "Console"
     case server = "Server"
     case adapters = "Adapters"
@@ -38,6 +39,7 @@ enum Layer: String, Sendable {
         case .schemas: ModuleSet(layers: [.core, .formats, .io, .client, .schemas])
         case .connect:
             ModuleSet(layers: [.core, .formats, .io, .client, .schemas, .connect])
+        case .backup: ModuleSet(layers: [.core, .formats, .io, .client, .backup])
         case .console:
             ModuleSet(
                 layers: [.core, .formats, .io, .client, .schemas, .console],
@@ -49,7 +51,7 @@ enum Layer: String, Sendable {
                 modules: ["ServerCore", "TieredStorage"])
         case .tools:
             ModuleSet(
-                layers: [.core, .formats, .io, .client, .schemas, .console, .tools],
+                layers: [.core, .formats, .io, .client, .schemas, .backup, .console, .tools],
                 modules: ["Metadata", "Balancing", "ProducerState"])
         case .simulation:
             ModuleSet(
@@ -108,7 +110,7 @@ enum ModuleLayers {
                 "ClientRuntime", "ObjectAccess", "ObjectStore", "RemoteStorage", "TieredStorage",
             ]),
         "simulate": ModuleSet(
-            layers: [.formats, .simulation],
+            layers: [.formats, .backup, .simulation],
             modules: [
                 "HTTP", "ClientModel", "ClientCore", "ClientRuntime", "RegistryCore", "ConnectAPI",
                 "ConnectCore",
@@ -175,7 +177,7 @@ enum ModuleLayers {
 
         "Synchronization": ModuleSet(modules: [
             "RegistryCore", "RegistryServer",
-            "SQLClient", "NodeTools", "ObjectAccess", "ObjectStore", "RemoteStorage",
+            "SQLClient", "NodeTools", "BackupTools", "ObjectAccess", "ObjectStore", "RemoteStorage",
             "Bytes", "Telemetry", "Platform", "Networking", "LogStorage", "ServerCore",
             "LogManager", "RequestPipeline", "Replicas", "Broker", "ClientRuntime", "ToolKit",
             "ClientTools", "SimulatedIO", "Simulation", "martlet", "HTTPClient", "HTTPServer",
@@ -210,7 +212,7 @@ enum ModuleLayers {
         layers: [.core, .formats, .stateMachines, .io, .server],
         modules: [
             "ClientModel", "ClientCore", "StreamsCore", "StreamsRuntime", "StreamsDSL",
-            "ConnectCore", "RegistryCore",
+            "ConnectCore", "RegistryCore", "BackupCore", "BackupRuntime",
         ])
 
     /// The modules that may use `unsafe`. An entry `Module/Folder` applies to one folder of a module.
@@ -224,6 +226,6 @@ enum ModuleLayers {
     /// and the simulator runs on one thread.
     static let uncheckedSendableModules = unsafeModules.union([
         "Ports", "SimulatedIO", "InvariantChecking", "Simulation", "MartletStreamsSimulation",
-        "simulate/Registry", "simulate/Connect", "simulate/Hosts",
+        "simulate/Registry", "simulate/Connect", "simulate/Hosts", "simulate/Backup",
     ])
 }

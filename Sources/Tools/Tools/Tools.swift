@@ -1,4 +1,5 @@
 internal import AdminTools
+internal import BackupTools
 internal import ClientTools
 internal import NodeTools
 internal import Platform
@@ -67,6 +68,7 @@ public enum Tools {
                 MirrorMakerCommand.self, InternalTopicsCommand.self,
             ]
         ),
+        ("Back up and restore", [BackupCommand.self, RestoreCommand.self]),
         ("Manage schemas", [SchemasCommand.self, SchemaRegistryStartCommand.self]),
         ("Control access", [AclCommand.self, DelegationTokenCommand.self]),
         (

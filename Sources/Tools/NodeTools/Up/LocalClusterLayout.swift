@@ -1,3 +1,4 @@
+internal import BackupTools
 internal import Bytes
 internal import ClientRuntime
 internal import Configuration
@@ -123,22 +124,49 @@ struct LocalClusterLayout: Sendable {
     ) throws(ToolFailure) {
         guard !host.fileSystem.exists(markerPath) else { return try relocate(host) }
         let clusterID = UUID.random { entropy.next() }.description
+        for formatter in try configureNodes(host, clusterID: clusterID, entropy: entropy) {
+            _ = try formatter.run(on: host.fileSystem, entropy: entropy, now: now)
+        }
+        // Write the marker file last, so that its presence shows that the setup completed.
+        try host.write(markerContent, to: markerPath, in: directory)
+    }
+
+    /// Creates the cluster from a backup. An interrupted restore is resumed.
+    func restore(
+        from url: String, _ arguments: Arguments, _ host: ToolContext, entropy: any RandomSource
+    ) async throws(ToolFailure) {
+        guard !host.fileSystem.exists(markerPath) else {
+            throw .failed(
+                "\(directory) already holds a cluster. Omit --restore to start that cluster, or "
+                    + "choose another --dir.")
+        }
+        InterruptHandler.exitOnSignal()
+        defer { InterruptHandler.onSignal {} }
+        let restore = try await ClusterRestore(
+            url: url, brokers: Set(nodes.map { BrokerID($0.id) }), arguments, on: host)
+        for formatter in try configureNodes(host, clusterID: restore.clusterID, entropy: entropy) {
+            try await restore.restoreNode(formatter, logDirectories: formatter.directories)
+        }
+        try host.write(markerContent, to: markerPath, in: directory)
+    }
+
+    /// Writes the configuration files, and returns the formatter of each node.
+    private func configureNodes(
+        _ host: ToolContext, clusterID: String, entropy: any RandomSource
+    ) throws(ToolFailure) -> [StorageFormatter] {
         let controllers = nodes.map { node in
             StorageFormatter.InitialController(
                 id: BrokerID(node.id), host: "localhost", port: node.controllerPort,
                 directoryID: DirectoryID(UUID.random { entropy.next() }))
         }
-        for node in nodes {
+        return try nodes.map { node throws(ToolFailure) in
             try host.write(configuration(of: node), to: node.configuration, in: node.directory)
-            let format = StorageFormatter(
+            return StorageFormatter(
                 clusterID: clusterID, nodeID: BrokerID(node.id), directories: [node.data],
                 metadataDirectory: node.data, controllerListener: "CONTROLLER",
                 initialControllers: controllers, levels: BootstrapRecords.levels,
                 ignoresFormatted: false)
-            _ = try format.run(on: host.fileSystem, entropy: entropy, now: now)
         }
-        // Write the marker file last, so that its presence shows that the setup completed.
-        try host.write(markerContent, to: markerPath, in: directory)
     }
 
     /// Updates the paths in the configuration files after the directory was moved or copied. Without this, a

@@ -1,3 +1,4 @@
+internal import BackupTools
 internal import ClientRuntime
 internal import Model
 internal import Platform
@@ -23,6 +24,9 @@ package enum UpCommand: Tool {
         Flag("dir", .value("directory"), "The data directory. Default: ./martlet-data."),
         Flag("kill", .value("node"), "Kill a node of the cluster that runs in --dir (SIGKILL)."),
         Flag("start", .value("node"), "Restart a stopped node of the cluster that runs in --dir."),
+        Flag("restore", .value("url"), "Create the cluster from this backup."),
+        BackupAccess.timeFlag.restricted(to: "--restore"),
+        BackupAccess.keyFlag.restricted(to: "--restore"),
     ]
 
     package static func run(
@@ -56,6 +60,9 @@ package enum UpCommand: Tool {
         }
         let runtime = try host.runtime()
         try await checkPorts(plan, runtime)
+        if let url = arguments.value("restore") {
+            try await plan.restore(from: url, arguments, host, entropy: runtime.entropy)
+        }
         try plan.prepare(host, entropy: runtime.entropy, now: SystemClock.wall())
         var supervisor = LocalClusterSupervisor(
             plan: plan, program: program, host: host, runtime: runtime)

@@ -28,7 +28,7 @@ package struct StorageFormatter: Sendable {
         }
     }
 
-    package let clusterID: String
+    package var clusterID: String
     package let nodeID: BrokerID
     /// The directories to format, without duplicates.
     package let directories: [String]
@@ -42,6 +42,8 @@ package struct StorageFormatter: Sendable {
     /// The SCRAM credentials that are available from the first start.
     var credentials: [UserScramCredentialRecord] = []
     package let ignoresFormatted: Bool
+    /// The topics, configs and ACLs of a cluster that is restored from a backup.
+    private var restoredRecords: [MetadataRecord] = []
 
     package init(
         clusterID: String, nodeID: BrokerID, directories: [String], metadataDirectory: String,
@@ -118,6 +120,21 @@ package struct StorageFormatter: Sendable {
         return lines
     }
 
+    /// Formats directories that a restore has filled. The controller writes `records` at the cluster's first start.
+    ///
+    /// The metadata directory is formatted last, because a node can start without another directory.
+    package func completeRestore(
+        with records: [MetadataRecord], on fileSystem: any FileSystem, entropy: any RandomSource,
+        now: Timestamp
+    ) throws {
+        var formatter = self
+        formatter.restoredRecords = records
+        for directory in directories.filter({ $0 != metadataDirectory }) + [metadataDirectory] {
+            try formatter.format(
+                directory, directoryRole(of: directory), on: fileSystem, entropy: entropy, now: now)
+        }
+    }
+
     private func properties(
         of directory: String, on fileSystem: any FileSystem
     ) throws(ToolFailure) -> MetaProperties? {
@@ -179,12 +196,9 @@ package struct StorageFormatter: Sendable {
         writer.bytes(try encoder.controlBatch([(.snapshotHeader, SnapshotHeaderRecord())], at: 0))
         let records =
             BootstrapRecords.records(for: bootstrapLevels)
-            + credentials.map { MetadataRecord.userScramCredential($0) }
-        var batch = RecordBatchBuilder(encoder.options(at: 1))
-        for record in records {
-            batch.append(timestamp: now, key: nil, value: try record.framed())
-        }
-        writer.bytes(try batch.finish())
+            + credentials.map { MetadataRecord.userScramCredential($0) } + restoredRecords
+        let versions = MetadataRecordVersions(metadata: MetadataVersion(metadataVersion))
+        writer.bytes(try encoder.batches(of: records, in: versions, at: 1))
         let end = Int64(records.count) + 1
         writer.bytes(try encoder.controlBatch([(.snapshotFooter, SnapshotFooterRecord())], at: end))
         return writer.finish()

@@ -99,7 +99,17 @@ package enum StorageTool: Tool {
         guard let clusterID = arguments.value("cluster-id") else {
             throw .usage("argument --cluster-id/-t is required")
         }
-        guard isClusterID(clusterID) else {
+        return try formatter(for: node, arguments, clusterID: clusterID).run(
+            on: host.fileSystem, entropy: LinuxEntropy(), now: SystemClock.wall())
+    }
+
+    /// Returns the formatter that the flags of `storage format` describe.
+    ///
+    /// - Parameter clusterID: The ID that the user gave, or nil if the caller sets the formatter's ID later.
+    package static func formatter(
+        for node: NodeConfiguration, _ arguments: Arguments, clusterID: String?
+    ) throws(ToolFailure) -> StorageFormatter {
+        if let clusterID, !isClusterID(clusterID) {
             throw .failed(
                 "Cluster ID string \(clusterID) does not appear to be a valid UUID: "
                     + "generate one with `martlet storage random-uuid`")
@@ -110,14 +120,12 @@ package enum StorageTool: Tool {
         let credentials = try arguments.values("add-scram").map { text throws(ToolFailure) in
             try BootstrapScramCredential(text, newSalt: { ScramDefaults.salt(entropy) }).record
         }
-        let format = StorageFormatter(
-            clusterID: clusterID, nodeID: node.nodeID, directories: node.directories,
+        return StorageFormatter(
+            clusterID: clusterID ?? "", nodeID: node.nodeID, directories: node.directories,
             metadataDirectory: node.metadataDirectory,
             controllerListener: node.controllerListenerNames.first ?? "CONTROLLER",
             initialControllers: controllers, levels: try levels(arguments),
             credentials: credentials, ignoresFormatted: arguments.has("ignore-formatted"))
-        return try format.run(
-            on: host.fileSystem, entropy: entropy, now: SystemClock.wall())
     }
 
     /// Returns true if `text` is a valid cluster ID: a non-empty string of up to 100 bytes without whitespace. Kafka

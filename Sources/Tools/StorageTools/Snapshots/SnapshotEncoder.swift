@@ -36,9 +36,20 @@ struct SnapshotEncoder {
         ]
         var writer = ByteWriter(capacity: 1024)
         writer.bytes(try controlBatch(controls, at: 0))
+        writer.bytes(try batches(of: records, in: versions, at: Int64(controls.count)))
+        let end = Int64(controls.count + records.count)
+        writer.bytes(try controlBatch([(.snapshotFooter, SnapshotFooterRecord())], at: end))
+        return writer.finish()
+    }
+
+    /// Returns the batches that contain `records`, starting at `offset`.
+    func batches(
+        of records: [MetadataRecord], in versions: MetadataRecordVersions, at offset: Int64
+    ) throws -> SharedBytes {
+        var writer = ByteWriter(capacity: 1024)
         var next = 0
         while next < records.count {
-            var batch = RecordBatchBuilder(options(at: Int64(controls.count + next)))
+            var batch = RecordBatchBuilder(options(at: offset + Int64(next)))
             while next < records.count, batch.sizeInBytes < Self.batchBytesTarget {
                 let record = versions.strippingUnsupportedFields(records[next])
                 let value = try record.framed(version: versions.version(of: record))
@@ -47,8 +58,6 @@ struct SnapshotEncoder {
             }
             writer.bytes(try batch.finish())
         }
-        let end = Int64(controls.count + records.count)
-        writer.bytes(try controlBatch([(.snapshotFooter, SnapshotFooterRecord())], at: end))
         return writer.finish()
     }
 

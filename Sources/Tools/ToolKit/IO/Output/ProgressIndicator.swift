@@ -11,7 +11,7 @@ package struct ProgressIndicator {
     private let start = SystemClock.monotonic()
     private var lastLine = SystemClock.monotonic()
     private var isShown = false
-    private(set) var done = 0
+    package private(set) var done = 0
 
     private static let barWidth = 30
 

@@ -44,6 +44,9 @@ package enum InterruptHandler {
         if isLate { action() }
     }
 
+    /// Makes a signal end the process, for a subcommand that has nothing to clean up.
+    package static func exitOnSignal() { onSignal { HostProcess.exit(ExitCode.interrupted) } }
+
     /// Runs `action` when the reader of standard output closes it, as `| head` does. Otherwise an idle tool would
     /// notice only on its next write.
     package static func whenOutputCloses(_ action: @escaping @Sendable () -> Void) {

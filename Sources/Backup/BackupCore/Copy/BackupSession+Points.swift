@@ -1,0 +1,115 @@
+package import Model
+
+extension BackupSession {
+    /// The observations from which a restore point is computed.
+    struct Attempt {
+        /// The high watermarks of each partition, one per sweep.
+        var highWatermarks: [TopicPartition: [Offset]] = [:]
+        /// The producers that were settled between each sweep and the next sweep.
+        var settled: [Set<ProducerID>] = []
+        /// True if a log has changed in a way that the cut cannot account for.
+        var isInvalid = false
+    }
+
+    /// A consistent cut that becomes a restore point once the leaders that it relies on are confirmed.
+    package struct Candidate {
+        fileprivate var cuts: [LogID: LogCut] = [:]
+        fileprivate var groupOffsets: [GroupPartition: GroupOffset] = [:]
+    }
+
+    package enum SearchResult {
+        case found(Candidate)
+        /// More sweeps are needed to decide the transaction of this producer in this partition.
+        case undecided(TopicPartition, ProducerID)
+        /// The attempt must be abandoned, because a log was compacted or truncated, or its leader was behind.
+        case invalid
+    }
+
+    /// Begins an attempt. Everything that has been read so far will be part of its cut.
+    package mutating func beginAttempt() {
+        attempt = Attempt()
+        for partition in partitions { trackers[partition]?.holdChanges() }
+    }
+
+    package mutating func endAttempt() {
+        attempt = nil
+        for partition in partitions { trackers[partition]?.releaseChanges() }
+    }
+
+    /// Receives a sweep. No fetch may happen between `beginAttempt()` and the first sweep.
+    package mutating func receive(sweep: [TopicPartition: Offset]) {
+        for partition in partitions {
+            let position = trackers[partition]?.progress.position
+            let lowest = attempt?.highWatermarks[partition]?.last ?? position ?? .zero
+            guard let offset = sweep[partition], offset >= lowest else {
+                // The next copy pass asks the leader whether the log was truncated.
+                trackers[partition]?.confirmedEpoch = nil
+                attempt?.isInvalid = true
+                continue
+            }
+            attempt?.highWatermarks[partition, default: []].append(offset)
+        }
+    }
+
+    /// Receives the producers that were settled after the last sweep and before the next sweep.
+    package mutating func receive(settled: Set<ProducerID>) { attempt?.settled.append(settled) }
+
+    /// Searches for a cut. All logs must have been fetched up to the last sweep.
+    package func search(in topology: ClusterTopology) -> SearchResult {
+        guard let attempt, !attempt.isInvalid else { return .invalid }
+        let trackers = partitions.compactMap { self.trackers[$0] }
+        let logs = trackers.map {
+            ConsistentCut.Log(
+                partition: $0.log.partition,
+                highWatermarks: attempt.highWatermarks[$0.log.partition] ?? [], runs: $0.runs)
+        }
+        let cut: ConsistentCut
+        do { cut = try ConsistentCut(of: logs, settled: attempt.settled) } catch {
+            return .undecided(error.partition, error.producerID)
+        }
+        var candidate = Candidate()
+        for (index, tracker) in trackers.enumerated() {
+            let partition = tracker.log.partition
+            guard let id = logIDs[partition] else {
+                let offsets = tracker.groupOffsets(including: cut.includedRuns(of: index))
+                candidate.groupOffsets.merge(offsets) { $1 }
+                continue
+            }
+            candidate.cuts[id] = LogCut(
+                offsets: tracker.logStartOffset..<cut.ends[index],
+                leaderEpoch: topology.partitions[partition]?.leaderEpoch ?? .zero,
+                markers: cut.markers(of: index))
+        }
+        return .found(candidate)
+    }
+
+    /// Makes a candidate the restore point of the next object.
+    ///
+    /// - Parameters:
+    ///   - fetchedOffsets: The offsets that the groups reported before the attempt, if `readsOffsetsTopic` is false.
+    ///   - time: A time after the last sweep, so that the point contains nothing that was written later.
+    package mutating func commit(
+        _ candidate: Candidate, fetchedOffsets: [GroupPartition: GroupOffset], time: Timestamp
+    ) {
+        state.cuts = candidate.cuts
+        state.groupOffsets = (readsOffsetsTopic ? candidate.groupOffsets : fetchedOffsets).filter {
+            logIDs[$0.key.partition] != nil
+        }
+        state.offsetsPartitionCount = trackers.count - logIDs.count
+        state.settings = settings.records
+        state.omissions = settings.omissions
+        let denied = deniedTopics.subtracting([TopicSelection.offsetsTopic]).sorted()
+        if !denied.isEmpty {
+            state.omissions.append(
+                "The topics \(denied.joined(separator: ", ")) are not in the backup, because it may "
+                    + "not read them. Grant the Read permission, and restart the backup.")
+        }
+        if !readsOffsetsTopic, !state.groupOffsets.isEmpty {
+            state.omissions.append(
+                "The backup may not read __consumer_offsets, so group offsets can be older than the "
+                    + "records. An exactly-once application may process records again after a restore."
+            )
+        }
+        pendingPointTime = max(time, head.newestPointTime + .milliseconds(1))
+    }
+}

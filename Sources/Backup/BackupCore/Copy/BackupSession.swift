@@ -1,0 +1,259 @@
+package import Bytes
+package import Model
+
+/// The state machine that writes one chain. It receives what the brokers return, and produces the chain's objects.
+///
+/// A round has two phases. A *copy pass* lists the offsets of all logs and fetches up to them. An *attempt* then
+/// records sweeps, fetches up to the last sweep, and searches for a `ConsistentCut`.
+package struct BackupSession {
+    /// The fetch of one log.
+    package struct Fetch: Equatable, Sendable {
+        package let partition: TopicPartition
+        package let offset: Offset
+        package let lastFetchedEpoch: LeaderEpoch
+    }
+
+    /// The answer of a leader to a `Fetch`.
+    package enum FetchResult: Sendable {
+        case records(SharedBytes)
+        case diverged
+        case outOfRange
+        case accessDenied
+    }
+
+    /// An event that the operator needs to know about.
+    package enum Notice: Equatable, Sendable {
+        /// Retention or DeleteRecords removed these offsets before they were copied.
+        case recordsMissed(TopicPartition, Range<Offset>)
+        /// The leader's log does not continue the copy, so the partition is copied again.
+        case truncated(TopicPartition)
+        /// Compaction may have removed tombstones or markers before they were copied, so the partition is copied again.
+        case compactedAhead(TopicPartition)
+    }
+
+    /// The number of objects from one checkpoint to the next, which is the most that loading a state reads.
+    static let checkpointInterval: Int64 = 64
+    /// Kafka's default of `delete.retention.ms`.
+    private static let defaultTombstoneRetention = Duration.hours(24)
+
+    /// The manifest of the last object, without its chunks. Before the first object, its sequence number is -1.
+    package private(set) var head: ObjectManifest
+    package var settings = ClusterSettings()
+    /// The size of the batches that wait for the next object.
+    package private(set) var pendingBytes = 0
+    package internal(set) var state: BackupState
+    var trackers: [TopicPartition: LogTracker] = [:]
+    var logIDs: [TopicPartition: LogID] = [:]
+    /// The keys of `trackers` in ascending order.
+    package private(set) var partitions: [TopicPartition] = []
+    var deniedTopics: Set<Identifier> = []
+    var attempt: Attempt?
+    /// The time of the restore point that the next object holds.
+    var pendingPointTime: Timestamp?
+    private var storedState: BackupState
+    private var pendingChunks: [LogChunk] = []
+    private var notices: [Notice] = []
+
+    /// Starts a chain.
+    package init(chain: Int64, chainID: UUID, clusterID: String) {
+        let name = ObjectName(chain: chain, sequence: -1)
+        self.init(
+            after: ObjectManifest(name: name, chainID: chainID, clusterID: clusterID),
+            state: BackupState())
+    }
+
+    /// Continues a chain after its last object. `__consumer_offsets` is read from its start again.
+    package init(after head: ObjectManifest, state: BackupState) {
+        self.head = head
+        (self.head.chunks, self.head.stateChanges) = ([], .empty)
+        self.state = state
+        storedState = state
+        for (id, log) in state.logs {
+            trackers[log.partition] = LogTracker(log, progress: state.progress[id])
+            logIDs[log.partition] = id
+        }
+        partitions = trackers.keys.sorted()
+    }
+
+    /// Whether group offsets come from `__consumer_offsets`. Otherwise the caller must fetch them from the groups.
+    package var readsOffsetsTopic: Bool {
+        trackers[TopicPartition(TopicSelection.offsetsTopic, 0)] != nil
+    }
+
+    package mutating func takeNotices() -> [Notice] {
+        defer { notices = [] }
+        return notices
+    }
+
+    // MARK: Topics
+
+    private func wantedPartitions(
+        in topology: ClusterTopology
+    ) -> [TopicPartition: ClusterTopology.Partition] {
+        topology.partitions.filter {
+            $0.key.topic != TopicSelection.transactionsTopic && !deniedTopics.contains($0.key.topic)
+        }
+    }
+
+    /// Returns true if the session copies exactly the partitions of `topology`.
+    package func matches(_ topology: ClusterTopology) -> Bool {
+        let wanted = wantedPartitions(in: topology)
+        return wanted.count == trackers.count
+            && wanted.allSatisfy { partition, found in
+                trackers[partition]?.log.topicID == found.topicID
+                    && trackers[partition]?.log.replicationFactor == found.replicationFactor
+            }
+    }
+
+    /// Follows the topics that were created, grown, deleted or recreated. All brokers must agree on `topology`.
+    package mutating func adopt(_ topology: ClusterTopology, now: Timestamp) {
+        let wanted = wantedPartitions(in: topology)
+        trackers = trackers.filter { wanted[$0.key]?.topicID == $0.value.log.topicID }
+        logIDs = logIDs.filter { trackers[$0.key] != nil }
+        partitions = wanted.keys.sorted()
+        for (partition, found) in wanted.sorted(by: { $0.key < $1.key }) {
+            trackers[partition]?.log.replicationFactor = found.replicationFactor
+            guard trackers[partition] == nil else { continue }
+            startCopy(of: partition, found.topicID, found.replicationFactor, now: now)
+        }
+    }
+
+    private mutating func startCopy(
+        of partition: TopicPartition, _ topicID: TopicID, _ replicationFactor: Int, now: Timestamp
+    ) {
+        let log = ArchivedLog(
+            partition: partition, topicID: topicID, replicationFactor: replicationFactor,
+            startTime: now)
+        trackers[partition] = LogTracker(log)
+        attempt?.isInvalid = true
+        guard partition.topic != TopicSelection.offsetsTopic else { return }
+        logIDs[partition] = state.nextLogID
+        state.nextLogID = LogID(state.nextLogID.rawValue + 1)
+    }
+
+    private mutating func copyAgain(_ log: ArchivedLog, because notice: Notice, now: Timestamp) {
+        notices.append(notice)
+        startCopy(of: log.partition, log.topicID, log.replicationFactor, now: now)
+    }
+
+    // MARK: Copying
+
+    /// Receives the log start offsets at the beginning of a copy pass.
+    package mutating func receive(logStarts: [TopicPartition: Offset], now: Timestamp) {
+        for partition in partitions {
+            guard let start = logStarts[partition], let tracker = trackers[partition] else {
+                continue
+            }
+            if tracker.wasOutOfRange, start <= tracker.progress.position {
+                copyAgain(tracker.log, because: .truncated(partition), now: now)
+            }
+            trackers[partition]?.wasOutOfRange = false
+            // A copy that begins at the log start offset has missed nothing.
+            if let missed = trackers[partition]?.advanceLogStart(to: start),
+                missed.lowerBound > .zero || logIDs[partition].flatMap({ state.cuts[$0] }) != nil
+            {
+                notices.append(.recordsMissed(partition, missed))
+            }
+        }
+    }
+
+    /// Returns the fetch that a log needs to reach `target`, or to check for truncation. Returns nil if the log needs
+    /// no fetch.
+    package func fetch(
+        of partition: TopicPartition, upTo target: Offset, leaderEpoch: LeaderEpoch
+    ) -> Fetch? {
+        guard let tracker = trackers[partition] else { return nil }
+        let progress = tracker.progress
+        guard progress.position < target || tracker.confirmedEpoch != leaderEpoch else {
+            return nil
+        }
+        return Fetch(
+            partition: partition, offset: progress.position, lastFetchedEpoch: progress.lastEpoch)
+    }
+
+    /// Returns true if `leader` may be asked for a log. A deposed leader or another topic must not be mistaken for
+    /// a truncation.
+    package func accepts(_ leader: ClusterTopology.Partition, of partition: TopicPartition) -> Bool
+    {
+        guard let tracker = trackers[partition] else { return false }
+        return leader.leader != .none && leader.topicID == tracker.log.topicID
+            && leader.leaderEpoch >= tracker.progress.lastEpoch
+    }
+
+    /// Receives the result of a fetch. Returns false if the log cannot be fetched again before the next copy pass.
+    package mutating func receive(
+        _ result: FetchResult, of partition: TopicPartition, leaderEpoch: LeaderEpoch,
+        now: Timestamp
+    ) throws(BackupError) -> Bool {
+        guard let log = trackers[partition]?.log else { return false }
+        switch result {
+        case .records(let records):
+            trackers[partition]?.confirmedEpoch = leaderEpoch
+            return try copy(records, of: log, now: now)
+        case .diverged: copyAgain(log, because: .truncated(partition), now: now)
+        case .outOfRange: trackers[partition]?.wasOutOfRange = true
+        case .accessDenied: deniedTopics.insert(partition.topic)
+        }
+        return false
+    }
+
+    private mutating func copy(
+        _ records: SharedBytes, of log: ArchivedLog, now: Timestamp
+    ) throws(BackupError) -> Bool {
+        let partition = log.partition
+        guard let from = trackers[partition]?.progress.position,
+            let read = try trackers[partition]?.read(records), let tracker = trackers[partition]
+        else { return false }
+        if read.hasGaps {
+            // A record may have been removed in favour of a record that lies beyond the cut.
+            attempt?.isInvalid = true
+            let retention =
+                settings.tombstoneRetention[partition.topic] ?? Self.defaultTombstoneRetention
+            let lag = now - max(log.startTime, state.caughtUpTime)
+            if lag >= retention, from > tracker.logStartOffset, !tracker.isRepeatedCopy {
+                copyAgain(log, because: .compactedAhead(partition), now: now)
+                trackers[partition]?.isRepeatedCopy = true
+                return false
+            }
+        }
+        state.maxProducerID = max(state.maxProducerID, read.maxProducerID)
+        if let id = logIDs[partition], !read.batches.isEmpty {
+            pendingChunks.append(
+                LogChunk(log: id, offsets: from..<tracker.progress.position, batches: read.batches))
+            pendingBytes += read.batches.count
+        }
+        return true
+    }
+
+    /// Records that a copy pass that began at `start` has reached its targets in all logs.
+    package mutating func completePass(startedAt start: Timestamp) {
+        state.caughtUpTime = start
+        for partition in partitions { trackers[partition]?.isRepeatedCopy = false }
+    }
+
+    // MARK: Objects
+
+    /// Returns the content of the chain's next object. The objects must be stored in order, and none may be skipped.
+    package mutating func takeObject() -> (manifest: ObjectManifest, chunks: [LogChunk]) {
+        (state.logs, state.progress) = ([:], [:])
+        for (partition, id) in logIDs {
+            state.logs[id] = trackers[partition]?.log
+            state.progress[id] = trackers[partition]?.progress
+        }
+        let sequence = head.name.sequence + 1
+        head.name = ObjectName(chain: head.name.chain, sequence: sequence)
+        if sequence % Self.checkpointInterval == 0 { head.checkpointSequence = sequence }
+        if let time = pendingPointTime {
+            if head.pointCount == 0 { head.firstPointTime = time }
+            (head.newestPointTime, head.newestPointSequence) = (time, sequence)
+            head.pointCount += 1
+        }
+        var manifest = head
+        manifest.stateChanges = state.changes(
+            since: head.isCheckpoint ? BackupState() : storedState)
+        defer {
+            (storedState, pendingChunks, pendingBytes, pendingPointTime) = (state, [], 0, nil)
+        }
+        return (manifest, pendingChunks)
+    }
+}

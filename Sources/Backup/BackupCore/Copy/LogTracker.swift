@@ -1,0 +1,167 @@
+internal import Bytes
+internal import InternalRecords
+internal import Model
+internal import Records
+
+/// The reader of one log. It follows the transactions from the batch headers, and decompresses nothing except the
+/// records of `__consumer_offsets`.
+struct LogTracker {
+    /// The outcome of reading one fetch response.
+    struct Read {
+        /// The complete batches that were new.
+        var batches = SharedBytes.empty
+        /// True if compaction has removed records from the range that was read.
+        var hasGaps = false
+        var maxProducerID = ProducerID.none
+    }
+
+    var log: ArchivedLog
+    private(set) var progress: LogProgress
+    private(set) var logStartOffset = Offset.zero
+    /// The leader epoch in which a fetch has confirmed that the leader's log continues the copy.
+    var confirmedEpoch: LeaderEpoch?
+    /// True if the last fetch failed with `OFFSET_OUT_OF_RANGE`.
+    var wasOutOfRange = false
+    /// True if this copy replaces a copy that may have missed tombstones, and has not caught up yet.
+    var isRepeatedCopy = false
+    /// The runs that have ended since `holdChanges()`.
+    private var finishedRuns: [TransactionRun] = []
+    /// The commits outside transactions that were read since `holdChanges()`.
+    private var heldCommits: [OffsetCommit] = []
+    private var isHolding = false
+    /// The newest commit of each key, if this is a partition of `__consumer_offsets`.
+    private var commits: [GroupPartition: OffsetCommit] = [:]
+
+    init(_ log: ArchivedLog, progress: LogProgress? = nil) {
+        self.log = log
+        self.progress = progress ?? LogProgress(position: .zero, lastEpoch: .none, openRuns: [])
+    }
+
+    var isOffsetsLog: Bool { log.partition.topic == TopicSelection.offsetsTopic }
+
+    /// The runs that a cut has to decide.
+    var runs: [TransactionRun] { finishedRuns + progress.openRuns }
+
+    /// Starts to keep what is read apart, because it may lie beyond the next cut.
+    mutating func holdChanges() { isHolding = true }
+
+    /// Merges what was kept apart, because every later cut contains it.
+    mutating func releaseChanges() {
+        isHolding = false
+        Self.merge(heldCommits + finishedRuns.filter(\.isCommitted).flatMap(\.commits), &commits)
+        (heldCommits, finishedRuns) = ([], [])
+    }
+
+    /// Returns the committed offsets of a cut that includes these runs.
+    func groupOffsets(including runs: [TransactionRun]) -> [GroupPartition: GroupOffset] {
+        var commits = commits
+        Self.merge(runs.flatMap(\.commits), &commits)
+        return commits.compactMapValues(\.value)
+    }
+
+    /// Records the log start offset. Returns the offsets that were deleted before they were copied.
+    mutating func advanceLogStart(to start: Offset) -> Range<Offset>? {
+        logStartOffset = max(logStartOffset, start)
+        guard start > progress.position else { return nil }
+        let skipped = progress.position..<start
+        // The open runs end in the skipped range, or their next batch opens them again.
+        progress = LogProgress(position: start, lastEpoch: .none, openRuns: [])
+        return skipped
+    }
+
+    /// Reads the records of a fetch at `progress.position`. If this method throws, the tracker is unchanged.
+    mutating func read(_ records: SharedBytes) throws(BackupError) -> Read {
+        var read = Read()
+        var next = progress
+        var (finished, plainCommits): ([TransactionRun], [OffsetCommit]) = ([], [])
+        var sequence = RecordBatchSequence(records)
+        var (start, end) = (0, 0)
+        do {
+            while let batch = try sequence.next() {
+                end += batch.sizeInBytes
+                guard batch.nextOffset > next.position else {
+                    guard end - batch.sizeInBytes == start else {
+                        throw BackupError("the offsets do not ascend")
+                    }
+                    start = end
+                    continue
+                }
+                try batch.checkCRC()
+                let isCompacted = batch.baseOffset > next.position || !batch.header.hasAllRecords
+                read.hasGaps = read.hasGaps || isCompacted
+                if batch.producerID < BackupState.selfAssignedProducerIDs {
+                    read.maxProducerID = max(read.maxProducerID, batch.producerID)
+                }
+                let commits = isOffsetsLog ? try Self.commits(in: batch) : []
+                if !batch.header.isTransactional {
+                    plainCommits += commits
+                } else if let run = try Self.track(batch, commits, in: &next.openRuns) {
+                    finished.append(run)
+                }
+                next.position = batch.nextOffset
+                next.lastEpoch = max(next.lastEpoch, batch.partitionLeaderEpoch)
+            }
+        } catch {
+            throw BackupError(
+                "The batch at offset \(next.position.rawValue) of \(log.partition) cannot be read: \(error)."
+            )
+        }
+        progress = next
+        finishedRuns += finished
+        heldCommits += plainCommits
+        if !isHolding { releaseChanges() }
+        read.batches = records[start..<end]
+        return read
+    }
+
+    /// Adds a transactional batch to its producer's run. Returns the run if the batch is the marker that ends it.
+    private static func track(
+        _ batch: RecordBatchView, _ commits: [OffsetCommit], in open: inout [TransactionRun]
+    ) throws(RecordBatchError) -> TransactionRun? {
+        let index = open.firstIndex { $0.producerID == batch.producerID }
+        if batch.header.isControl {
+            guard let index, let marker = try batch.endTransactionMarker() else { return nil }
+            var run = open.remove(at: index)
+            (run.markerOffset, run.isCommitted) = (batch.baseOffset, marker.isCommit)
+            return run
+        }
+        guard let index else {
+            open.append(
+                TransactionRun(
+                    producerID: batch.producerID, producerEpoch: batch.producerEpoch,
+                    offsets: batch.baseOffset..<batch.nextOffset, commits: commits))
+            return nil
+        }
+        open[index].offsets = open[index].offsets.lowerBound..<batch.nextOffset
+        open[index].producerEpoch = batch.producerEpoch
+        open[index].commits += commits
+        return nil
+    }
+
+    private static func commits(in batch: RecordBatchView) throws -> [OffsetCommit] {
+        guard !batch.header.isControl else { return [] }
+        var commits: [OffsetCommit] = []
+        var cursor = try batch.records()
+        while let record = try cursor.next() {
+            // Types 0 and 1 are offset commits. The other types describe members, which are not restored.
+            guard let key = record.key, key.count >= 2, key.integer(at: 0, as: UInt16.self) <= 1,
+                case .offset(let name, let value)? = try GroupRecord(key: key, value: record.value)
+            else { continue }
+            commits.append(
+                OffsetCommit(
+                    key: GroupPartition(name.group, TopicPartition(name.topic, name.partition)),
+                    value: value.map { GroupOffset(Offset($0.offset), metadata: $0.metadata) },
+                    recordOffset: record.offset))
+        }
+        return commits
+    }
+
+    private static func merge(
+        _ new: [OffsetCommit], _ commits: inout [GroupPartition: OffsetCommit]
+    ) {
+        for commit in new.sorted(by: { $0.recordOffset < $1.recordOffset })
+        where commits[commit.key]?.recordOffset ?? .none < commit.recordOffset {
+            commits[commit.key] = commit.value == nil ? nil : commit
+        }
+    }
+}

@@ -1,0 +1,153 @@
+internal import Model
+
+/// The search for a consistent cut through all logs (decision 0268, which also has the proof).
+///
+/// A *sweep* reads the high watermark of every log, and ends before the next sweep starts. Between two sweeps, the
+/// backup asks the coordinators which producers are *settled*, which means that no marker of the producer is being
+/// written. The cut starts at the first sweep and grows until it is closed under these rules:
+///
+/// 1. A committed run whose marker is inside the cut is included.
+/// 2. If a run is included, so is every committed run of its producer that is not provably of a later transaction.
+/// 3. If a run that commits group offsets is included, so are the records and transactions before those offsets.
+/// 4. The cut contains all batches of an included run.
+///
+/// Transaction markers do not identify their transaction, so rule 2 may include more than is necessary.
+struct ConsistentCut {
+    /// A log with the runs that are open at its copied end, or that ended after the first sweep began.
+    struct Log {
+        let partition: TopicPartition
+        /// The high watermark in each sweep, in ascending order. The log has been copied up to the last of them.
+        let highWatermarks: [Offset]
+        let runs: [TransactionRun]
+
+        /// Returns the first sweep that saw `offset`, or the number of sweeps if no sweep saw it.
+        func sweep(seeing offset: Offset?) -> Int {
+            offset.flatMap { offset in highWatermarks.firstIndex { offset < $0 } }
+                ?? highWatermarks.count
+        }
+    }
+
+    /// A run that the sweeps so far can neither include nor exclude. More sweeps may decide it.
+    struct Undecided: Error, Hashable {
+        let partition: TopicPartition
+        let producerID: ProducerID
+    }
+
+    private struct RunIndex: Hashable {
+        let log: Int
+        let run: Int
+    }
+
+    /// The end of the cut in each log.
+    private(set) var ends: [Offset]
+    private let logs: [Log]
+    /// The producers that were settled between each sweep and the next sweep.
+    private let settled: [Set<ProducerID>]
+    private var runsByProducer: [ProducerID: [RunIndex]] = [:]
+    private var logsByPartition: [TopicPartition: Int] = [:]
+    private var included: Set<RunIndex> = []
+    /// The included runs to which the rules have not been applied yet.
+    private var pending: [RunIndex] = []
+
+    /// - Parameter settled: One set less than there are sweeps, and at least one set.
+    init(of logs: [Log], settled: [Set<ProducerID>]) throws(Undecided) {
+        self.logs = logs
+        self.settled = settled
+        ends = logs.map { _ in .zero }
+        for (log, entry) in logs.enumerated() {
+            logsByPartition[entry.partition] = log
+            for (run, found) in entry.runs.enumerated() {
+                runsByProducer[found.producerID, default: []].append(RunIndex(log: log, run: run))
+            }
+        }
+        for log in logs.indices { extend(log, to: logs[log].highWatermarks[0]) }
+        // Any producer may have a marker before the first sweep whose transaction is still open in another log.
+        for producer in runsByProducer.keys.sorted() {
+            for index in runsByProducer[producer] ?? [] where !isLater(index, thanMarkerIn: 0) {
+                try require(index)
+            }
+        }
+        while let index = pending.popLast() { try applyRules(to: index) }
+    }
+
+    /// Returns the included runs of a log.
+    func includedRuns(of log: Int) -> [TransactionRun] {
+        logs[log].runs.indices.filter { included.contains(RunIndex(log: log, run: $0)) }
+            .map { logs[log].runs[$0] }
+    }
+
+    /// Returns the markers that end the runs that are open at the end of the cut.
+    func markers(of log: Int) -> [LogCut.Marker] {
+        logs[log].runs.enumerated().compactMap { index, run in
+            guard run.offsets.lowerBound < ends[log], run.markerOffset ?? ends[log] >= ends[log]
+            else { return nil }
+            return LogCut.Marker(
+                producerID: run.producerID, producerEpoch: run.producerEpoch,
+                isCommit: included.contains(RunIndex(log: log, run: index)))
+        }
+    }
+
+    private subscript(index: RunIndex) -> TransactionRun { logs[index.log].runs[index.run] }
+
+    private mutating func applyRules(to index: RunIndex) throws(Undecided) {
+        let run = self[index]
+        let sweep = logs[index.log].sweep(seeing: run.markerOffset)
+        // Only the sweep after the marker is certain to have seen all batches of the transaction.
+        guard sweep < settled.count else { throw undecided(index) }
+        extend(index.log, to: run.offsets.upperBound)
+        for other in runsByProducer[run.producerID] ?? [] where !included.contains(other) {
+            let followsInLog =
+                other.log == index.log && self[other].offsets.lowerBound > run.offsets.lowerBound
+            if followsInLog || self[other].producerEpoch > run.producerEpoch { continue }
+            if !isLater(other, thanMarkerIn: sweep) { try require(other) }
+        }
+        for commit in run.commits {
+            guard let offset = commit.value?.offset,
+                let input = logsByPartition[commit.key.partition]
+            else { continue }
+            includeInput(of: input, before: offset, visibleIn: sweep + 1)
+        }
+    }
+
+    /// Returns true if a run provably belongs to a later transaction than any marker of its producer that `sweep` saw.
+    private func isLater(_ index: RunIndex, thanMarkerIn sweep: Int) -> Bool {
+        let (log, run) = (logs[index.log], self[index])
+        // All batches of a transaction are below the high watermarks before its first marker is written.
+        if log.sweep(seeing: run.offsets.lowerBound) > sweep + 1 { return true }
+        // All markers of a transaction are below the high watermarks when its producer is settled again.
+        let next = (sweep..<settled.count).first { settled[$0].contains(run.producerID) }
+        return next.map { log.sweep(seeing: run.markerOffset) > $0 + 1 } ?? false
+    }
+
+    /// Includes what a consumer had read when it committed `offset`. It cannot have read more than `sweep` saw.
+    private mutating func includeInput(of log: Int, before offset: Offset, visibleIn sweep: Int) {
+        let end = min(offset, logs[log].highWatermarks[sweep])
+        extend(log, to: end)
+        for (index, run) in logs[log].runs.enumerated()
+        where run.offsets.lowerBound < end && logs[log].sweep(seeing: run.markerOffset) <= sweep {
+            includeIfCommitted(RunIndex(log: log, run: index))
+        }
+    }
+
+    private mutating func extend(_ log: Int, to end: Offset) {
+        guard end > ends[log] else { return }
+        ends[log] = end
+        for (index, run) in logs[log].runs.enumerated() where run.markerOffset ?? end < end {
+            includeIfCommitted(RunIndex(log: log, run: index))
+        }
+    }
+
+    /// Includes a run that may belong to an included transaction, which requires its outcome to be known.
+    private mutating func require(_ index: RunIndex) throws(Undecided) {
+        guard self[index].markerOffset != nil else { throw undecided(index) }
+        includeIfCommitted(index)
+    }
+
+    private mutating func includeIfCommitted(_ index: RunIndex) {
+        if self[index].isCommitted, included.insert(index).inserted { pending.append(index) }
+    }
+
+    private func undecided(_ index: RunIndex) -> Undecided {
+        Undecided(partition: logs[index.log].partition, producerID: self[index].producerID)
+    }
+}

@@ -1,0 +1,203 @@
+internal import Bytes
+package import Model
+
+/// The identifier of one copy of a partition's log within a chain. A partition gets a new identifier, and is copied
+/// again, if its topic is recreated or its log is truncated.
+package struct LogID: Hashable, Comparable, Sendable {
+    package let rawValue: Int64
+
+    package init(_ rawValue: Int64) { self.rawValue = rawValue }
+
+    package static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
+}
+
+/// The properties of a copied partition that rarely change.
+package struct ArchivedLog: Hashable, Sendable {
+    package let partition: TopicPartition
+    /// The topic's ID, or zero if the source cluster has no topic IDs.
+    package let topicID: TopicID
+    package var replicationFactor: Int
+    /// The time at which the copy of this log started.
+    let startTime: Timestamp
+}
+
+/// The position up to which a log has been copied, with the state that is needed to continue from there.
+struct LogProgress: Hashable, Sendable {
+    /// The offset of the next fetch.
+    var position: Offset
+    /// The leader epoch of the last batch, with which the leader detects truncation (KIP-320).
+    var lastEpoch: LeaderEpoch
+    /// The transactions that are open at `position`.
+    var openRuns: [TransactionRun]
+}
+
+/// The part of a log that belongs to a restore point.
+package struct LogCut: Hashable, Sendable {
+    /// A transaction marker that the restore appends, because the transaction is open at the end of the cut.
+    package struct Marker: Hashable, Sendable {
+        package let producerID: ProducerID
+        package let producerEpoch: Int16
+        package let isCommit: Bool
+    }
+
+    /// The log start offset and the end of the cut. A batch that contains the last offset is restored whole.
+    package let offsets: Range<Offset>
+    /// An epoch that is at least as high as the epoch of every batch in the cut.
+    package let leaderEpoch: LeaderEpoch
+    package let markers: [Marker]
+}
+
+/// The batches that one transaction wrote to one partition.
+struct TransactionRun: Hashable, Sendable {
+    let producerID: ProducerID
+    var producerEpoch: Int16
+    /// The range from the first batch to the end of the last batch. Other producers' batches may lie in between.
+    var offsets: Range<Offset>
+    /// The offset of the marker that ended the run, or nil if the run is open.
+    var markerOffset: Offset?
+    var isCommitted = false
+    /// The group offsets that the run commits, if the partition belongs to `__consumer_offsets`.
+    var commits: [OffsetCommit] = []
+}
+
+/// The key of a committed offset.
+package struct GroupPartition: Hashable, Comparable, Sendable {
+    package let group: Identifier
+    package let partition: TopicPartition
+
+    package init(_ group: Identifier, _ partition: TopicPartition) {
+        self.group = group
+        self.partition = partition
+    }
+
+    package static func < (a: Self, b: Self) -> Bool {
+        (a.group, a.partition) < (b.group, b.partition)
+    }
+}
+
+/// A committed offset and the metadata that the consumer stored with it.
+package struct GroupOffset: Hashable, Sendable {
+    package var offset: Offset
+    package let metadata: String
+
+    package init(_ offset: Offset, metadata: String) {
+        self.offset = offset
+        self.metadata = metadata
+    }
+}
+
+/// A record of `__consumer_offsets` that sets or deletes a committed offset.
+struct OffsetCommit: Hashable, Sendable {
+    let key: GroupPartition
+    /// The committed offset, or nil for a tombstone.
+    let value: GroupOffset?
+    /// The offset of the record itself. Of two commits with one key, the later record wins.
+    let recordOffset: Offset
+}
+
+// MARK: - Encoding
+
+extension LogID: BackupCodable {
+    init(from reader: inout ByteReader) throws(DecodeError) { self.init(try reader.number()) }
+    func encode(to writer: inout ByteWriter) { writer.varlong(rawValue) }
+}
+
+extension ArchivedLog: BackupCodable {
+    init(from reader: inout ByteReader) throws(DecodeError) {
+        self.init(
+            partition: try reader.decode(), topicID: TopicID(try reader.decode()),
+            replicationFactor: try reader.size(), startTime: try reader.decode())
+        // The name becomes a directory name, so it must not contain a path.
+        let isLegal = partition.topic.text.allSatisfy {
+            $0.isASCII && ($0.isLetter || $0.isNumber || "._-".contains($0))
+        }
+        guard isLegal, partition.partition >= 0 else { throw .invalidValue("partition name") }
+    }
+
+    func encode(to writer: inout ByteWriter) {
+        writer.encode(partition)
+        writer.encode(topicID.uuid)
+        writer.size(replicationFactor)
+        writer.encode(startTime)
+    }
+}
+
+extension LogProgress: BackupCodable {
+    init(from reader: inout ByteReader) throws(DecodeError) {
+        self.init(
+            position: try reader.decode(), lastEpoch: try reader.decode(),
+            openRuns: try reader.decode())
+    }
+
+    func encode(to writer: inout ByteWriter) {
+        writer.encode(position)
+        writer.encode(lastEpoch)
+        writer.encode(openRuns)
+    }
+}
+
+/// Only the open runs of ordinary topics are stored, and those have neither a marker nor commits.
+extension TransactionRun: BackupCodable {
+    init(from reader: inout ByteReader) throws(DecodeError) {
+        self.init(
+            producerID: try reader.decode(), producerEpoch: try reader.int16(),
+            offsets: try reader.offsetRange())
+    }
+
+    func encode(to writer: inout ByteWriter) {
+        writer.encode(producerID)
+        writer.int16(producerEpoch)
+        writer.offsetRange(offsets)
+    }
+}
+
+extension LogCut: BackupCodable {
+    init(from reader: inout ByteReader) throws(DecodeError) {
+        self.init(
+            offsets: try reader.offsetRange(), leaderEpoch: try reader.decode(),
+            markers: try reader.decode())
+    }
+
+    func encode(to writer: inout ByteWriter) {
+        writer.offsetRange(offsets)
+        writer.encode(leaderEpoch)
+        writer.encode(markers)
+    }
+}
+
+extension LogCut.Marker: BackupCodable {
+    init(from reader: inout ByteReader) throws(DecodeError) {
+        self.init(
+            producerID: try reader.decode(), producerEpoch: try reader.int16(),
+            isCommit: try reader.bool())
+    }
+
+    func encode(to writer: inout ByteWriter) {
+        writer.encode(producerID)
+        writer.int16(producerEpoch)
+        writer.bool(isCommit)
+    }
+}
+
+extension GroupPartition: BackupCodable {
+    init(from reader: inout ByteReader) throws(DecodeError) {
+        self.init(Identifier(try reader.decode() as String), try reader.decode())
+    }
+
+    func encode(to writer: inout ByteWriter) {
+        writer.encode(group.text)
+        writer.encode(partition)
+    }
+}
+
+/// A consumer may commit any number, so the offset is not checked.
+extension GroupOffset: BackupCodable {
+    init(from reader: inout ByteReader) throws(DecodeError) {
+        self.init(Offset(try reader.varlong()), metadata: try reader.decode())
+    }
+
+    func encode(to writer: inout ByteWriter) {
+        writer.varlong(offset.rawValue)
+        writer.encode(metadata)
+    }
+}

@@ -1,0 +1,43 @@
+package import Model
+internal import TextFormats
+
+/// A failure of a backup, a verification or a restore. The description is a complete message for the user.
+package struct BackupError: Error, Hashable, Sendable, CustomStringConvertible {
+    package enum Kind: Hashable, Sendable {
+        /// An object is missing or corrupt. Restore points in earlier objects are not affected.
+        case damagedObject
+        /// The encryption key is wrong, missing or not needed.
+        case wrongKey
+        /// A later release wrote the backup.
+        case newerFormat
+        /// Another process writes to the same location.
+        case fenced
+        case other
+    }
+
+    package let kind: Kind
+    package let description: String
+
+    package init(_ description: String, kind: Kind = .other) {
+        self.kind = kind
+        self.description = description
+    }
+
+    /// Returns the error for an object whose content is invalid.
+    package static func corrupt(_ object: ObjectName, _ cause: String) -> BackupError {
+        BackupError("The object \(object) is corrupt: \(cause).", kind: .damagedObject)
+    }
+
+    package static func missing(_ object: ObjectName) -> BackupError {
+        BackupError("The object \(object) is missing.", kind: .damagedObject)
+    }
+
+    /// Returns this error with a sentence that names a usable restore point. `time` is `.none` if there is none.
+    package func naming(nearestPoint time: Timestamp) -> BackupError {
+        let advice =
+            time == .none
+            ? "No earlier point of this chain can be restored."
+            : "The nearest point that can be restored is --time \(time.iso8601)."
+        return BackupError("\(description) \(advice)", kind: kind)
+    }
+}

@@ -1,0 +1,70 @@
+package import Bytes
+internal import Model
+
+/// The state of a chain after one of its objects. Each object stores the changes since the previous object, and a
+/// checkpoint object stores the whole state.
+///
+/// After an object that has a restore point, the state describes the cluster at that point.
+package struct BackupState: Equatable, Sendable {
+    /// The start of the producer IDs that no controller reaches. The schema registry chooses its IDs from this range.
+    static let selfAssignedProducerIDs = ProducerID(1 << 62)
+
+    package internal(set) var logs: [LogID: ArchivedLog] = [:]
+    package internal(set) var cuts: [LogID: LogCut] = [:]
+    package internal(set) var groupOffsets: [GroupPartition: GroupOffset] = [:]
+    /// The configs, ACLs and quotas, as framed metadata records.
+    package internal(set) var settings: [SharedBytes] = []
+    /// Sentences that describe what the backup could not read.
+    package internal(set) var omissions: [String] = []
+    /// The number of partitions of `__consumer_offsets`, or 0 if the backup cannot read that topic.
+    var offsetsPartitionCount = 0
+    /// The highest producer ID in any copied batch, below `selfAssignedProducerIDs`.
+    var maxProducerID = ProducerID.none
+    var progress: [LogID: LogProgress] = [:]
+    package internal(set) var nextLogID = LogID(0)
+    /// A time before which all records of all logs have been copied.
+    var caughtUpTime = Timestamp.none
+
+    package init() {}
+
+    /// Encodes the differences from `old`. The differences from an empty state are a checkpoint.
+    func changes(since old: BackupState) -> SharedBytes {
+        var writer = ByteWriter(capacity: 1024)
+        logs.encodeChanges(since: old.logs, to: &writer)
+        progress.encodeChanges(since: old.progress, to: &writer)
+        cuts.encodeChanges(since: old.cuts, to: &writer)
+        groupOffsets.encodeChanges(since: old.groupOffsets, to: &writer)
+        let hasNewSettings = settings != old.settings
+        writer.bool(hasNewSettings)
+        if hasNewSettings { writer.encode(settings) }
+        writer.encode(omissions)
+        writer.size(offsetsPartitionCount)
+        writer.encode(maxProducerID)
+        writer.encode(nextLogID)
+        writer.encode(caughtUpTime)
+        return writer.finish()
+    }
+
+    /// Applies the changes of the chain's next object.
+    package mutating func apply(_ manifest: ObjectManifest) throws(BackupError) {
+        if manifest.isCheckpoint { self = BackupState() }
+        var reader = ByteReader(manifest.stateChanges)
+        do throws(DecodeError) {
+            try logs.applyChanges(from: &reader)
+            try progress.applyChanges(from: &reader)
+            try cuts.applyChanges(from: &reader)
+            try groupOffsets.applyChanges(from: &reader)
+            if try reader.bool() {
+                settings = (try reader.decode() as [SharedBytes]).map { $0.detached() }
+            }
+            omissions = try reader.decode()
+            offsetsPartitionCount = try reader.size()
+            maxProducerID = ProducerID(try reader.number())
+            nextLogID = try reader.decode()
+            caughtUpTime = try reader.decode()
+            try reader.finish()
+        } catch {
+            throw .corrupt(manifest.name, "its state cannot be decoded (\(error))")
+        }
+    }
+}

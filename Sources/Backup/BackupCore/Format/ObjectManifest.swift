@@ -1,0 +1,82 @@
+internal import Bytes
+package import Model
+
+/// The first part of a backup object. It lists the chunks of record batches that follow it, and holds the changes of
+/// the `BackupState`.
+package struct ObjectManifest: Equatable, Sendable {
+    /// Consecutive record batches of one log, exactly as a broker returned them.
+    package struct Chunk: Equatable, Sendable {
+        package let log: LogID
+        /// The range from the fetch offset to the end of the last batch.
+        package let offsets: Range<Offset>
+        /// The size of the stored bytes, which includes the overhead of encryption.
+        package let size: Int
+        /// The CRC-32C of the stored bytes.
+        let checksum: UInt32
+    }
+
+    package internal(set) var name: ObjectName
+    /// A random ID that all objects of a chain share.
+    package let chainID: UUID
+    /// The ID of the source cluster.
+    package let clusterID: String
+    /// The sequence number of the newest object, up to this object, that holds the whole state.
+    package internal(set) var checkpointSequence: Int64 = 0
+    /// The time of the chain's first restore point, or `.none`.
+    package internal(set) var firstPointTime = Timestamp.none
+    /// The time of the newest restore point up to this object, or `.none`. Times increase within a chain.
+    package internal(set) var newestPointTime = Timestamp.none
+    /// The sequence number of the object that has the newest restore point, or -1.
+    package internal(set) var newestPointSequence: Int64 = -1
+    package internal(set) var pointCount: Int64 = 0
+    package internal(set) var chunks: [Chunk] = []
+    var stateChanges = SharedBytes.empty
+
+    var isCheckpoint: Bool { checkpointSequence == name.sequence }
+
+    /// Whether the state after this object is a restore point.
+    package var hasPoint: Bool { newestPointSequence == name.sequence }
+}
+
+extension ObjectManifest: BackupCodable {
+    init(from reader: inout ByteReader) throws(DecodeError) {
+        let name = ObjectName(chain: try reader.number(), sequence: try reader.number())
+        self.init(
+            name: name, chainID: try reader.decode(), clusterID: try reader.decode(),
+            checkpointSequence: try reader.number(upTo: name.sequence),
+            firstPointTime: try reader.decode(), newestPointTime: try reader.decode(),
+            newestPointSequence: try reader.number(upTo: name.sequence),
+            pointCount: try reader.number(), chunks: try reader.decode(),
+            stateChanges: try reader.decode())
+        guard checkpointSequence >= 0 else { throw .invalidValue("checkpoint") }
+    }
+
+    func encode(to writer: inout ByteWriter) {
+        writer.varlong(name.chain)
+        writer.varlong(name.sequence)
+        writer.encode(chainID)
+        writer.encode(clusterID)
+        writer.varlong(checkpointSequence)
+        writer.encode(firstPointTime)
+        writer.encode(newestPointTime)
+        writer.varlong(newestPointSequence)
+        writer.varlong(pointCount)
+        writer.encode(chunks)
+        writer.encode(stateChanges)
+    }
+}
+
+extension ObjectManifest.Chunk: BackupCodable {
+    init(from reader: inout ByteReader) throws(DecodeError) {
+        self.init(
+            log: try reader.decode(), offsets: try reader.offsetRange(), size: try reader.size(),
+            checksum: try reader.uint32())
+    }
+
+    func encode(to writer: inout ByteWriter) {
+        writer.encode(log)
+        writer.offsetRange(offsets)
+        writer.size(size)
+        writer.uint32(checksum)
+    }
+}

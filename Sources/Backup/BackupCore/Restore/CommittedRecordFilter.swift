@@ -1,0 +1,53 @@
+internal import Bytes
+internal import Model
+package import Records
+
+/// The filter that finds the committed records of one partition in a restore point. It needs two passes over the
+/// chunks, because the outcome of a transaction follows its records.
+package struct CommittedRecordFilter: Sendable {
+    private let cut: LogCut
+    /// The first offset of each producer's open transaction, during the first pass.
+    private var open: [ProducerID: Offset] = [:]
+    /// The aborted ranges of each producer, in ascending order.
+    private var aborted: [ProducerID: [Range<Offset>]] = [:]
+
+    package init(_ cut: LogCut) { self.cut = cut }
+
+    /// Reads the next chunk in the first pass.
+    package mutating func findTransactions(in chunk: LogChunk) throws(RecordBatchError) {
+        for batch in try batches(of: chunk) where batch.header.isTransactional {
+            guard batch.header.isControl else {
+                open[batch.producerID] = open[batch.producerID] ?? batch.baseOffset
+                continue
+            }
+            guard let marker = try batch.endTransactionMarker(),
+                let first = open.removeValue(forKey: batch.producerID), !marker.isCommit,
+                first < batch.baseOffset
+            else { continue }
+            aborted[batch.producerID, default: []].append(first..<batch.baseOffset)
+        }
+    }
+
+    /// Returns the batches of a chunk that a `read_committed` consumer receives, in the second pass.
+    package func committedBatches(in chunk: LogChunk) throws(RecordBatchError) -> [RecordBatchView]
+    {
+        try batches(of: chunk).filter { !$0.header.isControl && !isAborted($0) }
+    }
+
+    private func isAborted(_ batch: RecordBatchView) -> Bool {
+        guard batch.header.isTransactional else { return false }
+        if let first = open[batch.producerID], first <= batch.baseOffset {
+            return !cut.markers.contains { $0.producerID == batch.producerID && $0.isCommit }
+        }
+        let ranges = aborted[batch.producerID] ?? []
+        let index = ranges.firstIndexAfter { $0.upperBound > batch.baseOffset }
+        return index < ranges.count && ranges[index].contains(batch.baseOffset)
+    }
+
+    private func batches(of chunk: LogChunk) throws(RecordBatchError) -> [RecordBatchView] {
+        var sequence = RecordBatchSequence(try chunk.batches(in: cut.offsets))
+        var batches: [RecordBatchView] = []
+        while let batch = try sequence.next() { batches.append(batch) }
+        return batches
+    }
+}

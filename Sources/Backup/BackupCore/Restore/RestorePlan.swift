@@ -1,0 +1,223 @@
+package import Bytes
+internal import Compression
+internal import Cryptography
+package import InternalRecords
+package import Model
+internal import Records
+internal import Wire
+
+/// The layout of a restored cluster. It depends only on the restore point and the brokers, so that all nodes compute
+/// the same plan without communicating (decision 0270).
+package struct RestorePlan: Sendable {
+    /// A partition of the restored cluster.
+    package struct Partition: Sendable {
+        package let name: TopicPartition
+        package let topicID: TopicID
+        package let replicas: [BrokerID]
+        package let leaderEpoch: LeaderEpoch
+        /// The archived log, or nil for a partition of `__consumer_offsets`, which the restore generates.
+        package let source: RestorePoint.Partition?
+    }
+
+    /// The increase of each leader epoch. It also exceeds the epochs that clients have seen since the restore point.
+    static let epochIncrease: Int32 = 1_000
+    /// The increase of the producer IDs. It also skips the IDs of producers that have no batch in the backup.
+    static let producerIDIncrease: Int64 = 1_000_000_000
+    /// Kafka's defaults of `offsets.topic.num.partitions` and `offsets.topic.replication.factor`.
+    private static let defaultOffsetsPartitionCount = 50
+    private static let offsetsReplicationFactor = 3
+    private static let offsetsPartitionCountMax = 100_000
+    /// The size in bytes at which a new batch of group offsets starts.
+    private static let batchBytesTarget = 256 << 10
+
+    package let point: RestorePoint
+    /// The ID of the new cluster. It is a hash of the plan, so that nodes with different plans reject each other.
+    package let clusterID: String
+    /// An ID that the plans for all points of a chain share if they have the same brokers and replication factor.
+    package let layoutID: UUID
+    package private(set) var partitions: [Partition] = []
+    private let brokers: [BrokerID]
+    /// The committed offsets of each partition of `__consumer_offsets`.
+    private var groupOffsets: [Int32: [(key: GroupPartition, value: GroupOffset)]] = [:]
+
+    /// - Parameters:
+    ///   - brokers: The brokers of the new cluster, at least one.
+    ///   - replicationFactor: The replication factor of all topics, or nil to keep each topic's own factor as far as
+    ///     there are brokers.
+    package init(
+        _ point: RestorePoint, brokers: Set<BrokerID>, replicationFactor: Int? = nil
+    ) throws(BackupError) {
+        precondition(!brokers.isEmpty, "a cluster needs a broker")
+        self.point = point
+        self.brokers = brokers.sorted()
+        let chain = point.manifest.chainID
+        let layout = "\(self.brokers.map(\.rawValue)) \(replicationFactor ?? 0)"
+        layoutID = try Self.hash("\(chain) \(layout)")
+        clusterID = try Self.hash("\(layoutID) \(point.manifest.name)").description
+        for source in point.partitions {
+            let (name, id) = (source.log.partition, source.log.topicID)
+            let epoch = Int32(
+                clamping: Int64(max(source.cut.leaderEpoch.rawValue, 0)) + Int64(Self.epochIncrease)
+            )
+            partitions.append(
+                Partition(
+                    name: name,
+                    topicID: id == .zero ? TopicID(try Self.hash("\(chain) \(name.topic)")) : id,
+                    replicas: replicas(of: name, replicationFactor ?? source.log.replicationFactor),
+                    leaderEpoch: LeaderEpoch(epoch), source: source))
+        }
+        try addOffsetsTopic(replicationFactor: replicationFactor ?? Self.offsetsReplicationFactor)
+    }
+
+    private mutating func addOffsetsTopic(replicationFactor: Int) throws(BackupError) {
+        guard !point.state.groupOffsets.isEmpty else { return }
+        let stored = min(point.state.offsetsPartitionCount, Self.offsetsPartitionCountMax)
+        let count = stored > 0 ? stored : Self.defaultOffsetsPartitionCount
+        let topic = TopicSelection.offsetsTopic
+        let id = TopicID(try Self.hash("\(point.manifest.chainID) \(topic)"))
+        for name in (0..<Int32(count)).map({ TopicPartition(topic, $0) }) {
+            partitions.append(
+                Partition(
+                    name: name, topicID: id, replicas: replicas(of: name, replicationFactor),
+                    leaderEpoch: LeaderEpoch(Self.epochIncrease), source: nil))
+        }
+        let ends = Dictionary(
+            point.partitions.map { ($0.log.partition, $0.cut.offsets.upperBound) },
+            uniquingKeysWith: max)
+        for (key, var value) in point.state.groupOffsets.sorted(by: { $0.key < $1.key }) {
+            guard let end = ends[key.partition] else { continue }
+            value.offset = min(value.offset, end)
+            let index = CoordinatorPartitioner.partition(of: key.group, among: count)
+            groupOffsets[index, default: []].append((key, value))
+        }
+    }
+
+    /// Returns a number that spreads a topic's partitions evenly and does not depend on the other topics. A repeated
+    /// restore therefore finds every log where the earlier restore put it.
+    private static func slot(of partition: TopicPartition) -> Int {
+        Int(CoordinatorPartitioner.partition(of: partition.topic, among: Int(Int32.max)))
+            + Int(partition.partition)
+    }
+
+    private func replicas(of partition: TopicPartition, _ count: Int) -> [BrokerID] {
+        (0..<min(max(count, 1), brokers.count)).map {
+            brokers[(Self.slot(of: partition) + $0) % brokers.count]
+        }
+    }
+
+    /// Returns the log directory in which a broker stores a partition.
+    package func directory(of partition: TopicPartition, among directories: [String]) -> String {
+        directories[Self.slot(of: partition) / brokers.count % directories.count]
+    }
+
+    private static func hash(_ text: String) throws(BackupError) -> UUID {
+        let digest: SharedBytes
+        do { digest = try SHA256.hash(SharedBytes(utf8: text)) } catch {
+            throw BackupError("\(error).")
+        }
+        // With the first bit cleared, the text form cannot start with a dash.
+        return UUID(high: digest.integer(at: 0) >> 1, low: digest.integer(at: 8))
+    }
+
+    // MARK: Generated batches
+
+    /// Returns the batches that follow a partition's archived batches, starting at `offset`: the markers that end its
+    /// open transactions, or the committed offsets of a partition of `__consumer_offsets`.
+    package func closingBatches(
+        of partition: Partition, at offset: Offset
+    ) throws(BackupError) -> [SharedBytes] {
+        // The batches differ from the source cluster's history, so they have an epoch of their own.
+        let epoch = LeaderEpoch(partition.leaderEpoch.rawValue - 1)
+        do {
+            guard let markers = partition.source?.cut.markers else {
+                return try offsetBatches(groupOffsets[partition.name.partition] ?? [], epoch)
+            }
+            return try markers.enumerated().map { index, marker in
+                var batch = try RecordBatchView(
+                    RecordBatchBuilder.endTransaction(
+                        EndTransactionMarker(isCommit: marker.isCommit, coordinatorEpoch: 0),
+                        producerID: marker.producerID, producerEpoch: marker.producerEpoch,
+                        timestamp: point.time))
+                batch.stamp(baseOffset: offset + Int64(index))
+                batch.stamp(partitionLeaderEpoch: epoch)
+                return batch.bytes
+            }
+        } catch {
+            throw BackupError("The last batches of \(partition.name) cannot be encoded: \(error).")
+        }
+    }
+
+    private func offsetBatches(
+        _ offsets: [(key: GroupPartition, value: GroupOffset)], _ epoch: LeaderEpoch
+    ) throws -> [SharedBytes] {
+        var batches: [SharedBytes] = []
+        var next = 0
+        while next < offsets.count {
+            var options = RecordBatchBuilder.Options()
+            (options.baseOffset, options.partitionLeaderEpoch) = (Offset(Int64(next)), epoch)
+            var batch = RecordBatchBuilder(options)
+            while next < offsets.count, batch.sizeInBytes < Self.batchBytesTarget {
+                let (key, value) = offsets[next]
+                let record = try GroupRecord.offset(
+                    OffsetCommitKey(
+                        group: key.group, topic: key.partition.topic,
+                        partition: key.partition.partition),
+                    OffsetCommitValue(
+                        offset: value.offset.rawValue, metadata: value.metadata,
+                        commitTimestamp: point.time.rawValue)
+                ).framed()
+                batch.append(timestamp: point.time, key: record.key, value: record.value)
+                next += 1
+            }
+            batches.append(try batch.finish())
+        }
+        return batches
+    }
+
+    // MARK: Metadata
+
+    /// Returns the records with which the controller initializes the new cluster, after the feature levels.
+    package func metadataRecords() -> [MetadataRecord] {
+        var records: [MetadataRecord] = []
+        var replicationFactors: [Identifier: Int] = ["": brokers.count]
+        for partition in partitions {
+            if partition.name.partition == 0 {
+                records.append(
+                    .topic(TopicRecord(name: partition.name.topic, topicID: partition.topicID.uuid))
+                )
+                replicationFactors[partition.name.topic] = partition.replicas.count
+            }
+            records.append(.partition(Self.record(of: partition)))
+        }
+        let offsetsConfigs = [("cleanup.policy", "compact"), ("segment.bytes", "104857600")].map {
+            MetadataRecord.config(
+                ConfigRecord(
+                    resourceType: ConfigRecord.topicResource,
+                    resourceName: TopicSelection.offsetsTopic, name: $0, value: $1))
+        }
+        for (index, record) in (offsetsConfigs + point.settings).enumerated() {
+            if case .config(let config) = record {
+                let factor = replicationFactors[config.resourceName]
+                if let adapted = factor.flatMap(config.adapted) { records.append(.config(adapted)) }
+            } else if case .accessControlEntry(var entry) = record {
+                entry.id = UUID(high: point.manifest.chainID.high, low: UInt64(index))
+                records.append(.accessControlEntry(entry))
+            } else if case .clientQuota = record {
+                records.append(record)
+            }
+        }
+        let first = point.state.maxProducerID.rawValue + Self.producerIDIncrease
+        return records + [.producerIds(ProducerIdsRecord(brokerID: -1, nextProducerID: first))]
+    }
+
+    /// Returns a partition whose ISR is only its leader. A broker's first registration counts as an unclean restart,
+    /// after which the controller elects only the last known leader (KIP-966). The followers join the ISR at once.
+    private static func record(of partition: Partition) -> PartitionRecord {
+        let replicas = partition.replicas.map(\.rawValue)
+        return PartitionRecord(
+            partitionID: partition.name.partition, topicID: partition.topicID.uuid,
+            replicas: replicas, isr: [replicas[0]], leader: replicas[0],
+            leaderEpoch: partition.leaderEpoch.rawValue, partitionEpoch: 0,
+            directories: replicas.map { _ in DirectoryID.migrating.uuid })
+    }
+}

@@ -1,0 +1,75 @@
+package import InternalRecords
+package import Model
+internal import Bytes
+
+/// A moment to which a cluster can be restored.
+package struct RestorePoint: Sendable {
+    /// A partition and the part of its log that belongs to the point.
+    package struct Partition: Sendable {
+        package let id: LogID
+        package let log: ArchivedLog
+        package let cut: LogCut
+
+        /// Returns true if a chunk of this log has records that belong to the point, at or after `offset`.
+        package func needs(_ chunk: ObjectManifest.Chunk, from offset: Offset = .zero) -> Bool {
+            let start = max(offset, cut.offsets.lowerBound)
+            return start < cut.offsets.upperBound
+                && chunk.offsets.overlaps(start..<cut.offsets.upperBound)
+        }
+    }
+
+    /// The manifest of the object that completes the point.
+    package let manifest: ObjectManifest
+    package let state: BackupState
+    /// The partitions in ascending order. The partitions of a topic are numbered from 0 without gaps.
+    package let partitions: [Partition]
+    /// The configs, ACLs and quotas.
+    package let settings: [MetadataRecord]
+
+    package init(_ manifest: ObjectManifest, _ state: BackupState) throws(BackupError) {
+        self.manifest = manifest
+        self.state = state
+        var partitions: [Partition] = []
+        for (id, log) in state.logs.sorted(by: { $0.value.partition < $1.value.partition }) {
+            let previous = partitions.last?.log.partition
+            let expected =
+                previous?.topic == log.partition.topic ? (previous?.partition ?? 0) + 1 : 0
+            guard let cut = state.cuts[id], log.partition.partition == expected else {
+                throw .corrupt(manifest.name, "it lacks a partition of \(log.partition.topic)")
+            }
+            partitions.append(Partition(id: id, log: log, cut: cut))
+        }
+        self.partitions = partitions
+        do throws(DecodeError) {
+            settings = try state.settings.map(MetadataRecord.init(framed:))
+        } catch {
+            throw .corrupt(manifest.name, "its settings cannot be decoded (\(error))")
+        }
+    }
+
+    package var time: Timestamp { manifest.newestPointTime }
+
+    package var topicCount: Int { partitions.count { $0.log.partition.partition == 0 } }
+
+    package var groupCount: Int { Set(state.groupOffsets.keys.map(\.group)).count }
+}
+
+extension ConfigRecord {
+    /// The resource types of the wire protocol.
+    package static let topicResource: Int8 = 2
+    package static let brokerResource: Int8 = 4
+
+    /// Returns this config for a copy with the given replication factor, or nil if the config refers to the brokers
+    /// or the remote storage of the source cluster.
+    package func adapted(toReplicationFactor replicationFactor: Int) -> ConfigRecord? {
+        let sourceSpecific = [
+            "remote.", "local.retention.", "leader.replication.", "follower.replication.",
+        ]
+        guard !sourceSpecific.contains(where: name.hasPrefix) else { return nil }
+        var record = self
+        if name == "min.insync.replicas", let count = value.flatMap({ Int($0) }) {
+            record.value = String(min(count, replicationFactor))
+        }
+        return record
+    }
+}

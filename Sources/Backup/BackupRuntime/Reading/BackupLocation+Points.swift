@@ -1,0 +1,160 @@
+package import BackupCore
+package import Model
+internal import TextFormats
+
+/// A restore point and the chain that holds it.
+package struct LocatedPoint: Sendable {
+    package let point: RestorePoint
+    package let chain: ChainListing
+
+    /// The objects from which the point is restored.
+    package var sequences: Range<Int64> { 0..<point.manifest.name.sequence + 1 }
+
+    /// The total size in bytes of these objects.
+    package func size(of sequences: Range<Int64>) -> Int64 {
+        sequences.reduce(0) { $0 + chain.sizes[Int($1)] }
+    }
+}
+
+extension BackupLocation {
+    /// Reads the manifest of a chain's last object before any missing object.
+    package func head(of chain: ChainListing, then: @escaping Completion<ObjectManifest>) {
+        let name = chain.name(max(0, Int64(chain.sizes.count) - 1))
+        load(name) { result in
+            switch result {
+            case .success(let object): then(.success(object.manifest))
+            case .failure(let error): explain(error, at: name) { then(.failure($0)) }
+            }
+        }
+    }
+
+    /// Rebuilds the state after an object from the checkpoint before it.
+    package func state(
+        after manifest: ObjectManifest, of chain: ChainListing,
+        then: @escaping Completion<BackupState>
+    ) {
+        var state = BackupState()
+        ObjectScan(manifest.checkpointSequence..<manifest.name.sequence + 1, of: chain, in: self)
+            .forEach { object throws(BackupError) in
+                try state.apply(object.manifest)
+            } then: {
+                then($0.map { state })
+            }
+    }
+
+    /// Finds the newest restore point that is not after `time`, or the newest point of all if `time` is nil. A time
+    /// after the newest point is rejected, because the backup may lack records that were written before that time.
+    package func findPoint(at time: Timestamp?, then: @escaping Completion<LocatedPoint>) {
+        listChains { result in
+            guard case .success(let chains) = result else { return then(result.noValue()) }
+            findPoint(at: time, in: chains[...], laterPoint: nil, then: then)
+        }
+    }
+
+    /// - Parameter laterPoint: The time of the first point of the chains after `chains`.
+    private func findPoint(
+        at time: Timestamp?, in chains: ArraySlice<ChainListing>, laterPoint: Timestamp?,
+        then: @escaping Completion<LocatedPoint>
+    ) {
+        guard let chain = chains.last else {
+            return then(.failure(noPoint(at: time, firstPoint: laterPoint)))
+        }
+        newestIntactManifest(of: chain, sequence: Int64(chain.sizes.count) - 1) { head, damage in
+            let newest = head?.newestPointTime ?? .none
+            let isBeyondNewest = time.map { $0 > newest } ?? true
+            if let damage, damage.kind != .damagedObject { return then(.failure(damage)) }
+            // A later chain may have points before `time`, but only an intact chain can rule that out.
+            if let damage, isBeyondNewest,
+                head?.pointCount ?? 0 > 0 || time == nil || chains.count == 1
+            {
+                return then(.failure(damage.naming(nearestPoint: newest)))
+            }
+            guard let head, head.pointCount > 0, time ?? newest >= head.firstPointTime else {
+                let first = head.flatMap { $0.pointCount > 0 ? $0.firstPointTime : nil }
+                return findPoint(
+                    at: time, in: chains.dropLast(), laterPoint: first ?? laterPoint, then: then)
+            }
+            if let time, isBeyondNewest, laterPoint == nil {
+                let error = BackupError("\(time.iso8601) is after the end of the backup.")
+                return then(.failure(error.naming(nearestPoint: newest)))
+            }
+            search(chain, for: time ?? newest, in: 0...head.newestPointSequence, then: then)
+        }
+    }
+
+    private func noPoint(at time: Timestamp?, firstPoint: Timestamp?) -> BackupError {
+        guard let time, let firstPoint else {
+            return BackupError(
+                "\(url) has no restore point. Check the URL, or wait until `martlet backup run` has "
+                    + "completed its first copy.")
+        }
+        return BackupError("\(time.iso8601) is before the start of the backup.")
+            .naming(nearestPoint: firstPoint)
+    }
+
+    /// Returns the newest manifest up to `sequence` that can be read, and the reason if it is not the chain's last.
+    package func newestIntactManifest(
+        of chain: ChainListing, sequence: Int64, damage: BackupError? = nil,
+        then: @escaping (ObjectManifest?, _ damage: BackupError?) -> Void
+    ) {
+        let damage = damage ?? chain.missingObject.map(BackupError.missing)
+        guard sequence >= 0 else { return then(nil, damage) }
+        load(chain.name(sequence)) { result in
+            switch result {
+            case .success(let object): then(object.manifest, damage)
+            case .failure(let error) where error.kind == .damagedObject:
+                newestIntactManifest(of: chain, sequence: sequence - 1, damage: error, then: then)
+            case .failure(let error): then(nil, error)
+            }
+        }
+    }
+
+    /// Bisects for the last object whose newest point is not after `time`. A damaged object counts as a later object,
+    /// because no point after it can be restored.
+    private func search(
+        _ chain: ChainListing, for time: Timestamp, in range: ClosedRange<Int64>,
+        damage: BackupError? = nil, then: @escaping Completion<LocatedPoint>
+    ) {
+        let middle = (range.lowerBound + range.upperBound + 1) / 2
+        load(chain.name(middle)) { result in
+            switch result {
+            case .success(let object) where range.count == 1:
+                let manifest = object.manifest
+                if let damage, manifest.newestPointTime != time {
+                    return then(.failure(damage.naming(nearestPoint: manifest.newestPointTime)))
+                }
+                loadPoint(manifest.newestPointSequence, of: chain, then: then)
+            case .success(let object) where object.manifest.newestPointTime <= time:
+                search(chain, for: time, in: middle...range.upperBound, damage: damage, then: then)
+            case .success: search(chain, for: time, in: range.lowerBound...middle - 1, then: then)
+            case .failure(let error) where error.kind == .damagedObject && range.count > 1:
+                search(
+                    chain, for: time, in: range.lowerBound...middle - 1, damage: error, then: then)
+            case .failure(let error): explain(error, at: chain.name(middle)) { then(.failure($0)) }
+            }
+        }
+    }
+
+    /// Loads the restore point of the object with this sequence number.
+    package func loadPoint(
+        _ sequence: Int64, of chain: ChainListing, then: @escaping Completion<LocatedPoint>
+    ) {
+        load(chain.name(max(sequence, 0))) { result in
+            guard case .success(let object) = result else { return then(result.noValue()) }
+            state(after: object.manifest, of: chain) { state in
+                then(
+                    Result { () throws(BackupError) in
+                        LocatedPoint(
+                            point: try RestorePoint(object.manifest, state.get()), chain: chain)
+                    })
+            }
+        }
+    }
+}
+
+extension Result {
+    /// Converts a failure to the result of another operation.
+    func noValue<Other>() -> Result<Other, Failure> {
+        map { _ in preconditionFailure("only a failure can be converted") }
+    }
+}

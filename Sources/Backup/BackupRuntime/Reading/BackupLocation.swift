@@ -1,0 +1,172 @@
+package import BackupCore
+internal import Bytes
+internal import Model
+package import Ports
+
+/// The objects of one chain, according to a listing of the store.
+package struct ChainListing: Sendable {
+    package let number: Int64
+    /// The size in bytes of each object before the first missing object.
+    package fileprivate(set) var sizes: [Int64] = []
+    /// The sequence number of the last object. It is beyond `sizes` if an object is missing.
+    package fileprivate(set) var lastSequence: Int64 = -1
+
+    /// The first object that is missing although later objects exist.
+    package var missingObject: ObjectName? {
+        lastSequence >= sizes.count ? name(Int64(sizes.count)) : nil
+    }
+
+    package func name(_ sequence: Int64) -> ObjectName {
+        ObjectName(chain: number, sequence: sequence)
+    }
+}
+
+/// A manifest together with the requested chunks of its object.
+package struct LoadedObject: Sendable {
+    package let manifest: ObjectManifest
+    package let chunks: [LogChunk]
+}
+
+/// The place in an object store that holds a backup. Its methods run on `loop`, retry failed requests, and change
+/// nothing in the store.
+package struct BackupLocation: Sendable {
+    package typealias Completion<Value> = (Result<Value, BackupError>) -> Void
+    /// A predicate that selects the chunks to read. It may run on any thread.
+    package typealias ChunkFilter = @Sendable (ObjectManifest.Chunk) -> Bool
+
+    /// The number of attempts of a request. The delays between them add up to about 25 seconds.
+    private static let attemptsMax = 10
+    /// The size of the first read of an object, which covers most manifests and all small objects.
+    private static let firstReadBytes: Int64 = 128 << 10
+
+    let store: any ObjectStorage
+    let codec: ObjectCodec
+    package let loop: any EventLoop
+
+    package init(_ store: any ObjectStorage, codec: ObjectCodec, loop: any EventLoop) {
+        self.store = store
+        self.codec = codec
+        self.loop = loop
+    }
+
+    package var url: String { store.url }
+
+    /// Returns the delay before the next attempt of a request that has failed `failures` times.
+    static func backoff(after failures: Int) -> Duration {
+        Duration.milliseconds(100).doubled(failures, upTo: .seconds(5))
+    }
+
+    /// Makes a request until it succeeds, fails permanently or has used all attempts.
+    func retrying<Value: Sendable>(
+        failures: Int = 0,
+        _ request:
+            @escaping (@escaping @Sendable (Result<Value, ObjectStorageError>) -> Void) -> Void,
+        then: @escaping (Result<Value, ObjectStorageError>) -> Void
+    ) {
+        request(
+            loop.callback { (result: Result<Value, ObjectStorageError>) in
+                guard case .failure(let error) = result, error.isRetriable,
+                    failures + 1 < Self.attemptsMax
+                else { return then(result) }
+                loop.scheduleTimer(at: loop.now + Self.backoff(after: failures)) {
+                    retrying(failures: failures + 1, request, then: then)
+                }
+            })
+    }
+
+    func failure(_ error: ObjectStorageError) -> BackupError {
+        let remedy =
+            switch error.kind {
+            case .noSuchBucket: "Check the URL, or create the bucket."
+            case .accessDenied: "Check the credentials and their permissions."
+            case .unavailable, .tooManyRequests: "Check that the store is reachable and not full."
+            case .noSuchKey, .alreadyExists, .unreadableContent, .rejected: "Check the URL."
+            }
+        return BackupError("A request to \(url) failed: \(error). \(remedy)")
+    }
+
+    /// Lists the chains in ascending order.
+    package func listChains(then: @escaping Completion<[ChainListing]>) {
+        var chains: [ChainListing] = []
+        func list(after key: String?) {
+            retrying({ store.list(prefix: ObjectName.keyPrefix, after: key, completion: $0) }) {
+                (result: Result<ObjectListing, ObjectStorageError>) in
+                guard case .success(let page) = result else {
+                    return then(result.map { _ in [] }.mapError(failure))
+                }
+                for object in page.objects { Self.add(object, to: &chains) }
+                guard page.isTruncated, let last = page.objects.last else {
+                    return then(.success(chains))
+                }
+                list(after: last.key)
+            }
+        }
+        list(after: nil)
+    }
+
+    private static func add(_ object: ObjectSummary, to chains: inout [ChainListing]) {
+        guard let name = ObjectName(key: object.key) else { return }
+        if chains.last?.number != name.chain { chains.append(ChainListing(number: name.chain)) }
+        let index = chains.count - 1
+        if name.sequence == chains[index].sizes.count { chains[index].sizes.append(object.size) }
+        chains[index].lastSequence = name.sequence
+    }
+
+    /// Reads a range of an object. The result is shorter than the range if the object ends earlier.
+    func read(_ name: ObjectName, _ range: Range<Int64>, then: @escaping Completion<SharedBytes>) {
+        retrying({ store.read(name.description, range: range, completion: $0) }) {
+            (result: Result<SharedBytes, ObjectStorageError>) in
+            then(result.mapError { $0.kind == .noSuchKey ? .missing(name) : failure($0) })
+        }
+    }
+
+    /// Reads an object's manifest and the chunks that `filter` selects, and checks their checksums.
+    package func load(
+        _ name: ObjectName, chunks filter: @escaping ChunkFilter = { _ in false },
+        then: @escaping Completion<LoadedObject>
+    ) {
+        func decode(_ start: SharedBytes) throws(BackupError) {
+            let manifest = try codec.manifest(of: name, in: start)
+            let end = try codec.manifestEnd(of: name, in: start)
+            loadChunks(of: manifest, start: start, from: end, filter, then: then)
+        }
+        read(name, 0..<Self.firstReadBytes) { result in
+            do throws(BackupError) {
+                let start = try result.get()
+                let end = try codec.manifestEnd(of: name, in: start)
+                guard end > start.count else { return try decode(start) }
+                read(name, 0..<Int64(end)) { result in
+                    do throws(BackupError) { try decode(result.get()) } catch {
+                        then(.failure(error))
+                    }
+                }
+            } catch {
+                then(.failure(error))
+            }
+        }
+    }
+
+    /// Reads the range from the first to the last selected chunk with one request.
+    private func loadChunks(
+        of manifest: ObjectManifest, start: SharedBytes, from manifestEnd: Int,
+        _ filter: ChunkFilter, then: @escaping Completion<LoadedObject>
+    ) {
+        let indexes = manifest.chunks.indices.filter { filter(manifest.chunks[$0]) }
+        guard let first = indexes.first, let last = indexes.last else {
+            return then(.success(LoadedObject(manifest: manifest, chunks: [])))
+        }
+        let lower = manifest.chunks[..<first].reduce(manifestEnd) { $0 + $1.size }
+        let upper = manifest.chunks[first...last].reduce(lower) { $0 + $1.size }
+        func decode(_ result: Result<SharedBytes, BackupError>) {
+            then(
+                Result { () throws(BackupError) in
+                    let chunks = try codec.chunks(
+                        indexes, of: manifest, start: start, in: result.get())
+                    return LoadedObject(manifest: manifest, chunks: chunks)
+                })
+        }
+        guard upper > start.count else { return decode(.success(start[lower..<upper])) }
+        guard lower < upper else { return decode(.success(.empty)) }
+        read(manifest.name, Int64(lower)..<Int64(upper), then: decode)
+    }
+}

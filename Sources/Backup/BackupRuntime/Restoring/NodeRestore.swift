@@ -1,0 +1,266 @@
+package import BackupCore
+internal import Bytes
+internal import InternalRecords
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import Records
+
+/// The restore of one node's partition logs (decision 0270). It blocks its loop on disk I/O, while the store's threads
+/// read ahead.
+///
+/// The directories are unusable until the caller formats them with the plan's metadata, which is the last step.
+package final class NodeRestore {
+    /// A log that the node stores.
+    private struct Replica {
+        let partition: RestorePlan.Partition
+        let directory: String
+        let log: PartitionLog
+    }
+
+    /// The bytes that are read between two updates of the progress file, which is the most that a resume repeats.
+    package var checkpointBytes: Int64 = 1 << 30
+    /// The partitions that this node stores.
+    package let partitions: [RestorePlan.Partition]
+    private let plan: RestorePlan
+    private let source: LocatedPoint
+    private let location: BackupLocation
+    private let directories: RestoreDirectories
+    private var progress: RestoreProgress
+    private var replicas: [LogID: Replica] = [:]
+    private var locks: [any DirectoryLock] = []
+    private var bytesSinceCheckpoint: Int64 = 0
+    /// The first object that has batches beyond the point. A restore to a later point starts there.
+    private var firstUnfinishedObject: Int64?
+
+    /// Checks the directories and reads the progress of an earlier restore. Changes nothing.
+    package init(
+        _ plan: RestorePlan, from source: LocatedPoint, in location: BackupLocation,
+        into directories: RestoreDirectories
+    ) throws(BackupError) {
+        self.plan = plan
+        self.source = source
+        self.location = location
+        self.directories = directories
+        partitions = plan.partitions.filter { $0.replicas.contains(directories.nodeID) }
+        let sequence = plan.point.manifest.name.sequence
+        let place = Array("\(directories.nodeID.rawValue) \(directories.logDirectories)".utf8)
+        let layout = "\(plan.layoutID)-\(CRC32C.checksum(place))"
+        progress = RestoreProgress(layout: layout, pointSequence: sequence)
+        let stored = try Self.onDisk {
+            try directories.checkUnused()
+            return try RestoreProgress.read(
+                in: directories.metadataDirectory, on: directories.fileSystem)
+        }
+        guard let stored, stored.layout == layout, stored.pointSequence <= sequence else { return }
+        progress.nextSequence = min(stored.nextSequence, sequence + 1)
+        for partition in partitions {
+            let name = partition.name.description
+            if let log = stored.logs[name], log.id == partition.source?.id {
+                progress.logs[name] = log
+            } else if let id = partition.source?.id, id < stored.nextLogID {
+                // The log was part of the earlier point, but not on this node. Its batches can be in any object.
+                progress.nextSequence = 0
+            }
+        }
+    }
+
+    private var fileSystem: any FileSystem { directories.fileSystem }
+    private var now: Timestamp { location.loop.wallTime }
+
+    /// The objects that the restore has to read.
+    package var sequences: Range<Int64> {
+        let end = source.sequences.upperBound
+        return (partitions.isEmpty ? end : progress.nextSequence)..<end
+    }
+
+    /// A filter for the chunks that the node's logs lack.
+    package var neededChunks: BackupLocation.ChunkFilter {
+        var needs: [LogID: (RestorePoint.Partition, from: Offset)] = [:]
+        for partition in partitions {
+            guard let source = partition.source else { continue }
+            needs[source.id] = (source, progress.logs[partition.name.description]?.end ?? .zero)
+        }
+        return { [needs] chunk in needs[chunk.log].map { $0.0.needs(chunk, from: $0.from) } ?? false
+        }
+    }
+
+    /// Restores the logs.
+    ///
+    /// - Parameters:
+    ///   - onProgress: Receives the size in bytes of each object that has been processed.
+    ///   - format: Formats the directories while they are still locked.
+    package func run(
+        onProgress: @escaping (Int64) -> Void, format: @escaping () throws(BackupError) -> Void,
+        then: @escaping BackupLocation.Completion<Void>
+    ) {
+        let scan = ObjectScan(sequences, of: source.chain, in: location, chunks: neededChunks)
+        func end(_ result: Result<Void, BackupError>) {
+            for replica in replicas.values { replica.log.closeWithoutSync() }
+            for lock in locks { lock.release() }
+            then(result)
+        }
+        do { try Self.onDisk(openLogs) } catch { return end(.failure(error)) }
+        scan.forEach { [self] object throws(BackupError) in
+            let size = source.chain.sizes[Int(object.manifest.name.sequence)]
+            try Self.onDisk { try append(object, size: size) }
+            onProgress(size)
+        } then: { [self] result in
+            end(
+                Result { () throws(BackupError) in
+                    try result.get()
+                    try Self.onDisk(closeLogs)
+                    try format()
+                })
+        }
+    }
+
+    /// Runs `body`, and converts the errors of the disk to messages.
+    private static func onDisk<Value>(_ body: () throws -> Value) throws(BackupError) -> Value {
+        do { return try body() } catch let error as BackupError {
+            throw error
+        } catch {
+            let isFull =
+                (error as? LogError)?.isNoSpace ?? ((error as? FileError)?.kind == .noSpace)
+            let remedy =
+                isFull
+                ? "Free some space and run the same command again, which resumes the restore."
+                : "Remove the cause and run the same command again, or empty the log directories."
+            throw BackupError("The restore has stopped: \(error). \(remedy)")
+        }
+    }
+
+    // MARK: Steps
+
+    private func openLogs() throws {
+        progress.nextLogID = plan.point.state.nextLogID
+        for partition in partitions {
+            guard let source = partition.source else { continue }
+            let name = partition.name.description
+            progress.logs[name] = progress.logs[name] ?? .init(id: source.id, end: .zero)
+        }
+        locks = try directories.begin(progress)
+        var segmentSizes: [Identifier: Int] = [:]
+        for case .config(let config) in plan.point.settings where config.name == "segment.bytes" {
+            segmentSizes[config.resourceName] = config.value.flatMap { Int32($0) }.map(Int.init)
+        }
+        for partition in partitions {
+            guard let source = partition.source else { continue }
+            let end = progress.logs[partition.name.description]?.end ?? .zero
+            let replica = try open(partition, durableEnd: end, segmentSizes[partition.name.topic])
+            replicas[source.id] = replica
+            // This removes the markers of an earlier point, and the batches that may not have been synced.
+            try replica.log.truncate(to: end, now: now)
+            if replica.log.logEndOffset < source.cut.offsets.lowerBound {
+                try replica.log.truncateFully(andStartAt: source.cut.offsets.lowerBound, now: now)
+            }
+            try releaseFilesIfScarce(of: replica.log)
+        }
+    }
+
+    private func open(
+        _ partition: RestorePlan.Partition, durableEnd: Offset, _ segmentBytes: Int?
+    ) throws -> Replica {
+        let directory = plan.directory(of: partition.name, among: directories.logDirectories)
+        let path = PathName.join(directory, partition.name.description)
+        if durableEnd == .zero, fileSystem.exists(path) { try fileSystem.removeTree(path) }
+        var configuration = LogConfiguration()
+        configuration.reservesAhead = false
+        if let segmentBytes, segmentBytes > 0 { configuration.segmentBytes = segmentBytes }
+        var history = LogCheckpointState(recoveryPoint: durableEnd)
+        history.allowsOffsetGaps = true
+        let log = try PartitionLog.open(
+            partition.name, topicID: partition.topicID, in: path, configuration: configuration,
+            history: history, on: fileSystem, now: now)
+        guard log.logEndOffset >= durableEnd else {
+            throw BackupError(
+                "\(path) has lost records since an earlier restore. Empty the log directories, and "
+                    + "restore again.")
+        }
+        return Replica(partition: partition, directory: directory, log: log)
+    }
+
+    private func append(_ object: LoadedObject, size: Int64) throws {
+        guard object.manifest.chainID == plan.point.manifest.chainID else {
+            throw BackupError.corrupt(object.manifest.name, "it belongs to another backup")
+        }
+        for chunk in object.chunks {
+            guard let replica = replicas[chunk.log], let cut = replica.partition.source?.cut,
+                replica.log.logEndOffset < cut.offsets.upperBound
+            else { continue }
+            let batches = try chunk.batches(in: replica.log.logEndOffset..<cut.offsets.upperBound)
+            _ = try replica.log.append(replicated: batches, now: now)
+            try releaseFilesIfScarce(of: replica.log)
+        }
+        let sequence = object.manifest.name.sequence
+        let isUnfinished = object.manifest.chunks.contains { chunk in
+            replicas[chunk.log]?.partition.source.map {
+                chunk.offsets.upperBound > $0.cut.offsets.upperBound
+            } ?? false
+        }
+        if isUnfinished { firstUnfinishedObject = firstUnfinishedObject ?? sequence }
+        bytesSinceCheckpoint += size
+        if bytesSinceCheckpoint >= checkpointBytes { try checkpoint(nextSequence: sequence + 1) }
+    }
+
+    /// A log keeps its files open until they are synced, and a node can have more logs than file descriptors.
+    private func releaseFilesIfScarce(of log: PartitionLog) throws {
+        guard fileSystem.descriptorPressure > .ample else { return }
+        try log.flush()
+        log.releaseFiles()
+    }
+
+    private func checkpoint(nextSequence: Int64) throws {
+        for (id, replica) in replicas.sorted(by: { $0.key < $1.key }) {
+            // Only the name of a segment records the offset of an empty log.
+            if replica.log.size == 0 { try replica.log.createFiles() }
+            try replica.log.flush()
+            try releaseFilesIfScarce(of: replica.log)
+            progress.logs[replica.partition.name.description] = .init(
+                id: id, end: replica.log.logEndOffset)
+        }
+        progress.nextSequence = firstUnfinishedObject ?? nextSequence
+        try progress.write(in: directories.metadataDirectory, on: fileSystem)
+        bytesSinceCheckpoint = 0
+    }
+
+    /// Appends the generated batches, closes the logs, and writes the checkpoints of a clean shutdown.
+    private func closeLogs() throws {
+        try checkpoint(nextSequence: source.sequences.upperBound)
+        var starts: [String: [TopicPartition: Offset]] = [:]
+        var ends: [String: [TopicPartition: Offset]] = [:]
+        for partition in partitions {
+            let replica =
+                try partition.source.flatMap { replicas[$0.id] }
+                ?? open(partition, durableEnd: .zero, nil)
+            let (log, offsets) = (
+                replica.log, partition.source?.cut.offsets ?? Offset.zero..<Offset.zero
+            )
+            guard log.logEndOffset >= offsets.upperBound else {
+                throw BackupError(
+                    "The backup lacks offsets of \(partition.name). Run `martlet backup verify`.")
+            }
+            for batch in try plan.closingBatches(of: partition, at: log.logEndOffset) {
+                _ = try log.append(replicated: batch, now: now)
+            }
+            _ = try log.advanceLogStart(to: offsets.lowerBound)
+            try log.createFiles()
+            starts[replica.directory, default: [:]][partition.name] = log.logStartOffset
+            ends[replica.directory, default: [:]][partition.name] = log.logEndOffset
+            try log.flush()
+            try log.removeTruncationMarker()
+            try log.close()
+        }
+        for directory in directories.logDirectories {
+            for (kind, offsets) in [
+                (OffsetCheckpoint.Kind.logStart, starts), (.recoveryPoint, ends),
+                (.highWatermark, ends),
+            ] {
+                try OffsetCheckpoint(kind, in: directory, on: fileSystem).write(
+                    offsets[directory] ?? [:])
+            }
+            try CleanShutdownFile(in: directory, on: fileSystem).write(brokerEpoch: .none)
+        }
+        try directories.markRestored()
+    }
+}

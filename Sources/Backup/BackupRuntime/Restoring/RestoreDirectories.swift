@@ -1,0 +1,97 @@
+internal import BackupCore
+internal import Bytes
+internal import LogStorage
+package import Model
+package import Ports
+
+/// The directories of the node that a restore fills.
+package struct RestoreDirectories: Sendable {
+    /// The content of `meta.properties` during a restore. Martlet and Apache Kafka neither start from such a
+    /// directory nor format it, and both print the version in their error.
+    private static let incompleteProperties =
+        "version=incomplete-restore--run-martlet-restore-again\n"
+
+    package let nodeID: BrokerID
+    /// The directories for partitions. Empty for a node that is only a controller.
+    package let logDirectories: [String]
+    package let metadataDirectory: String
+    let fileSystem: any FileSystem
+
+    package init(
+        nodeID: BrokerID, logDirectories: [String], metadataDirectory: String,
+        on fileSystem: any FileSystem
+    ) {
+        self.nodeID = nodeID
+        self.logDirectories = logDirectories
+        self.metadataDirectory = metadataDirectory
+        self.fileSystem = fileSystem
+    }
+
+    private var metadataLog: String {
+        PathName.join(metadataDirectory, SnapshotStore.directoryName)
+    }
+
+    /// All directories, with the metadata directory first.
+    var all: [String] { [metadataDirectory] + logDirectories.filter { $0 != metadataDirectory } }
+
+    /// Throws unless each directory is missing, empty, or was filled by a restore on which no node has started.
+    func checkUnused() throws {
+        for directory in all where fileSystem.exists(directory) {
+            let names = try fileSystem.list(directory).map(\.name).filter {
+                !["lost+found", ".lock", RestoreProgress.fileName + AtomicFile.temporarySuffix]
+                    .contains($0)
+            }
+            guard try names.isEmpty || names.contains(RestoreProgress.fileName) && !hasStarted()
+            else {
+                throw BackupError(
+                    "\(directory) is not empty, and a restore never replaces a node's data. Move the "
+                        + "directory away, or change log.dirs.")
+            }
+            // A directory from another node's restore may have been used by that node.
+            if !names.isEmpty,
+                !fileSystem.exists(PathName.join(metadataDirectory, RestoreProgress.fileName))
+            {
+                throw BackupError(
+                    "\(directory) belongs to another restore. Move the directory away.")
+            }
+        }
+    }
+
+    /// Returns true if a node has run on these directories. Formatting writes only a snapshot to the metadata log.
+    private func hasStarted() throws(FileError) -> Bool {
+        guard fileSystem.exists(metadataLog) else { return false }
+        return try fileSystem.list(metadataLog).contains {
+            !$0.name.contains(".checkpoint") && $0.name != QuorumMarkerName.restored
+        }
+    }
+
+    /// Records that the controller has partition logs although it has never had metadata.
+    func markRestored() throws(FileError) {
+        try fileSystem.createDirectory(metadataLog, withParents: true)
+        try fileSystem.createMarkerFile(QuorumMarkerName.restored, in: metadataLog)
+    }
+
+    /// Locks the directories and makes them unusable for a node. Deletes all logs except `progress.logs`.
+    func begin(_ progress: RestoreProgress) throws -> [any DirectoryLock] {
+        var locks: [any DirectoryLock] = []
+        for directory in all {
+            try fileSystem.createDirectory(directory, withParents: true)
+            locks.append(try fileSystem.lock(directory))
+            try progress.write(in: directory, on: fileSystem)
+            try AtomicFile(
+                fileSystem: fileSystem, path: PathName.join(directory, MetaProperties.fileName)
+            )
+            .replace(with: SharedBytes(utf8: Self.incompleteProperties))
+        }
+        for directory in all {
+            for entry in try fileSystem.list(directory)
+            where entry.isDirectory && entry.name != "lost+found"
+                && progress.logs[entry.name] == nil
+            {
+                try fileSystem.removeTree(PathName.join(directory, entry.name))
+            }
+            try fileSystem.syncDirectory(directory)
+        }
+        return locks
+    }
+}

@@ -1,0 +1,68 @@
+internal import BackupCore
+internal import Bytes
+internal import LogStorage
+internal import Model
+internal import Ports
+
+/// The durable progress of a node's restore, with which it resumes or continues to a later point.
+///
+/// The file has Kafka's checkpoint format. Its entries are `layout pointSequence nextSequence`, then `logs count
+/// nextLogID`, and then `directory logID end` for each log.
+struct RestoreProgress {
+    /// The archived batches that a restored log holds durably.
+    struct Log: Equatable {
+        let id: LogID
+        /// The end of the archived batches. The markers that the restore appends come after it.
+        let end: Offset
+    }
+
+    static let fileName = ".martlet_restore"
+
+    /// A checksum of everything that decides which logs the node stores where. A restore with another layout starts
+    /// from the beginning.
+    let layout: String
+    /// The object that has the restore point.
+    var pointSequence: Int64
+    /// The first object that may have batches which the logs lack.
+    var nextSequence: Int64 = 0
+    /// The logs with this ID or a higher ID started after the restore point.
+    var nextLogID = LogID(0)
+    /// The logs by the name of their directory.
+    var logs: [String: Log] = [:]
+
+    /// Returns nil if there is no progress file.
+    static func read(in directory: String, on fileSystem: any FileSystem) throws(LogError) -> Self?
+    {
+        let file = AtomicFile(fileSystem: fileSystem, path: PathName.join(directory, fileName))
+        guard let bytes = try file.read() else { return nil }
+        var progress: Self?
+        let entries = try CheckpointFileFormat.parse(bytes, fieldCount: 3, path: file.path)
+        for (index, fields) in entries.enumerated() {
+            guard let first = Int64(fields[1]), let second = Int64(fields[2]), second >= 0 else {
+                throw .corruptFile(path: file.path, reason: "an entry is not a number")
+            }
+            if index == 0 {
+                progress = Self(
+                    layout: String(fields[0]), pointSequence: first, nextSequence: second)
+            } else if index == 1 {
+                progress?.nextLogID = LogID(second)
+            } else {
+                progress?.logs[String(fields[0])] = Log(id: LogID(first), end: Offset(second))
+            }
+        }
+        return progress
+    }
+
+    func write(in directory: String, on fileSystem: any FileSystem) throws(FileError) {
+        let header = [
+            "\(layout) \(pointSequence) \(nextSequence)",
+            "logs \(logs.count) \(nextLogID.rawValue)",
+        ]
+        let lines = logs.sorted { $0.key < $1.key }.map {
+            "\($0.key) \($0.value.id.rawValue) \($0.value.end.rawValue)"
+        }
+        try AtomicFile(fileSystem: fileSystem, path: PathName.join(directory, Self.fileName))
+            .replace(
+                with: CheckpointFileFormat.render(header + lines))
+    }
+}

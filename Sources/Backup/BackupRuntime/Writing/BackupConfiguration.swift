@@ -1,0 +1,34 @@
+package import BackupCore
+package import Model
+
+/// The settings of a running backup.
+package struct BackupConfiguration: Sendable {
+    /// The time from the start of one round to the start of the next round.
+    package var interval = Duration.seconds(5)
+    /// The time for which restore points are kept at least, or nil to keep all points.
+    package var retention: Duration?
+    /// The limit of the rate at which records are fetched, or nil for no limit.
+    package var bytesPerSecond: Int64?
+    /// If set, the backup stops after one restore point, and fails if it makes no progress for this long.
+    package var onceTimeout: Duration?
+    /// The size at which an object is uploaded before the round ends. Two objects can be in memory.
+    package var objectBytes = 32 << 20
+    /// The maximum age of the configs, ACLs and quotas in a restore point.
+    package var settingsMaxAge = Duration.seconds(30)
+
+    package init() {}
+}
+
+/// An event of a running backup, for its log and its metrics.
+package enum BackupEvent: Sendable {
+    /// An object of this size in bytes is durable.
+    case stored(ObjectName, size: Int)
+    /// A restore point is durable. `omissions` describes what it lacks.
+    case restorePoint(Timestamp, partitionCount: Int, omissions: [String])
+    case notice(BackupSession.Notice)
+    /// A step has failed and will be repeated.
+    case retrying(BackupError)
+    case chainStarted(Int64)
+    /// A chain has been deleted, because all its points are older than the retention period.
+    case chainDeleted(Int64)
+}

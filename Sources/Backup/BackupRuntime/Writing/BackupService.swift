@@ -1,0 +1,131 @@
+package import BackupCore
+package import ClientRuntime
+internal import Model
+internal import Ports
+
+/// A running backup. It continues the newest chain of a location, and applies the retention period (decision 0269).
+///
+/// When the first point of the current chain reaches the retention period, the older chains are deleted and a new
+/// chain starts. The current chain continues until the new chain has its first point, so that points never pause.
+package final class BackupService {
+    private let context: ChainWriter.Context
+    private var writers: [Int64: ChainWriter] = [:]
+    private var onEnd: BackupLocation.Completion<Void>?
+    private var isDeleting = false
+
+    /// All methods must be called on the loop of `runtime`, which must also be the loop of `location`.
+    package init(
+        _ configuration: BackupConfiguration, topics: TopicSelection, client: ClientConfiguration,
+        runtime: ClientRuntime, location: BackupLocation, onEvent: @escaping (BackupEvent) -> Void
+    ) {
+        let admin = LoopAdmin(
+            client, runtime: runtime, attemptTimeout: SourceCluster.requestTimeout)
+        context = ChainWriter.Context(
+            configuration, source: SourceCluster(admin, selection: topics), location: location,
+            entropy: runtime.entropy, onEvent: onEvent)
+    }
+
+    private var location: BackupLocation { context.location }
+
+    /// Runs until `stop()` is called, a permanent error occurs, or a backup that runs once has its restore point.
+    package func run(then: @escaping BackupLocation.Completion<Void>) {
+        onEnd = then
+        location.listChains { [self] result in
+            guard case .success(let chains) = result else { return end(result.noValue()) }
+            chains.isEmpty ? startFirstChain() : resume(chains[...], sessions: [])
+        }
+    }
+
+    /// Stops at once. The batches that were fetched after the last object are fetched again by the next run.
+    package func stop() { end(.success(())) }
+
+    private func end(_ result: Result<Void, BackupError>) {
+        guard let then = onEnd else { return }
+        onEnd = nil
+        for writer in writers.values { writer.stop() }
+        writers = [:]
+        context.onEvent = { _ in }
+        context.source.admin.close()
+        then(result)
+    }
+
+    private func startFirstChain() {
+        context.source.topology { [self] result in
+            switch result {
+            case .success(let topology): startChain(1, clusterID: topology.clusterID)
+            case .failure(let error):
+                guard onEnd != nil, context.shouldRetry(after: error) else {
+                    return end(.failure(error))
+                }
+                location.loop.scheduleTimer(at: location.loop.now + .seconds(1), startFirstChain)
+            }
+        }
+    }
+
+    /// Continues the last of `chains`, and also the chain before it if the last chain has no point yet.
+    private func resume(_ chains: ArraySlice<ChainListing>, sessions: [BackupSession]) {
+        guard let chain = chains.last, sessions.last?.head.pointCount ?? 0 == 0 else {
+            return sessions.forEach(start)
+        }
+        if let missing = chain.missingObject { return end(damaged: .missing(missing)) }
+        location.head(of: chain) { [self] head in
+            guard case .success(let manifest) = head else { return end(damaged: head.error) }
+            location.state(after: manifest, of: chain) { [self] loaded in
+                guard case .success(let state) = loaded else { return end(damaged: loaded.error) }
+                let session = BackupSession(after: manifest, state: state)
+                resume(chains.dropLast(), sessions: sessions + [session])
+            }
+        }
+    }
+
+    private func end(damaged error: BackupError?) {
+        guard let error else { return }
+        let advice = "The backup cannot be continued. Start a new backup in another location."
+        end(.failure(error.kind == .damagedObject ? BackupError("\(error) \(advice)") : error))
+    }
+
+    private func startChain(_ number: Int64, clusterID: String) {
+        context.onEvent(.chainStarted(number))
+        let id = UUID.random { context.entropy.next() }
+        start(BackupSession(chain: number, chainID: id, clusterID: clusterID))
+    }
+
+    private func start(_ session: BackupSession) {
+        guard onEnd != nil else { return }
+        let writer = ChainWriter(session, context) { [self] result in
+            guard case .success(let manifest) = result else { return end(result.noValue()) }
+            pointWritten(manifest)
+        }
+        writers[session.head.name.chain] = writer
+        writer.start()
+    }
+
+    private func pointWritten(_ manifest: ObjectManifest) {
+        let chain = manifest.name.chain
+        for older in writers.keys where older < chain { writers.removeValue(forKey: older)?.stop() }
+        guard writers.count == 1, !isDeleting else { return }
+        guard let retention = context.configuration.retention,
+            manifest.newestPointTime - manifest.firstPointTime >= retention
+        else {
+            if context.configuration.onceTimeout != nil { stop() }
+            return
+        }
+        isDeleting = true
+        location.listChains { [self] result in
+            if let error = result.error { context.onEvent(.retrying(error)) }
+            delete((result.value ?? []).filter { $0.number < chain }[...]) { [self] in
+                isDeleting = false
+                startChain(chain + 1, clusterID: manifest.clusterID)
+            }
+        }
+    }
+
+    /// Deletes chains. If the store refuses, as a bucket with an object lock does, the next new chain tries again.
+    private func delete(_ chains: ArraySlice<ChainListing>, then: @escaping () -> Void) {
+        guard let chain = chains.first, onEnd != nil else { return then() }
+        location.delete(chain, from: chain.lastSequence) { [self] result in
+            context.onEvent(result.error.map { .retrying($0) } ?? .chainDeleted(chain.number))
+            delete(chains.dropFirst(), then: then)
+        }
+    }
+}

@@ -1,0 +1,56 @@
+internal import BackupCore
+internal import Bytes
+internal import Model
+internal import ObjectAccess
+internal import Ports
+
+extension BackupLocation {
+    /// Creates an object. Fails with `fenced` if another writer has created it first.
+    ///
+    /// - Parameter shouldRetry: Receives the failure after each series of attempts. The next object depends on this
+    ///   object, so a backup that continues must not give up.
+    func create(
+        _ name: ObjectName, pieces: [SharedBytes], shouldRetry: @escaping (BackupError) -> Bool,
+        then: @escaping Completion<Void>
+    ) {
+        func retry(after error: BackupError) {
+            guard shouldRetry(error) else { return then(.failure(error)) }
+            create(name, pieces: pieces, shouldRetry: shouldRetry, then: then)
+        }
+        retrying({
+            store.write(
+                name.description, content: InMemoryContent(pieces), mode: .createOnly,
+                completion: $0)
+        }) { (result: Result<Void, ObjectStorageError>) in
+            guard case .failure(let error) = result else { return then(.success(())) }
+            guard error.kind == .alreadyExists else {
+                return error.isRetriable
+                    ? retry(after: failure(error)) : then(.failure(failure(error)))
+            }
+            // An earlier attempt may have succeeded without a response. Its random salt identifies it.
+            read(name, 0..<Int64(ObjectCodec.prefixSize)) { found in
+                switch found {
+                case .success(let prefix) where prefix == pieces[0]: then(.success(()))
+                case .success: then(.failure(fenced(at: name)))
+                case .failure(let error): retry(after: error)
+                }
+            }
+        }
+    }
+
+    private func fenced(at name: ObjectName) -> BackupError {
+        BackupError(
+            "Another backup has written \(name) to \(url), so this backup stops. Run only one backup "
+                + "for each location.", kind: .fenced)
+    }
+
+    /// Deletes a chain from its last object to its first object, so that what remains is always a valid chain.
+    func delete(_ chain: ChainListing, from sequence: Int64, then: @escaping Completion<Void>) {
+        guard sequence >= 0 else { return then(.success(())) }
+        retrying({ store.delete(chain.name(sequence).description, completion: $0) }) {
+            (result: Result<Void, ObjectStorageError>) in
+            if case .failure(let error) = result { return then(.failure(failure(error))) }
+            delete(chain, from: sequence - 1, then: then)
+        }
+    }
+}

@@ -1,0 +1,220 @@
+internal import BackupCore
+internal import Bytes
+internal import ClientRuntime
+internal import InternalRecords
+internal import Model
+internal import Wire
+internal import WireMessages
+
+extension SourceCluster {
+    /// The number of resources in one DescribeConfigs request. A response has about 2 KB for each topic.
+    private static let resourcesPerRequest = 500
+    /// The number of groups whose offsets are fetched at once.
+    private static let concurrentGroupsMax = 32
+
+    /// The settings that have been read so far.
+    private final class Reading {
+        var settings = ClusterSettings()
+        var records: [MetadataRecord] = []
+        var deniedConfigs: [Identifier] = []
+        var failure: BackupError?
+
+        /// Returns the response if it succeeded. Notes an omission if the cluster refuses the request permanently.
+        func accept<Response>(
+            _ result: Result<Response, ClientError>, _ subject: String,
+            errorCode: (Response) -> ErrorCode
+        ) -> Response? {
+            switch result.flatMap({ errorCode($0).result($0) }) {
+            case .success(let response): return response
+            case .failure(.rejected(.securityDisabled, _)): break
+            case .failure(let error) where error.isTransient:
+                failure = BackupError("\(subject) cannot be read: \(error)")
+            case .failure(let error):
+                settings.omissions.append("\(subject) are not in the backup: \(error)")
+            }
+            return nil
+        }
+    }
+
+    /// Reads the configs of `topics`, the cluster-wide log configs, the ACLs and the quotas.
+    func settings(of topics: [Identifier], then: @escaping Completion<ClusterSettings>) {
+        let reading = Reading()
+        let resources =
+            [
+                DescribeConfigsRequest.DescribeConfigsResource(
+                    resourceType: ConfigRecord.brokerResource, resourceName: "",
+                    configurationKeys: nil)
+            ]
+            + topics.map {
+                .init(
+                    resourceType: ConfigRecord.topicResource, resourceName: $0,
+                    configurationKeys: nil)
+            }
+        readConfigs(resources[...], into: reading) { [self] in
+            readAcls(into: reading) { [self] in
+                readQuotas(into: reading) { [self] in
+                    countCredentials(into: reading) { then(Self.result(of: reading)) }
+                }
+            }
+        }
+    }
+
+    private static func result(of reading: Reading) -> Result<ClusterSettings, BackupError> {
+        if let failure = reading.failure { return .failure(failure) }
+        var settings = reading.settings
+        if !reading.deniedConfigs.isEmpty {
+            settings.omissions.append(
+                "The configs of \(reading.deniedConfigs.joined(separator: ", ")) are not in the backup. "
+                    + "Grant the DescribeConfigs permission.")
+        }
+        do {
+            // The brokers list settings in no particular order.
+            settings.records = try reading.records.map { try $0.framed().array }
+                .sorted { $0.lexicographicallyPrecedes($1) }.map { SharedBytes($0) }
+        } catch {
+            return .failure(BackupError("The cluster's settings cannot be encoded: \(error)."))
+        }
+        return .success(settings)
+    }
+
+    private func readConfigs(
+        _ resources: ArraySlice<DescribeConfigsRequest.DescribeConfigsResource>,
+        into reading: Reading, then: @escaping () -> Void
+    ) {
+        guard !resources.isEmpty, reading.failure == nil else { return then() }
+        let request = DescribeConfigsRequest(
+            resources: Array(resources.prefix(Self.resourcesPerRequest)))
+        send(request) { [self] result in
+            for found in reading.accept(result, "Configs", errorCode: { _ in .none })?.results ?? []
+            {
+                Self.add(found, to: reading)
+            }
+            readConfigs(resources.dropFirst(Self.resourcesPerRequest), into: reading, then: then)
+        }
+    }
+
+    private static func add(
+        _ found: DescribeConfigsResponse.DescribeConfigsResult, to reading: Reading
+    ) {
+        let isTopic = found.resourceType == ConfigRecord.topicResource
+        if found.errorCode != .none {
+            guard !isTopic || found.errorCode == .topicAuthorizationFailed else {
+                let subject = "The configs of \(found.resourceName)"
+                reading.failure = BackupError("\(subject) cannot be read: \(found.errorCode).")
+                return
+            }
+            return reading.deniedConfigs.append(isTopic ? found.resourceName : "the brokers")
+        }
+        for config in found.configs {
+            guard let value = config.value else { continue }
+            if isTopic, config.name == "delete.retention.ms", let length = Int64(value) {
+                reading.settings.tombstoneRetention[found.resourceName] = .milliseconds(length)
+            }
+            // The other cluster-wide configs describe listeners and threads, which belong to the source's machines.
+            let isKept =
+                isTopic
+                ? config.configSource == ConfigSource.dynamicTopic.rawValue
+                    && found.resourceName != TopicSelection.offsetsTopic
+                : config.name.hasPrefix("log.") || config.name == "message.max.bytes"
+            guard isKept else { continue }
+            reading.records.append(
+                .config(
+                    ConfigRecord(
+                        resourceType: found.resourceType, resourceName: found.resourceName,
+                        name: config.name, value: value)))
+        }
+    }
+
+    private func readAcls(into reading: Reading, then: @escaping () -> Void) {
+        let request = DescribeAclsRequest(
+            resourceTypeFilter: AclResourceType.any.rawValue, resourceNameFilter: nil,
+            patternTypeFilter: PatternType.any.rawValue, principalFilter: nil, hostFilter: nil,
+            operation: AclOperation.any.rawValue, permissionType: AclPermissionType.any.rawValue)
+        send(request) { result in
+            for resource in reading.accept(result, "ACLs", errorCode: \.errorCode)?.resources ?? []
+            {
+                reading.records += resource.acls.map {
+                    .accessControlEntry(
+                        AccessControlEntryRecord(
+                            resourceType: resource.resourceType,
+                            resourceName: resource.resourceName,
+                            patternType: resource.patternType, principal: $0.principal,
+                            host: $0.host,
+                            operation: $0.operation, permissionType: $0.permissionType))
+                }
+            }
+            then()
+        }
+    }
+
+    private func readQuotas(into reading: Reading, then: @escaping () -> Void) {
+        send(DescribeClientQuotasRequest()) { result in
+            for entry in reading.accept(result, "Quotas", errorCode: \.errorCode)?.entries ?? [] {
+                let entity = entry.entity.sorted { $0.entityType < $1.entityType }.map {
+                    ClientQuotaRecord.EntityData(
+                        entityType: $0.entityType, entityName: $0.entityName)
+                }
+                reading.records += entry.values.map {
+                    .clientQuota(ClientQuotaRecord(entity: entity, key: $0.key, value: $0.value))
+                }
+            }
+            then()
+        }
+    }
+
+    private func countCredentials(into reading: Reading, then: @escaping () -> Void) {
+        send(DescribeUserScramCredentialsRequest(users: nil)) { result in
+            let response = reading.accept(result, "SCRAM credentials", errorCode: \.errorCode)
+            if let users = response?.results.map(\.user).sorted(), !users.isEmpty {
+                reading.settings.omissions.append(
+                    "The SCRAM credentials of \(users.joined(separator: ", ")) are not in the backup, "
+                        + "because brokers never reveal them. Pass them to the restore with --add-scram."
+                )
+            }
+            then()
+        }
+    }
+
+    // MARK: Group offsets
+
+    /// Fetches the committed offsets of all groups, for a cluster whose `__consumer_offsets` cannot be read.
+    func groupOffsets(
+        in topology: ClusterTopology, then: @escaping Completion<[GroupPartition: GroupOffset]>
+    ) {
+        gather(topology.brokers, { send(ListGroupsRequest(), to: .node($0), then: $1) }) {
+            [self] results in
+            let checked = results.map { result in result.flatMap { $0.errorCode.result($0.groups) }
+            }
+            if let error = checked.lazy.compactMap(\.error).first {
+                return then(.failure(BackupError("The groups cannot be listed: \(error)")))
+            }
+            let groups = checked.flatMap { $0.value ?? [] }.filter { $0.protocolType != "share" }
+            fetchOffsets(of: Set(groups.map(\.groupID)).sorted()[...], adding: [:], then: then)
+        }
+    }
+
+    private func fetchOffsets(
+        of groups: ArraySlice<Identifier>, adding earlier: [GroupPartition: GroupOffset],
+        then: @escaping Completion<[GroupPartition: GroupOffset]>
+    ) {
+        guard !groups.isEmpty else { return then(.success(earlier)) }
+        let current = Array(groups.prefix(Self.concurrentGroupsMax))
+        gather(current) { group, done in
+            admin.committedOffsets(of: group, partitions: nil, requireStable: false, then: done)
+        } then: { [self] (results: [Result<[TopicPartition: CommittedOffset], ClientError>]) in
+            var offsets = earlier
+            for (group, result) in zip(current, results) {
+                // A permanent error means that the group has been deleted, or may not be described.
+                if let error = result.error, error.isTransient {
+                    return then(
+                        .failure(BackupError("The offsets of \(group) cannot be read: \(error)")))
+                }
+                for (partition, found) in result.value ?? [:] {
+                    offsets[GroupPartition(group, partition)] = GroupOffset(
+                        found.offset, metadata: found.metadata)
+                }
+            }
+            fetchOffsets(of: groups.dropFirst(current.count), adding: offsets, then: then)
+        }
+    }
+}

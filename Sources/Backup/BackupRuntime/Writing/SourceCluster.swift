@@ -1,0 +1,263 @@
+internal import BackupCore
+internal import Bytes
+internal import ClientRuntime
+internal import Model
+internal import Wire
+internal import WireMessages
+
+/// The requests with which a backup reads the source cluster. None of them changes the cluster. Each method makes one
+/// attempt, and a failure is a sentence for the log.
+final class SourceCluster {
+    typealias Completion<Value> = BackupLocation.Completion<Value>
+
+    /// The results of requests to several leaders, and the first failure if a partition has no result.
+    struct PartitionResults<Value> {
+        var values: [TopicPartition: Value] = [:]
+        var failure: BackupError?
+
+        mutating func fail(_ subject: String, _ cause: some CustomStringConvertible) {
+            failure = failure ?? BackupError("\(subject) cannot be read: \(cause)")
+        }
+    }
+
+    /// The time limit of one request.
+    static let requestTimeout = Duration.seconds(15)
+    /// The size limit of one Fetch response. The allocator maps a buffer of 4 MiB afresh each time, which costs CPU time.
+    private static let responseBytesMax = 3 << 20
+
+    let admin: LoopAdmin
+    private let selection: TopicSelection
+    /// The filter's result for each topic of the last metadata, because matching a pattern is slow.
+    private var isObserved: [Identifier: Bool] = [:]
+    /// The brokers that have not been the source of the topology since the last failure.
+    private var untriedBrokers: [BrokerID] = []
+    private var knownBrokers: [BrokerID] = []
+
+    init(_ admin: LoopAdmin, selection: TopicSelection) {
+        self.admin = admin
+        self.selection = selection
+    }
+
+    /// Runs `operation` for all elements at once, and returns the results in the order of the elements.
+    func gather<Element, Value>(
+        _ elements: [Element], _ operation: (Element, @escaping (Value) -> Void) -> Void,
+        then: @escaping ([Value]) -> Void
+    ) {
+        guard !elements.isEmpty else { return then([]) }
+        var results = [Value?](repeating: nil, count: elements.count)
+        var pendingCount = elements.count
+        for (index, element) in elements.enumerated() {
+            operation(element) { value in
+                results[index] = value
+                pendingCount -= 1
+                if pendingCount == 0 { then(results.compactMap { $0 }) }
+            }
+        }
+    }
+
+    func send<Request: RequestMessage>(
+        _ request: Request, to destination: RequestDestination = .any,
+        versions: ClosedRange<Int16> = Request.validVersions,
+        then: @escaping LoopAdmin.Completion<Request.Response>
+    ) {
+        admin.send(request, to: destination, versions: versions, within: Self.requestTimeout) {
+            then($0.map(\.message))
+        }
+    }
+
+    // MARK: Topology
+
+    /// Reads the topology from one broker.
+    func topology(then: @escaping Completion<ClusterTopology>) {
+        topology(from: untriedBrokers.first.map { .node($0) } ?? .any) { [self] result in
+            if let topology = result.value { knownBrokers = topology.brokers }
+            then(result)
+        }
+    }
+
+    /// Makes `topology(then:)` ask another broker, because a broker that is cut off reports an outdated topology.
+    func changeTopologySource() {
+        untriedBrokers = untriedBrokers.isEmpty ? knownBrokers : Array(untriedBrokers.dropFirst())
+    }
+
+    /// Succeeds if every broker reports `expected`. The leaders in `expected` were then the real leaders until this
+    /// call, and no other selected partition had records, because a new leader knows that it is the leader.
+    func confirm(_ expected: ClusterTopology, then: @escaping Completion<Void>) {
+        gather(expected.brokers, { topology(from: .node($0), then: $1) }) { results in
+            if let error = results.lazy.compactMap(\.error).first { return then(.failure(error)) }
+            let isConfirmed = results.allSatisfy { $0.value == expected }
+            let error = BackupError("The brokers report different topics or partition leaders.")
+            then(isConfirmed ? .success(()) : .failure(error))
+        }
+    }
+
+    private func topology(
+        from source: RequestDestination, then: @escaping Completion<ClusterTopology>
+    ) {
+        admin.metadata(of: nil, from: source, within: Self.requestTimeout) { [self] result in
+            then(
+                Result { () throws(ClientError) in try topology(of: result.get()) }.mapError {
+                    BackupError("The cluster's metadata cannot be read: \($0)")
+                })
+        }
+    }
+
+    private func topology(of metadata: ClusterMetadata) throws(ClientError) -> ClusterTopology {
+        var partitions: [TopicPartition: ClusterTopology.Partition] = [:]
+        let known = isObserved
+        isObserved = [:]
+        for name in metadata.topics.keys.sorted() {
+            isObserved[name] = known[name] ?? selection.isObserved(name)
+            guard isObserved[name] == true else { continue }
+            let topic = try metadata.topic(name).get()
+            for partition in topic.partitions {
+                partitions[TopicPartition(name, partition.partition)] = .init(
+                    topicID: topic.id, leader: partition.leader, leaderEpoch: partition.leaderEpoch,
+                    replicationFactor: topic.partitions[0].replicas.count)
+            }
+        }
+        return ClusterTopology(
+            clusterID: metadata.clusterID, brokers: metadata.brokers, partitions: partitions)
+    }
+
+    // MARK: Offsets and producers
+
+    /// Groups elements, which are sorted by partition, by leader and then by topic.
+    private func byLeader<Element>(
+        _ elements: [Element], _ topology: ClusterTopology, partition: (Element) -> TopicPartition
+    ) -> [(leader: BrokerID, topics: [[Element]])] {
+        var groups: [BrokerID: [[Element]]] = [:]
+        for element in elements {
+            let name = partition(element)
+            let leader = topology.partitions[name]?.leader ?? .none
+            if groups[leader]?.last?.last.map(partition)?.topic != name.topic {
+                groups[leader, default: []].append([])
+            }
+            let last = groups[leader, default: []].count - 1
+            groups[leader, default: []][last].append(element)
+        }
+        return groups.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
+    }
+
+    /// Lists the high watermarks or the log start offsets of partitions that have a leader.
+    func offsets(
+        _ spec: OffsetSpec, of partitions: [TopicPartition], in topology: ClusterTopology,
+        then: @escaping (PartitionResults<Offset>) -> Void
+    ) {
+        var results = PartitionResults<Offset>()
+        gather(byLeader(partitions, topology) { $0 }) { (group, done: @escaping (Bool) -> Void) in
+            let topics = group.topics.map { partitions in
+                ListOffsetsRequest.ListOffsetsTopic(
+                    name: partitions[0].topic,
+                    partitions: partitions.map {
+                        .init(
+                            partitionIndex: $0.partition,
+                            currentLeaderEpoch: topology.partitions[$0]?.leaderEpoch.rawValue ?? -1,
+                            timestamp: spec.wireValue)
+                    })
+            }
+            let request = ListOffsetsRequest(replicaID: -1, topics: topics)
+            send(request, to: .node(group.leader), versions: 4...7) { result in
+                if let error = result.error {
+                    results.fail("Broker \(group.leader.rawValue)", error)
+                }
+                for topic in result.value?.topics ?? [] {
+                    for found in topic.partitions {
+                        let partition = TopicPartition(topic.name, found.partitionIndex)
+                        if found.errorCode == .none, (0...1 << 62).contains(found.offset) {
+                            results.values[partition] = Offset(found.offset)
+                        } else {
+                            results.fail("The offsets of \(partition)", found.errorCode)
+                        }
+                    }
+                }
+                done(true)
+            }
+        } then: { _ in
+            then(results)
+        }
+    }
+
+    /// Returns the producers whose coordinator is not writing markers. A producer that is not listed is not settled.
+    func settledProducers(in topology: ClusterTopology, then: @escaping (Set<ProducerID>) -> Void) {
+        let request = ListTransactionsRequest()
+        gather(topology.brokers, { send(request, to: .node($0), then: $1) }) { results in
+            // A broker that does not answer may be a producer's new coordinator.
+            guard results.allSatisfy({ $0.value?.errorCode == ErrorCode.none }) else {
+                return then([])
+            }
+            let listed = results.flatMap { $0.value?.transactionStates ?? [] }
+            let settledStates = ["Empty", "Ongoing", "CompleteCommit", "CompleteAbort"]
+            let writing = listed.filter { !settledStates.contains($0.transactionState) }
+            let settled = Set(listed.map(\.producerID)).subtracting(writing.map(\.producerID))
+            then(Set(settled.map { ProducerID($0) }))
+        }
+    }
+
+    // MARK: Records
+
+    /// Sends one Fetch request to each leader. The responses together have about `bytesMax` bytes, or one batch each.
+    func fetch(
+        _ fetches: [BackupSession.Fetch], in topology: ClusterTopology, bytesMax: Int,
+        then: @escaping (PartitionResults<BackupSession.FetchResult>) -> Void
+    ) {
+        var results = PartitionResults<BackupSession.FetchResult>()
+        let groups = byLeader(fetches, topology, partition: \.partition)
+        let limit = Int32(
+            clamping: min(Self.responseBytesMax, max(1, bytesMax / max(1, groups.count))))
+        gather(groups) { (group, done: @escaping (Bool) -> Void) in
+            let topics = group.topics.map { Self.fetchTopic($0, topology, limit) }
+            let request = FetchRequest(maxWaitMs: 0, minBytes: 0, maxBytes: limit, topics: topics)
+            // Version 12 detects truncation, and version 13 identifies topics by ID.
+            let versions: ClosedRange<Int16> =
+                topics.contains { $0.topicID.isZero } ? 12...12 : 12...13
+            send(request, to: .node(group.leader), versions: versions) { result in
+                let names = Dictionary(topics.map { ($0.topicID, $0.topic) }) { $1 }
+                let checked = result.flatMap { response in response.errorCode.result(response) }
+                if let error = checked.error {
+                    results.fail("Broker \(group.leader.rawValue)", error)
+                }
+                for topic in checked.value?.responses ?? [] {
+                    let name = topic.topic.isEmpty ? names[topic.topicID] ?? "" : topic.topic
+                    for found in topic.partitions {
+                        let partition = TopicPartition(name, found.partitionIndex)
+                        results.values[partition] = Self.result(of: found)
+                        if found.errorCode != .none {
+                            results.fail("\(partition)", found.errorCode)
+                        }
+                    }
+                }
+                done(true)
+            }
+        } then: { _ in
+            then(results)
+        }
+    }
+
+    private static func fetchTopic(
+        _ fetches: [BackupSession.Fetch], _ topology: ClusterTopology, _ bytesMax: Int32
+    ) -> FetchRequest.FetchTopic {
+        let first = fetches[0].partition
+        return .init(
+            topic: first.topic, topicID: topology.partitions[first]?.topicID.uuid ?? .zero,
+            partitions: fetches.map {
+                .init(
+                    partition: $0.partition.partition,
+                    currentLeaderEpoch: topology.partitions[$0.partition]?.leaderEpoch.rawValue
+                        ?? -1,
+                    fetchOffset: $0.offset.rawValue, lastFetchedEpoch: $0.lastFetchedEpoch.rawValue,
+                    partitionMaxBytes: bytesMax)
+            })
+    }
+
+    private static func result(of found: FetchResponse.PartitionData) -> BackupSession.FetchResult?
+    {
+        switch found.errorCode {
+        case .none:
+            found.divergingEpoch.endOffset >= 0 ? .diverged : .records(found.records ?? .empty)
+        case .offsetOutOfRange: .outOfRange
+        case .topicAuthorizationFailed: .accessDenied
+        default: nil
+        }
+    }
+}

@@ -1,0 +1,107 @@
+internal import BackupCore
+internal import BackupRuntime
+internal import Bytes
+internal import ClientRuntime
+internal import Model
+internal import ObjectAccess
+internal import ObjectStore
+internal import Platform
+internal import Ports
+package import ToolKit
+
+/// The connection of a command to a backup location. It runs the loop-based drivers for async code.
+package struct BackupAccess: Sendable {
+    package static let keyFlag = Flag(
+        "key-file", .value("file"),
+        "A file with the backup's encryption key: 32 bytes in Base64, as `openssl rand -base64 32` prints them."
+    )
+    package static let timeFlag = Flag(
+        "time", .value("time"),
+        "Restore the newest point up to this time, such as 2026-11-21T10:15:30Z. Default: the newest point."
+    )
+
+    let runtime: ClientRuntime
+    let location: BackupLocation
+
+    /// - Parameter createsDirectory: Whether to create the directory of a `file://` URL.
+    init(
+        url: String, _ arguments: Arguments, on host: ToolContext, createsDirectory: Bool = false
+    ) throws(ToolFailure) {
+        let address: ObjectStoreLocation
+        do { address = try ObjectStoreLocation(url: url) } catch { throw .usage(error.description) }
+        let codec = ObjectCodec(key: try Self.key(arguments, host))
+        if createsDirectory, case .directory(let path) = address { try host.makeDirectory(path) }
+        HostProcess.keepFreedMemory()
+        let store = ThreadedObjectStore(address) { [output = host.output] in output.error($0) }
+        runtime = try host.runtime()
+        location = BackupLocation(store, codec: codec, loop: runtime.loop)
+    }
+
+    private static func key(_ arguments: Arguments, _ host: ToolContext) throws(ToolFailure)
+        -> SharedBytes?
+    {
+        guard let path = arguments.value(keyFlag.name) else { return nil }
+        let text = try host.text(ofFile: path).filter { !$0.isWhitespace }
+        guard let key = SharedBytes(base64: text), key.count == ObjectCodec.keySize else {
+            throw .failed(
+                "\(path) does not contain \(ObjectCodec.keySize) bytes in Base64. Create a key with: "
+                    + "openssl rand -base64 \(ObjectCodec.keySize)")
+        }
+        return key
+    }
+
+    /// Starts an operation on the location's loop, and waits for its result.
+    func result<Value: Sendable>(
+        of operation:
+            @escaping @Sendable (BackupLocation, @escaping BackupLocation.Completion<Value>) -> Void
+    ) async -> Result<Value, BackupError> {
+        await withCheckedContinuation { continuation in
+            location.loop.post { operation(location) { continuation.resume(returning: $0) } }
+        }
+    }
+
+    /// Like `result(of:)`, but throws a failure.
+    func perform<Value: Sendable>(
+        _ operation:
+            @escaping @Sendable (BackupLocation, @escaping BackupLocation.Completion<Value>) -> Void
+    ) async throws(ToolFailure) -> Value {
+        try await result(of: operation).mapError { ToolFailure.failed($0.description) }.get()
+    }
+
+    /// Finds the restore point that `--time` selects.
+    func findPoint(_ arguments: Arguments) async throws(ToolFailure) -> LocatedPoint {
+        let time = try arguments.value(Self.timeFlag.name).map { text throws(ToolFailure) in
+            guard let time = TimestampFormat.parse(text) else {
+                throw .usage("--time must have the form 2026-11-21T10:15:30Z, but it is \(text).")
+            }
+            return time
+        }
+        return try await perform { $0.findPoint(at: time, then: $1) }
+    }
+
+    /// Passes consecutive objects of a chain to `body`, with the chunks that `filter` selects.
+    func forEachObject(
+        _ sequences: Range<Int64>, of chain: ChainListing,
+        chunks filter: @escaping BackupLocation.ChunkFilter = { _ in false },
+        _ body: (LoadedObject) async throws(ToolFailure) -> Void
+    ) async throws(ToolFailure) {
+        let scan = LoopBound(
+            ObjectScan(sequences, of: chain, in: location, chunks: filter), on: location.loop)
+        while let object = try await perform({ _, then in scan.take().next(then: then) }) {
+            try await body(object)
+        }
+    }
+}
+
+extension ProgressIndicator {
+    /// Creates an indicator that counts MiB.
+    init(ofBytes total: Int64, on output: ToolOutput) {
+        self.init(of: Int(total >> 20), "MiB", every: nil, on: output)
+    }
+
+    /// Reports that `bytes` in total have been processed.
+    mutating func report(bytes: Int64, _ detail: String) {
+        advance(by: Int(bytes >> 20) - done)
+        report(detail)
+    }
+}

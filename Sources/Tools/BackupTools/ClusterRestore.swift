@@ -1,0 +1,148 @@
+internal import BackupCore
+internal import BackupRuntime
+internal import ClientRuntime
+internal import Configuration
+internal import InternalRecords
+package import Model
+internal import Platform
+internal import Ports
+package import StorageTools
+internal import TextFormats
+package import ToolKit
+
+/// The restore of a whole cluster, which fills and formats the directories of one node at a time.
+package struct ClusterRestore: Sendable {
+    private let backup: BackupAccess
+    private let source: LocatedPoint
+    private let plan: RestorePlan
+    private let host: ToolContext
+
+    /// Finds the restore point that `arguments` select, and plans the new cluster.
+    package init(
+        url: String, brokers: Set<BrokerID>, replicationFactor: Int? = nil, _ arguments: Arguments,
+        on host: ToolContext
+    ) async throws(ToolFailure) {
+        self.host = host
+        backup = try BackupAccess(url: url, arguments, on: host)
+        source = try await backup.findPoint(arguments)
+        do {
+            plan = try RestorePlan(
+                source.point, brokers: brokers, replicationFactor: replicationFactor)
+        } catch {
+            throw .failed(error.description)
+        }
+        let point = source.point
+        host.output.line(
+            "Restore point \(point.time.iso8601) of cluster \(point.manifest.clusterID): \(point.summary)."
+        )
+        for warning in point.warnings { host.output.line(warning) }
+        for case .config(let config) in point.settings where !config.isSupported {
+            host.output.line(
+                "Warning: The unknown config \(config.name) of \(config.resourceName) is not restored."
+            )
+        }
+        host.output.flush()
+    }
+
+    /// The ID of the new cluster, unless the user chooses an ID.
+    package var clusterID: String { plan.clusterID }
+
+    package var time: Timestamp { source.point.time }
+
+    private func prepare(
+        _ formatter: StorageFormatter, _ logDirectories: [String]
+    ) throws(ToolFailure) -> NodeRestore {
+        let directories = RestoreDirectories(
+            nodeID: formatter.nodeID, logDirectories: logDirectories,
+            metadataDirectory: formatter.metadataDirectory, on: host.fileSystem)
+        do {
+            return try NodeRestore(plan, from: source, in: backup.location, into: directories)
+        } catch {
+            throw .failed(error.description)
+        }
+    }
+
+    /// Restores the logs of the formatter's node into `logDirectories`, and then formats the node's directories.
+    package func restoreNode(
+        _ formatter: StorageFormatter, logDirectories: [String]
+    ) async throws(ToolFailure) {
+        do { _ = try HostProcess.raiseDescriptorLimit() } catch {
+            host.output.error(
+                "The limit of open files cannot be raised, which slows the restore: \(error)")
+        }
+        let restore = try prepare(formatter, logDirectories)
+        let (total, partitionCount) = (source.size(of: restore.sequences), restore.partitions.count)
+        let bound = LoopBound(restore, on: backup.runtime.loop)
+        let records = plan.metadataRecords().filter {
+            if case .config(let config) = $0 { config.isSupported } else { true }
+        }
+        let node = "node \(formatter.nodeID.rawValue)"
+        try await backup.perform { [host, runtime = backup.runtime] _, then in
+            var progress = ProgressIndicator(ofBytes: total, on: host.output)
+            var bytes: Int64 = 0
+            bound.take().run { size in
+                bytes += size
+                progress.report(bytes: bytes, node)
+            } format: { () throws(BackupError) in
+                do {
+                    try formatter.completeRestore(
+                        with: records, on: host.fileSystem, entropy: runtime.entropy,
+                        now: SystemClock.wall())
+                } catch {
+                    throw BackupError(
+                        "The directories cannot be formatted: \(error). Run the same command again."
+                    )
+                }
+            } then: {
+                progress.clear()
+                then($0)
+            }
+        }
+        host.output.line(
+            "Restored \(partitionCount) partitions on \(node) from \(TextFormatting.size(total)) of the backup."
+        )
+    }
+
+    /// Prints the node's partitions and the space that they need, and changes nothing.
+    func printPlan(_ formatter: StorageFormatter, logDirectories: [String])
+        async throws(ToolFailure)
+    {
+        let restore = try prepare(formatter, logDirectories)
+        let isNeeded = restore.neededChunks
+        var sizes: [LogID: Int64] = [:]
+        try await backup.forEachObject(restore.sequences, of: source.chain) { object in
+            for chunk in object.manifest.chunks where isNeeded(chunk) {
+                sizes[chunk.log, default: 0] += Int64(chunk.size)
+            }
+        }
+        var rows = [["PARTITION", "REPLICAS", "START", "END", "SIZE"]]
+        var needed: [String: Int64] = [:]
+        for partition in restore.partitions {
+            guard let archived = partition.source else { continue }
+            let (size, offsets) = (sizes[archived.id] ?? 0, archived.cut.offsets)
+            needed[plan.directory(of: partition.name, among: logDirectories), default: 0] += size
+            rows.append([
+                partition.name.description,
+                partition.replicas.map { String($0.rawValue) }.joined(separator: ","),
+                String(offsets.lowerBound.rawValue), String(offsets.upperBound.rawValue),
+                TextFormatting.size(size),
+            ])
+        }
+        let widths = (0..<5).map { column in TextTable.width(rows.map { $0[column] }, least: 8) + 1
+        }
+        for line in TextTable.lines(rows, widths: widths) { host.output.line(line) }
+        for directory in logDirectories {
+            host.output.line(
+                "\(directory) needs \(TextFormatting.size(needed[directory] ?? 0)) of free space.")
+        }
+        host.output.line("This was a dry run. Nothing was changed.")
+    }
+}
+
+extension ConfigRecord {
+    /// False for a config that only the source cluster's vendor knows.
+    var isSupported: Bool {
+        let table = resourceType == Self.topicResource ? SettingTables.topic : SettingTables.broker
+        return table.contains { $0.name == name }
+    }
+}

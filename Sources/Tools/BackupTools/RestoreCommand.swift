@@ -1,0 +1,105 @@
+internal import Configuration
+internal import Model
+internal import StorageTools
+internal import TextFormats
+package import ToolKit
+
+/// `martlet restore`: fills a node's directories from a backup, or restores one topic into a running cluster.
+package enum RestoreCommand: Tool {
+    package static let name = "restore"
+    package static let summary = "Restore a node of a new cluster, or one topic, from a backup."
+    package static let scripts: [String] = []
+    package static let helpExitCode = ExitCode.success
+    private static let nodeFlags =
+        [
+            Flag(
+                "config", .value("file"), "The server.properties of the node to fill.", letter: "c"),
+            Flag(
+                "brokers", .value("id,..."),
+                "The node IDs of all brokers of the new cluster. Default: the voters, if this node is "
+                    + "a broker and a voter."),
+        ] + StorageTool.flags.filter { formatFlagNames.contains($0.name) }
+    private static let formatFlagNames = [
+        "cluster-id", "standalone", "initial-controllers", "no-initial-controllers",
+        "release-version",
+        "feature", "add-scram",
+    ]
+    package static let flags =
+        [
+            Flag(
+                "from", .value("url"), "The backup: s3://bucket/prefix or file:///path.",
+                isRequired: true),
+            BackupAccess.timeFlag, BackupAccess.keyFlag,
+            Flag("dry-run", "Print the plan and the space that it needs, and change nothing."),
+            Flag(
+                "replication-factor", .value("number"),
+                "The replication factor of the restored topics. Default: as in the backup, as far as "
+                    + "there are brokers."),
+        ] + nodeFlags + [
+            Flag("topic", .value("name"), "Restore only this topic, into a running cluster.")
+        ]
+        + TopicRestore.flags.map { $0.restricted(to: "--topic") }
+
+    package static func run(
+        _ arguments: Arguments, on host: ToolContext
+    ) async throws(ToolFailure) -> Int32 {
+        let url = try arguments.required("from")
+        let factor = try arguments.number("replication-factor", in: 1...Int64(Int16.max)).map {
+            Int($0)
+        }
+        if arguments.has("topic") {
+            for flag in nodeFlags { try arguments.checkMutuallyExclusive("topic", flag.name) }
+            try await TopicRestore(url: url, arguments, on: host).run(replicationFactor: factor)
+            return ExitCode.success
+        }
+        let node = try StorageTool.nodeConfiguration(arguments, host)
+        var formatter = try StorageTool.formatter(
+            for: node, arguments, clusterID: arguments.value("cluster-id"))
+        let brokers = try brokers(arguments, node, formatter)
+        guard factor ?? 0 <= brokers.count else {
+            throw .usage(
+                "--replication-factor cannot exceed the number of brokers, which is \(brokers.count)."
+            )
+        }
+        let restore = try await ClusterRestore(
+            url: url, brokers: brokers, replicationFactor: factor, arguments, on: host)
+        formatter.clusterID = arguments.value("cluster-id") ?? restore.clusterID
+        let logDirectories = node.isBroker ? node.logDirectories : []
+        guard !arguments.has("dry-run") else {
+            try await restore.printPlan(formatter, logDirectories: logDirectories)
+            return ExitCode.success
+        }
+        try await restore.restoreNode(formatter, logDirectories: logDirectories)
+        host.output.line("The new cluster has the ID \(formatter.clusterID).")
+        if brokers != [node.nodeID] || !node.isController {
+            let list = brokers.sorted().map { String($0.rawValue) }.joined(separator: ",")
+            host.output.line(
+                "Restore every other node with: --time \(restore.time.iso8601) --brokers \(list)")
+        }
+        return ExitCode.success
+    }
+
+    private static func brokers(
+        _ arguments: Arguments, _ node: NodeConfiguration, _ formatter: StorageFormatter
+    ) throws(ToolFailure) -> Set<BrokerID> {
+        guard let text = arguments.value("brokers") else {
+            let voters = Set(node.staticVoters.map(\.id) + formatter.initialControllers.map(\.id))
+            guard node.isBroker, voters.contains(node.nodeID) else {
+                throw .usage(
+                    "Pass the node IDs of all brokers of the new cluster, such as --brokers 1,2,3.")
+            }
+            return voters
+        }
+        let ids = text.split(separator: ",", omittingEmptySubsequences: false).map {
+            Int32($0) ?? -1
+        }
+        guard ids.allSatisfy({ $0 >= 0 }) else {
+            throw .usage("--brokers must be node IDs such as 1,2,3, but it is \(text).")
+        }
+        guard node.isBroker || !ids.contains(node.nodeID.rawValue) else {
+            throw .usage(
+                "--brokers lists node \(node.nodeID.rawValue), but that node is only a controller.")
+        }
+        return Set(ids.map { BrokerID($0) })
+    }
+}

@@ -1,0 +1,204 @@
+internal import BackupCore
+internal import BackupRuntime
+internal import Bytes
+internal import ClientRuntime
+internal import Compression
+internal import InternalRecords
+internal import Model
+internal import Records
+internal import Synchronization
+internal import TextFormats
+internal import ToolKit
+
+/// The restore of one topic into a running cluster. An ordinary producer writes the committed records with their
+/// partitions, keys, headers and timestamps. The records get new offsets, because only a broker assigns offsets.
+struct TopicRestore {
+    static let flags = [
+        Flag("as", .value("name"), "The name of the new topic."), Flag.bootstrapServer,
+        Flag.commandConfig,
+        Flag(
+            "resume",
+            "Continue an interrupted restore with the same --time. Nothing else may have written to the topic."
+        ),
+    ]
+
+    /// The first failure of a record, which the producer's loop reports.
+    private final class FirstFailure: Sendable {
+        let error = Mutex<ClientError?>(nil)
+    }
+
+    /// The size limit of the producer's requests and buffer, which must hold the topic's largest record.
+    private static let recordBytesMax = 64 << 20
+
+    private let backup: BackupAccess
+    private let source: LocatedPoint
+    private let partitions: [LogID: RestorePoint.Partition]
+    private let topic: Identifier
+    private let target: Identifier
+    private let arguments: Arguments
+    private let host: ToolContext
+
+    init(url: String, _ arguments: Arguments, on host: ToolContext) async throws(ToolFailure) {
+        (self.arguments, self.host) = (arguments, host)
+        let topic = try arguments.requiredIdentifier("topic")
+        self.topic = topic
+        target = try arguments.requiredIdentifier("as")
+        guard arguments.has("time") || !arguments.has("resume") else {
+            throw .usage("--resume needs the --time that the interrupted restore has printed.")
+        }
+        backup = try BackupAccess(url: url, arguments, on: host)
+        source = try await backup.findPoint(arguments)
+        let found = source.point.partitions.filter { $0.log.partition.topic == topic }
+        guard !found.isEmpty else {
+            let names = Set(source.point.partitions.map(\.log.partition.topic.text)).sorted()
+            throw .failed(
+                "The restore point \(source.point.time.iso8601) has no topic \(topic). If the topic was "
+                    + "deleted, pass an earlier --time."
+                    + SpellingSuggestion.line(for: topic.text, among: names))
+        }
+        partitions = Dictionary(uniqueKeysWithValues: found.map { ($0.id, $0) })
+    }
+
+    func run(replicationFactor: Int?) async throws(ToolFailure) {
+        host.output.line(
+            "Restoring \(partitions.count) partitions of \(topic) as \(target) with --time \(source.point.time.iso8601)."
+        )
+        host.output.flush()
+        var filters = partitions.mapValues { CommittedRecordFilter($0.cut) }
+        var size: Int64 = 0
+        try await forEachChunk("finding transactions") { chunk in
+            try filters[chunk.log]?.findTransactions(in: chunk)
+            size += Int64(chunk.batches.count)
+        }
+        guard !arguments.has("dry-run") else {
+            return host.output.line(
+                "Each replica of the topic needs about \(TextFormatting.size(size)) in total. This was a "
+                    + "dry run. Nothing was changed.")
+        }
+        let count = try await produce(filters, skipping: try await prepareTarget(replicationFactor))
+        host.output.line(
+            "Restored \(count) records to \(target). The topic has retention.ms=-1, so that the old records stay."
+        )
+    }
+
+    private func forEachChunk(_ activity: String, _ body: (LogChunk) async throws -> Void)
+        async throws(ToolFailure)
+    {
+        var progress = ProgressIndicator(
+            ofBytes: source.size(of: source.sequences), on: host.output)
+        defer { progress.clear() }
+        var bytes: Int64 = 0
+        try await backup.forEachObject(
+            source.sequences, of: source.chain,
+            chunks: { [partitions] in partitions[$0.log]?.needs($0) ?? false }
+        ) { object throws(ToolFailure) in
+            do {
+                for chunk in object.chunks { try await body(chunk) }
+            } catch {
+                throw .failed(
+                    "The restore has stopped: \(error) Continue it with --resume and the same --time."
+                )
+            }
+            bytes += source.chain.sizes[Int(object.manifest.name.sequence)]
+            progress.report(bytes: bytes, activity)
+        }
+    }
+
+    /// Creates the new topic. With `--resume`, returns the number of records that each partition already has.
+    private func prepareTarget(_ replicationFactor: Int?) async throws(ToolFailure) -> [Int32:
+        Int64]
+    {
+        let admin = try await host.admin(arguments)
+        if arguments.has("resume") {
+            let existing = try await admin.requireTopic(target)
+            guard existing.count == partitions.count else {
+                throw .failed(
+                    "\(target) has \(existing.count) partitions, so this restore did not create it."
+                )
+            }
+            let ends = try await requireSuccess(
+                await admin.sendToLeaders(.endOffsets(of: existing)))
+            var counts: [Int32: Int64] = [:]
+            for (partition, end) in ends {
+                counts[partition.partition] = try end.mapError(ToolFailure.init).get().offset
+                    .rawValue
+            }
+            return counts
+        }
+        let brokerCount = try await requireSuccess(await admin.describeCluster()).nodes.count
+        let factor =
+            replicationFactor
+            ?? min(partitions.values.map(\.log.replicationFactor).max() ?? 1, brokerCount)
+        var configs = [
+            ConfigSetting("retention.ms", "-1"),
+            ConfigSetting("message.timestamp.type", "CreateTime"),
+        ]
+        for case .config(let config) in source.point.settings where config.resourceName == topic {
+            // Limits on timestamps and on the age of records would reject or delete the old records.
+            guard config.isSupported, !config.name.hasPrefix("message.timestamp."),
+                config.name != "retention.ms",
+                let adapted = config.adapted(toReplicationFactor: factor)
+            else { continue }
+            configs.append(ConfigSetting(adapted.name, adapted.value))
+        }
+        let new = NewTopic(
+            name: target, partitionCount: Int32(partitions.count),
+            replicationFactor: Int16(clamping: factor),
+            configs: configs)
+        do { try await admin.createTopics([new]) } catch {
+            guard case .rejected(.topicAlreadyExists, _) = error else { throw ToolFailure(error) }
+            throw .failed(
+                "\(target) already exists. Choose another name, or pass --resume to continue a restore."
+            )
+        }
+        return [:]
+    }
+
+    /// Writes the committed records, and returns their number.
+    private func produce(
+        _ filters: [LogID: CommittedRecordFilter], skipping written: [Int32: Int64]
+    ) async throws(ToolFailure) -> Int64 {
+        var settings = ProducerConfiguration()
+        (settings.requestBytesMax, settings.bufferBytes) = (
+            Self.recordBytesMax, Self.recordBytesMax
+        )
+        (settings.batchBytes, settings.compression) = (256 << 10, .lz4)
+        let producer = Producer(
+            try host.clientConfiguration(arguments), producer: settings, runtime: try host.runtime()
+        )
+        let failure = FirstFailure()
+        var counts: [Int32: Int64] = [:]
+        try await forEachChunk("writing \(target)") { chunk in
+            guard let partition = partitions[chunk.log] else { return }
+            let index = partition.log.partition.partition
+            for batch in try filters[chunk.log]?.committedBatches(in: chunk) ?? [] {
+                let records = try records(of: batch, in: partition)
+                let skipped = max(0, written[index, default: 0] - counts[index, default: 0])
+                counts[index, default: 0] += Int64(records.count)
+                await producer.enqueue(Array(records.dropFirst(Int(skipped)))) { _, result in
+                    if let error = result.error { failure.error.withLock { $0 = $0 ?? error } }
+                }
+                if let error = failure.error.withLock({ $0 }) { throw error }
+            }
+        }
+        await producer.flush()
+        if let error = failure.error.withLock({ $0 }) { throw ToolFailure(error) }
+        return counts.values.reduce(0, +)
+    }
+
+    private func records(
+        of batch: RecordBatchView, in partition: RestorePoint.Partition
+    ) throws(RecordBatchError) -> [ProducerRecord] {
+        var records: [ProducerRecord] = []
+        var cursor = try batch.records()
+        while let record = try cursor.next() {
+            guard record.offset >= partition.cut.offsets.lowerBound else { continue }
+            records.append(
+                ProducerRecord(
+                    topic: target, partition: partition.log.partition.partition, key: record.key,
+                    value: record.value, headers: record.headers,
+                    timestamp: record.timestamp < Timestamp(0) ? nil : record.timestamp))
+        }
+        return records
+    }
+}
