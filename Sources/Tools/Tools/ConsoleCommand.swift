@@ -28,6 +28,7 @@ enum ConsoleCommand: Tool {
         Flag("read-only", "Reject all changes."),
         Flag("allowed-host", .values("name"), "Host name by which browsers may reach the console."),
         Flag("connect-url", .values("url"), "REST URL of a worker, one for each Connect cluster."),
+        Flag("backup-url", .value("url"), "URL of the --http-listener of `martlet backup run`."),
         Flag("schema-registry-url", .value("url"), "URL of the schema registry."),
         Flag(
             "assets", .value("directory"), "For development: serve the pages from this directory."),
@@ -84,6 +85,7 @@ enum ConsoleCommand: Tool {
             arguments.has("read-only") ? false : arguments.has("allow-writes") ? true : nil
         settings.allowedHosts = arguments.values("allowed-host")
         settings.connectURLs = arguments.values("connect-url")
+        settings.backupURL = arguments.value("backup-url")
         settings.schemaRegistryURL = arguments.value("schema-registry-url")
         (settings.assetDirectory, settings.version) = (
             arguments.value("assets"), ProductVersion.martlet

@@ -90,6 +90,7 @@ struct Route: Sendable {
         addGetRoute("users") { try await $0.listScramUsers() }
         addGetRoute("quotas") { try await $0.listQuotas() }
         addGetRoute("reassignments") { try await $0.listReassignments() }
+        addGetRoute("backup") { try await $0.describeBackup() }
         addGetRoute("balancer") { try await $0.describeBalancer() }
         addGetRoute("connectors") { try await $0.listConnectors() }
         addGetRoute("connector") { try await $0.describeConnector() }

@@ -32,6 +32,7 @@ extension ConsoleSettings {
         allowedHosts = settings.list("console.allowed.hosts") + advertised.map(\.host)
         (tls, serviceTLS) = (stores.https, stores.trust)
         connectURLs = settings.list("console.connect.urls")
+        backupURL = settings.text("console.backup.url").flatMap { $0.isEmpty ? nil : $0 }
         let registry = settings.text("console.schema.registry.url") ?? ""
         schemaRegistryURL =
             registry.isEmpty

@@ -34,6 +34,8 @@ public struct ConsoleSettings: Sendable {
     /// The REST URL of one worker of each Connect cluster.
     public var connectURLs: [String] = []
     public var schemaRegistryURL: String?
+    /// The URL of the `--http-listener` of `martlet backup run`.
+    public var backupURL: String?
     /// The time without a request after which a session ends.
     public var sessionTimeout = Duration.minutes(30)
     public var sessionsMax = 64

@@ -29,6 +29,10 @@ extension SettingTables {
                 "Martlet only. REST URLs of Connect workers for the console, one for each Connect cluster."
             ),
             .string(
+                "console.backup.url", "",
+                "Martlet only. URL of the HTTP listener of the cluster's backup, whose state the console shows."
+            ),
+            .string(
                 "console.schema.registry.url", "",
                 "Martlet only. URL of the schema registry for the console. The default is the "
                     + "node's own registry if it runs one."),

@@ -13,6 +13,7 @@ import { brokerLink, button, card, pageHeader, statisticsRow, topicLink, writes 
 import { badge, whenLoaded } from '../../ui/status.js';
 import { numberColumn, table } from '../../ui/table.js';
 import { isInternal, partitionBadge, replicaList } from '../topics/replicas.js';
+import { backupStatus } from './backup.js';
 import { eventList } from './events.js';
 import { partitionMap } from './map.js';
 import { isHealthy, liveCluster, partitionName } from './model.js';
@@ -35,6 +36,7 @@ export default function overviewPage() {
         partitionMap(cluster, lags),
         h('div.columns', latestEvents(), throughputChart(cluster)),
         unhealthyPartitions(cluster, lags),
+        backupStatus(),
       ];
     }),
   ];

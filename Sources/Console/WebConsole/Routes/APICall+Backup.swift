@@ -1,0 +1,32 @@
+internal import Bytes
+internal import Model
+internal import Ports
+internal import TextFormats
+
+/// The API route for the state of the cluster's backup, which a `martlet backup run` process reports.
+extension APICall {
+    func describeBackup() async throws -> JSONValue {
+        guard let url = settings.backupURL else { return object(["backup": JSONValue.null]) }
+        try requireClusterPermission(.describeConfigs, in: try await view.topology.value())
+        var request = HTTPClientRequest(url: url + (url.hasSuffix("/") ? "" : "/") + "status")
+        (request.tls, request.connectTimeout, request.timeout) = (
+            settings.serviceTLS, .seconds(3), .seconds(5)
+        )
+        let result: Result<HTTPClientResponse, HTTPClientError> = await withCheckedContinuation {
+            continuation in
+            http.send(request) { continuation.resume(returning: $0) }
+        }
+        switch result {
+        case .failure(let error):
+            throw APIError(.unavailable, "The backup process does not respond: \(error)")
+        case .success(let response):
+            guard response.isSuccess, let status = JSONValue(bytes: response.body),
+                status["ageMs"] != nil
+            else {
+                throw APIError(
+                    .unavailable, "console.backup.url is not the --http-listener of a backup.")
+            }
+            return object(["backup": status])
+        }
+    }
+}
