@@ -21,7 +21,16 @@ from jobs import WIRE_DUMP, Counts, Job, ProcessTests, Seeds, SwiftTests, suite_
 from scheduler import duration, say
 
 SUITES = ("integration", "conformance")
-SEEDS = ("1-10", "5-6 --restores", "11 --restores", "1-2 --wiped", "2-4 --balancer", "3-6 --registry", "1-6 --connect")
+SEEDS = (
+    "1-10",
+    "5-6 --restores",
+    "11 --restores",
+    "1-2 --wiped",
+    "2-4 --balancer",
+    "3-6 --registry",
+    "1-6 --connect",
+    "1-4 --backup",
+)
 # Further samples of the same kinds of seed. A time budget may defer them.
 DEFERRABLE_SEEDS = ("regressions", "11-20", "21-30")
 # The Swift tests that simulate whole clusters. They take most of the time of the Swift tests.

@@ -24,6 +24,13 @@ let scenarios:
             }
         ),
         (
+            "--backup", "run a backup, and restore all its points instead",
+            { seed in
+                let run = BackupScenario(seed: seed)
+                return (run.violation, run.log)
+            }
+        ),
+        (
             "--connect", "run Connect workers with a source and a sink instead",
             { seed in
                 let run = ConnectPipelineScenario(seed: seed)

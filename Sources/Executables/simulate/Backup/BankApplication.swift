@@ -1,0 +1,163 @@
+internal import Bytes
+internal import ClientRuntime
+internal import Model
+internal import Ports
+internal import Records
+internal import SimulatedIO
+internal import Simulation
+
+/// The workload of `BackupScenario`. Tellers move money between accounts in transactions, and an exactly-once auditor
+/// copies the committed entries to another topic.
+final class BankApplication: @unchecked Sendable {
+    // SAFETY: The whole simulation runs on a single thread.
+
+    /// Each partition is an account. A record's key is the transfer's name, and its value is the amount.
+    static let ledger: Identifier = "ledger"
+    /// More accounts, in a topic that is created while the backup runs.
+    static let lateLedger: Identifier = "ledger-late"
+    /// A compacted topic with the name of each teller's last transfer.
+    static let lastTransfers: Identifier = "last-transfers"
+    /// One record `partition:offset` for each committed record of `ledger`.
+    static let audit: Identifier = "audit"
+    static let auditGroup: Identifier = "auditor"
+    static let partitionCount: Int32 = 3
+
+    /// The transfers whose commit was acknowledged.
+    private(set) var acknowledged: Set<String> = []
+    var accounts = (0..<partitionCount).map { TopicPartition(ledger, $0) }
+    var isStopped = false
+    private let cluster: SimulatedCluster
+    private var transferCount = 0
+
+    init(in cluster: SimulatedCluster) { self.cluster = cluster }
+
+    func start(tellers: Int) {
+        for teller in 0..<tellers {
+            let host = cluster.makeClient()
+            host.runtime.loop.post { [self] in startTeller("teller-\(teller)", on: host) }
+        }
+        let host = cluster.makeClient()
+        host.runtime.loop.post { [self] in startAuditor(on: host) }
+    }
+
+    private func makeProducer(_ id: Identifier, on host: SimulatedClientHost) -> LoopProducer {
+        var settings = ProducerConfiguration()
+        (settings.transactionalID, settings.linger) = (id, .zero)
+        settings.transactionVersionMax = Int16(cluster.randomInt(1...2))
+        return LoopProducer(host.configuration, producer: settings, runtime: host.runtime)
+    }
+
+    private func after(
+        _ milliseconds: ClosedRange<Int>, on loop: any EventLoop, _ work: @escaping () -> Void
+    ) {
+        loop.scheduleTimer(at: loop.now + .milliseconds(cluster.randomInt(milliseconds)), work)
+    }
+
+    // MARK: Tellers
+
+    private func startTeller(_ id: Identifier, on host: SimulatedClientHost) {
+        let producer = makeProducer(id, on: host)
+        func next(after error: ClientError?) {
+            guard error == nil else {
+                producer.close()
+                return after(100...300, on: producer.loop) { [self] in startTeller(id, on: host) }
+            }
+            guard !isStopped else { return }
+            // Half of the transfers follow their predecessor at once.
+            after(cluster.randomInt(0...1) == 0 ? 0...0 : 0...400, on: producer.loop) { [self] in
+                transfer(as: id, with: producer, then: next)
+            }
+        }
+        producer.perform(.initialize, then: next)
+    }
+
+    private func transfer(
+        as teller: Identifier, with producer: LoopProducer, then: @escaping LoopProducer.Completion
+    ) {
+        transferCount += 1
+        let (name, amount) = ("\(teller)/\(transferCount)", cluster.randomInt(1...100))
+        func entry(_ amount: Int) -> ProducerRecord {
+            let account = accounts[cluster.randomInt(0...accounts.count - 1)]
+            return ProducerRecord(
+                topic: account.topic, partition: account.partition, key: SharedBytes(utf8: name),
+                value: SharedBytes(utf8: String(amount)))
+        }
+        let last = ProducerRecord(
+            topic: Self.lastTransfers, partition: 0, key: SharedBytes(utf8: teller.text),
+            value: SharedBytes(utf8: name))
+        do { try producer.beginTransaction() } catch { return then(error) }
+        producer.send([entry(-amount)]) { [self] error in
+            guard error == nil else { return then(error) }
+            after(0...40, on: producer.loop) { [self] in
+                producer.send([entry(amount), last]) { [self] error in
+                    guard error == nil else { return then(error) }
+                    guard cluster.randomInt(0...5) > 0 else {
+                        return producer.perform(.abort, then: then)
+                    }
+                    producer.perform(.commit) { [self] error in
+                        if error == nil { acknowledged.insert(name) }
+                        then(error)
+                    }
+                }
+            }
+        }
+    }
+
+    // MARK: Auditor
+
+    private func startAuditor(on host: SimulatedClientHost) {
+        let producer = makeProducer(Self.auditGroup, on: host)
+        let admin = LoopAdmin(host.configuration, runtime: host.runtime)
+        var settings = ConsumerConfiguration()
+        (settings.isolationLevel, settings.offsetReset) = (.readCommitted, .earliest)
+        let consumer = host.makeConsumer(settings)
+        func restart() {
+            producer.close()
+            admin.close()
+            consumer.close()
+            after(100...300, on: producer.loop) { [self] in startAuditor(on: host) }
+        }
+        let inputs = (0..<Self.partitionCount).map { TopicPartition(Self.ledger, $0) }
+        producer.perform(.initialize) { [self] error in
+            guard error == nil else { return restart() }
+            admin.committedOffsets(of: Self.auditGroup, partitions: inputs, requireStable: true) {
+                [self] in
+                guard let committed = $0.value else { return restart() }
+                consumer.assign(inputs.map { ($0, .offset(committed[$0]?.offset ?? .zero)) })
+                audit(from: consumer, to: producer, onFailure: restart)
+            }
+        }
+    }
+
+    private func audit(
+        from consumer: LoopConsumer, to producer: LoopProducer, onFailure: @escaping () -> Void
+    ) {
+        guard !isStopped else { return consumer.close() }
+        consumer.poll(timeout: .seconds(1)) { [self] result in
+            var records: [ProducerRecord] = []
+            var offsets: [TopicPartition: CommittedOffset] = [:]
+            do throws(ClientError) {
+                for chunk in try result.get() {
+                    try chunk.forEachRecord {
+                        let text = "\(chunk.partition.partition):\($0.offset.rawValue)"
+                        records.append(
+                            ProducerRecord(
+                                topic: Self.audit, partition: 0, value: SharedBytes(utf8: text)))
+                    }
+                    offsets[chunk.partition] = CommittedOffset(chunk.nextOffset)
+                }
+            } catch {
+                return onFailure()
+            }
+            guard !records.isEmpty else {
+                return audit(from: consumer, to: producer, onFailure: onFailure)
+            }
+            let group = ConsumerGroupMetadata(groupID: Self.auditGroup)
+            producer.sendInTransaction(records, offsets: .sendOffsets(offsets, group)) {
+                [self] error in
+                error == nil
+                    ? audit(from: consumer, to: producer, onFailure: onFailure) : onFailure()
+            }
+        }
+    }
+}
