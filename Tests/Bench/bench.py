@@ -20,6 +20,7 @@ sys.path.insert(0, os.path.join(HERE, "..", "Integration"))
 sys.path.insert(0, HERE)
 
 import apache_kafka  # noqa: E402
+import backup  # noqa: E402
 import client_bench  # noqa: E402
 import console_bench  # noqa: E402
 import counts  # noqa: E402
@@ -60,6 +61,7 @@ PARTS = {
     "groups": (groups, 100, 0),
     "counts": (requests, 25, 0),
     "planner": (planner.measure, 0, 30),
+    "backup": (backup.measure, 90, 10),
     "registry": (registry.lookups, 15, 2),
     "schema-validation": (registry.validation, 25, 0),
     "console": (console_bench.measure, 80, 150),

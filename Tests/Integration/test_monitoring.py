@@ -43,6 +43,8 @@ HEALTHY = {
             "martlet_balancer_blocked",
             "martlet_consumergroup_lag_unknown_partitions",
             "martlet_metrics_dropped_series",
+            "martlet_backup_restore_point_age_seconds",
+            "martlet_backup_missed_offsets_total",
         ],
         "0x60",
     ),
@@ -78,6 +80,8 @@ FAULTS = [
     ("ConsumerLag", {"martlet_consumergroup_lag_seconds": "0+60x60"}),
     ("ConsumerLagUnknown", {"martlet_consumergroup_lag_unknown_partitions": "1x60"}),
     ("SeriesDropped", {"martlet_metrics_dropped_series": "1x60"}),
+    ("BackupBehind", {"martlet_backup_restore_point_age_seconds": "0+60x60"}),
+    ("BackupMissedRecords", {"martlet_backup_missed_offsets_total": "0x25 5x35"}),
     (None, {}),
 ]
 
@@ -289,6 +293,8 @@ class WithPrometheus(PrometheusTestCase):
                 name
                 for rule in rules(load("alerts.yaml"))
                 for name in re.findall(r"\b(?:kafka|martlet|process)_\w+", rule["expr"])
+                # A backup is a process of its own. test_backup.py checks that it exports these metrics.
+                if not name.startswith("martlet_backup_")
             }
         )
         with open(os.path.join(ROOT, "docs", "operations", "monitoring.md")) as file:

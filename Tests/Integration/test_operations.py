@@ -134,7 +134,7 @@ class Operations(Page):
     def test_commands_in_the_backup_guide_work(self):
         self.nodes()
         output = self.play("docs/operations/backup.md")
-        for heading in ("A topic", "The whole cluster"):
+        for heading in ("Restore a topic", "Restore a cluster"):
             counts = re.findall(r"(?m)^orders\S*:\d:(\d+)$", output[heading])
             self.assertEqual(sum(map(int, counts)), 3, output[heading])
 

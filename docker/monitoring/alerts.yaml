@@ -162,3 +162,18 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} omits {{ $value }} series."
           description: "Some groups or topics are not monitored. Raise {{ $labels.limit }}."
+  - name: backup
+    rules:
+      - alert: MartletBackupBehind
+        expr: martlet_backup_restore_point_age_seconds > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The newest restore point of {{ $labels.instance }} is {{ $value | humanizeDuration }} old."
+          description: "The log event `backupDelayed` of `martlet backup run` names the cause."
+      - alert: MartletBackupMissedRecords
+        expr: increase(martlet_backup_missed_offsets_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Records were deleted before the backup {{ $labels.instance }} had copied them."
+          description: "The log event `backupLogChanged` names the partition. Raise its retention or the backup's rate limit."

@@ -1,0 +1,192 @@
+"""The commands, the workload and the checks that the tests of backup and restore share."""
+
+import json
+import os
+import subprocess
+import tempfile
+import threading
+import time
+import unittest
+
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+
+from cluster import BINARY, run
+from console_data import client_settings
+
+LIMIT = 90
+
+
+def read(cluster, topic, partition=0):
+    """Returns the committed records of a partition as (offset, key, value). Fails if a transaction stays open."""
+    consumer = Consumer(
+        client_settings(cluster, group_id="unused", enable_auto_commit=False, enable_partition_eof=True)
+    )
+    try:
+        consumer.assign([TopicPartition(topic, partition, -2)])
+        records, deadline = [], time.monotonic() + LIMIT
+        while time.monotonic() < deadline:
+            message = consumer.poll(0.5)
+            if message is not None and message.error() is None:
+                records.append((message.offset(), message.key(), message.value()))
+            elif message is not None and message.error().code() == KafkaError._PARTITION_EOF:
+                return records
+        raise AssertionError(f"{topic}-{partition} could not be read to its end")
+    finally:
+        consumer.close()
+
+
+class Bank:
+    """A teller that moves money between the partitions of `ledger` in transactions, and an exactly-once auditor that
+    copies the committed entries to `audit`. Both stop at their first failure."""
+
+    PARTITIONS = 3
+
+    def __init__(self, cluster):
+        self.cluster, self.transfers, self.audited = cluster, 0, 0
+        self.is_stopped = False
+        self.threads = []
+
+    def start(self, *roles):
+        def work(role):
+            try:
+                role()
+            except KafkaException as error:
+                print(f"{role.__name__} has stopped: {error}")
+
+        self.threads = [threading.Thread(target=work, args=(role,), daemon=True) for role in roles]
+        for thread in self.threads:
+            thread.start()
+
+    def stop(self):
+        self.is_stopped = True
+        for thread in self.threads:
+            thread.join(LIMIT)
+
+    def producer(self, name):
+        producer = Producer(client_settings(self.cluster, transactional_id=name, linger_ms=0))
+        producer.init_transactions(LIMIT)
+        return producer
+
+    def finish(self, operation):
+        """Repeats an operation of a transaction, so that a slow cluster is no failure and a lost cluster no delay."""
+        while not self.is_stopped:
+            try:
+                return operation(1)
+            except KafkaException as error:
+                if not error.args[0].retriable():
+                    raise
+
+    def teller(self):
+        producer, name = self.producer("teller"), os.urandom(4).hex()
+        while not self.is_stopped:
+            producer.begin_transaction()
+            for step, amount in enumerate((-7, 7)):
+                partition = (self.transfers + step) % self.PARTITIONS
+                producer.produce("ledger", str(amount), f"{name}/{self.transfers}", partition)
+                producer.flush(1)
+            self.finish(producer.abort_transaction if self.transfers % 5 == 4 else producer.commit_transaction)
+            self.transfers += 1
+            time.sleep(0.02)
+
+    def auditor(self):
+        producer = self.producer("auditor")
+        consumer = Consumer(
+            client_settings(self.cluster, group_id="auditor", enable_auto_commit=False, auto_offset_reset="earliest")
+        )
+        consumer.assign([TopicPartition("ledger", partition) for partition in range(self.PARTITIONS)])
+        while not self.is_stopped:
+            messages = [message for message in consumer.consume(50, 0.05) if message.error() is None]
+            if not messages:
+                continue
+            producer.begin_transaction()
+            for message in messages:
+                producer.produce("audit", f"{message.partition()}:{message.offset()}", partition=0)
+            ends = {message.partition(): message.offset() + 1 for message in messages}
+            offsets = [TopicPartition("ledger", partition, end) for partition, end in ends.items()]
+            group = consumer.consumer_group_metadata()
+            self.finish(lambda limit: producer.send_offsets_to_transaction(offsets, group, limit))  # noqa: B023
+            self.finish(producer.commit_transaction)
+            self.audited += len(messages)
+
+
+class BackupTestCase(unittest.TestCase):
+    def setUp(self):
+        self.scratch = self.enterContext(tempfile.TemporaryDirectory(prefix="martlet-backup-"))
+        self.path = os.path.join(self.scratch, "backup")
+        self.url = "file://" + self.path
+        self.variables = {}
+
+    def tool(self, *arguments, check=True):
+        return run(*arguments, check=check, timeout=2 * LIMIT, variables=self.variables)
+
+    def until(self, what, condition):
+        deadline = time.monotonic() + LIMIT
+        while not (result := condition()):
+            self.assertLess(time.monotonic(), deadline, f"timed out waiting for {what}")
+            time.sleep(0.1)
+        return result
+
+    def back_up(self, cluster, *more, check=True):
+        arguments = ["--bootstrap-server", cluster.bootstrap, "--to", self.url, "--once", *more]
+        return self.tool("backup", "run", *arguments, check=check)
+
+    def start_backup(self, cluster, *more):
+        """Starts a continuous backup. Its `log` attribute is the path of its output."""
+        descriptor, log = tempfile.mkstemp(dir=self.scratch)
+        arguments = ["--bootstrap-server", cluster.bootstrap, "--to", self.url, "--interval-ms", "200", *more]
+        process = subprocess.Popen(
+            [BINARY, "backup", "run", *arguments], stdout=descriptor, stderr=descriptor, env=os.environ | self.variables
+        )
+        os.close(descriptor)
+        process.log = log
+        self.addCleanup(process.wait)
+        self.addCleanup(process.kill)
+        return process
+
+    def listing(self, *more):
+        """Returns the output of `backup list`, or an empty listing if there is no restore point."""
+        done = self.tool("backup", "list", "--from", self.url, "--json", *more, check=False)
+        return json.loads(done.stdout) if done.returncode == 0 else {"chains": [], "newest": ""}
+
+    def next_point(self):
+        """Waits for a restore point that contains everything written so far, and returns its time."""
+        for _ in range(2):
+            earlier = self.listing()["newest"]
+            self.until("a restore point", lambda: self.listing()["newest"] > earlier)  # noqa: B023
+        return self.listing()["newest"]
+
+    def restore(self, cluster, *more):
+        """Restores all nodes, and returns the output for the last node."""
+        outputs = [
+            self.tool("restore", "--from", self.url, "-c", node.config, *more) for node in cluster.nodes.values()
+        ]
+        return outputs[-1].stdout
+
+    def start_restored(self, cluster):
+        for node in cluster.nodes.values():
+            node.start()
+        for node in cluster.nodes.values():
+            node.wait_ready(LIMIT)
+
+    def check_bank_continues(self, cluster):
+        """Checks that no transfer is partial, and that the auditor reads every entry exactly once after it resumes."""
+        bank = Bank(cluster)
+        bank.start(bank.teller)
+        self.until("new transfers", lambda: bank.transfers >= 3)
+        bank.stop()
+        # A new producer aborts the transaction that the teller may have left open.
+        bank.producer("teller")
+        ledger = {partition: read(cluster, "ledger", partition) for partition in range(Bank.PARTITIONS)}
+        amounts = {}
+        for _, key, value in sum(ledger.values(), []):
+            amounts.setdefault(key, []).append(int(value))
+        self.assertGreater(len(amounts), 10)
+        self.assertEqual({key: found for key, found in amounts.items() if sorted(found) != [-7, 7]}, {})
+        expected = sorted(f"{number}:{record[0]}".encode() for number, records in ledger.items() for record in records)
+        self.assertTrue(read(cluster, "audit"))
+        bank = Bank(cluster)
+        self.addCleanup(bank.stop)
+        bank.start(bank.auditor)
+        self.until("the auditor", lambda: {record[2] for record in read(cluster, "audit")} >= set(expected))
+        bank.stop()
+        self.assertEqual(sorted(record[2] for record in read(cluster, "audit")), expected)

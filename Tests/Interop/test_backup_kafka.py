@@ -1,0 +1,47 @@
+"""Backs up Apache Kafka, and starts Apache Kafka on restored directories."""
+
+from backups import BackupTestCase, Bank, read
+from cluster import PORT_BASE
+from console_data import commit, produce
+from mixed_cluster import KAFKA, MARTLET, InteropTest, MixedCluster
+
+
+class BackupAndRestore(BackupTestCase, InteropTest):
+    def move(self, source_implementation, *target_implementations):
+        """Backs a cluster up under load, destroys it, and lets the applications continue on a restored cluster."""
+        source = self.own(MixedCluster(1))
+        source.start(source_implementation)
+        for topic, partitions in (("ledger", Bank.PARTITIONS), ("audit", 1), ("orders", 1)):
+            source.create_topic(topic, partitions)
+        produce(source, "orders", [{"value": f"order-{number}"} for number in range(5)])
+        commit(source, ["billing"], "orders", [3])
+        orders = read(source, "orders")
+        bank = Bank(source)
+        self.addCleanup(bank.stop)
+        bank.start(bank.teller, bank.auditor)
+        backup = self.start_backup(source)
+        self.until("the load", lambda: bank.audited >= 40)
+        time = self.next_point()
+        backup.kill()
+        source.nodes[1].kill()
+        bank.stop()
+        self.assertEqual(self.listing()["omissions"], [])
+
+        target = self.own(MixedCluster(len(target_implementations), port_base=PORT_BASE + 10))
+        self.restore(target, "--time", time, "--replication-factor", str(len(target_implementations)))
+        for node, implementation in zip(target.nodes.values(), target_implementations):
+            node.implementation = implementation
+        self.start_restored(target)
+        target.wait_in_sync()
+        self.assertEqual(read(target, "orders"), orders)
+        arguments = ["--topic", "orders", "--group", "billing", "--max-messages", "2"]
+        consumed = target.tool("console-consumer", *arguments, implementation=KAFKA).stdout
+        self.assertEqual([line for line in consumed.splitlines() if line.startswith("order-")], ["order-3", "order-4"])
+        self.check_bank_continues(target)
+        target.assert_kafka_read_all_records()
+
+    def test_martlet_continues_from_a_backup_of_kafka(self):
+        self.move(KAFKA, MARTLET)
+
+    def test_kafka_continues_from_a_backup_of_martlet(self):
+        self.move(MARTLET, KAFKA, KAFKA)
