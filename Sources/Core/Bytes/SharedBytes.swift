@@ -30,7 +30,13 @@ public struct SharedBytes: Sendable {
     /// Copies `bytes` into a new buffer.
     public init(_ bytes: some Collection<UInt8>) {
         let storage = ByteStorage(capacity: bytes.count)
-        _ = unsafe storage.unsafeMutableBytes.initializeMemory(as: UInt8.self, from: bytes)
+        // SAFETY: the storage has room for all bytes. Iterating a generic collection is far slower than a block copy.
+        let copied: Void? = bytes.withContiguousStorageIfAvailable {
+            unsafe storage.unsafeMutableBytes.copyMemory(from: UnsafeRawBufferPointer($0))
+        }
+        if copied == nil {
+            _ = unsafe storage.unsafeMutableBytes.initializeMemory(as: UInt8.self, from: bytes)
+        }
         self.init(storage: storage, start: 0, count: bytes.count)
     }
 
