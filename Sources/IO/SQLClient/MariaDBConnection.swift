@@ -5,13 +5,21 @@ internal import Model
 /// A connection to MariaDB or MySQL through MariaDB Connector/C. Sessions use `utf8mb4`.
 ///
 /// Like the JDBC drivers, this class sends parameters as escaped literals, which takes one round trip per statement.
-@safe final class MariaDBConnection: SQLConnection {
+@safe public final class MariaDBConnection: SQLConnection {
     /// Overrides the server defaults that could lose data. Without strict mode, the server truncates values and
     /// replaces NULL. Without autocommit, a session keeps reading one snapshot. `sql_select_limit` truncates results.
     private static let sessionSettings: SQLStatement = """
         SET NAMES utf8mb4, sql_mode = CONCAT_WS(',', 'STRICT_ALL_TABLES', IF(LENGTH(@@sql_mode), @@sql_mode, NULL)),
             autocommit = 1, completion_type = 0, sql_select_limit = 18446744073709551615
         """
+
+    /// The maximum capacity that `readPacket` keeps in the caller's buffer, so that one large packet frees its memory.
+    private static let retainedPacketBytesMax = 1 << 20
+
+    /// Parts of the messages with which OpenSSL and GnuTLS report that the peer has closed the connection.
+    private static let lostConnectionTexts = [
+        "unexpected eof", "reset by peer", "non-properly terminated", "pull function",
+    ]
 
     // SAFETY: this object owns `handle` and `result`, and frees `result` first.
     private var handle: UnsafeMutablePointer<MYSQL>?
@@ -24,10 +32,10 @@ internal import Model
 
     /// The server's `max_allowed_packet`. The server closes the connection if it receives a larger statement.
     private var packetBytesMax = Int64.max
-    private(set) var affectedRows = 0
-    var product: SQLProduct { .mariaDB }
+    public private(set) var affectedRows = 0
+    public var product: SQLProduct { .mariaDB }
 
-    init(_ address: SQLAddress, cancellation: SQLCancellation) throws(SQLError) {
+    public init(_ address: SQLAddress, cancellation: SQLCancellation) throws(SQLError) {
         if let cause = unsafe csql_load_mariadb() {
             throw .libraryMissing(unsafe String(cString: cause), package: "libmariadb3")
         }
@@ -105,14 +113,14 @@ internal import Model
     }
 
     /// Begins a transaction. As with the JDBC drivers, the isolation level also applies to later transactions.
-    func begin(isolation: SQLIsolationLevel?, writes: Bool) throws(SQLError) {
+    public func begin(isolation: SQLIsolationLevel?, writes: Bool) throws(SQLError) {
         if let isolation {
             try execute("SET SESSION TRANSACTION ISOLATION LEVEL \(sql: isolation.rawValue)")
         }
         try execute("START TRANSACTION")
     }
 
-    func start(_ statement: SQLStatement) throws(SQLError) -> [SQLColumn] {
+    public func start(_ statement: SQLStatement) throws(SQLError) -> [SQLColumn] {
         while try nextRow() != nil {}
         guard !cancellation.isCancelled else { throw .cancelled }
         let text = try statement.text { index throws(SQLError) in
@@ -147,8 +155,38 @@ internal import Model
         return columns
     }
 
-    func nextRow() throws(SQLError) -> [SQLValue]? {
-        guard unsafe result != nil else { return nil }
+    public func nextRow() throws(SQLError) -> [SQLValue]? {
+        var row: [SQLValue] = []
+        row.reserveCapacity(columns.count)
+        let hasRow = try unsafe fetchRow { index, bytes in
+            guard let bytes = unsafe bytes else { return row.append(.null) }
+            if columns[index].kind == .bytes { return row.append(.bytes(unsafe Array(bytes))) }
+            if case .bits = columns[index].kind { return row.append(.bytes(unsafe Array(bytes))) }
+            row.append(.text(unsafe String(decoding: bytes, as: UTF8.self)))
+        }
+        return hasRow ? row : nil
+    }
+
+    /// Reads the next row without converting its values. Returns false after the last row.
+    ///
+    /// - Parameter cells: Receives the range of each value in `bytes`, or nil for NULL.
+    public func nextRow(into bytes: inout [UInt8], cells: inout [Range<Int>?]) throws(SQLError)
+        -> Bool
+    {
+        bytes.removeAll(keepingCapacity: true)
+        cells.removeAll(keepingCapacity: true)
+        return try unsafe fetchRow { _, value in
+            guard let value = unsafe value else { return cells.append(nil) }
+            cells.append(bytes.count..<bytes.count + value.count)
+            unsafe bytes.append(contentsOf: value)
+        }
+    }
+
+    /// Passes each value of the next row to `receive`. The bytes are valid only during that call.
+    private func fetchRow(_ receive: (Int, UnsafeRawBufferPointer?) -> Void) throws(SQLError)
+        -> Bool
+    {
+        guard unsafe result != nil else { return false }
         guard let row = unsafe library.pointee.mysql_fetch_row(result),
             let lengths = unsafe library.pointee.mysql_fetch_lengths(result)
         else {
@@ -156,15 +194,47 @@ internal import Model
             unsafe library.pointee.mysql_free_result(result)
             unsafe result = nil
             if let error { throw error }
-            return nil
+            return false
         }
-        return columns.indices.map { index in
-            guard let start = unsafe row[index] else { return .null }
-            let bytes = unsafe UnsafeRawBufferPointer(start: start, count: Int(lengths[index]))
-            if columns[index].kind == .bytes { return .bytes(unsafe Array(bytes)) }
-            if case .bits = columns[index].kind { return .bytes(unsafe Array(bytes)) }
-            return .text(unsafe String(decoding: bytes, as: UTF8.self))
+        for index in columns.indices {
+            unsafe receive(
+                index,
+                row[index].map {
+                    unsafe UnsafeRawBufferPointer(start: $0, count: Int(lengths[index]))
+                })
         }
+        return true
+    }
+
+    /// Sends a command that makes the server stream packets, such as COM_BINLOG_DUMP. Afterwards, the connection
+    /// supports only `readPacket`.
+    public func startStream(command: UInt8, argument: [UInt8]) throws(SQLError) {
+        while try nextRow() != nil {}
+        guard unsafe csql_mariadb_send(handle, command, argument, argument.count) else {
+            throw failure()
+        }
+    }
+
+    /// Reads the next packet of a stream into `packet`. Returns false if no packet begins to arrive within `limit`.
+    ///
+    /// The TLS library may hold back the start of a packet until the server sends more bytes, so the stream should
+    /// have heartbeats.
+    public func readPacket(into packet: inout [UInt8], waiting limit: Duration) throws(SQLError)
+        -> Bool
+    {
+        guard
+            unsafe csql_mariadb_has_buffered_bytes(handle)
+                || csql_wait(socket, true, false, Int32(clamping: max(limit.inMilliseconds, 0)))
+        else { return false }
+        let count = unsafe library.pointee.mysql_net_read_packet(handle)
+        // The library reports an error as the length 2^32 - 1.
+        guard count < UInt32.max, let start = unsafe handle?.pointee.net.read_pos else {
+            throw failure()
+        }
+        packet.removeAll(keepingCapacity: packet.capacity <= Self.retainedPacketBytesMax)
+        // SAFETY: the library has just placed `count` bytes at `read_pos`.
+        unsafe packet.append(contentsOf: UnsafeBufferPointer(start: start, count: Int(count)))
+        return true
     }
 
     private func literal(_ value: SQLValue) throws(SQLError) -> String {
@@ -211,11 +281,15 @@ internal import Model
         guard !cancellation.isCancelled else { return .cancelled }
         let message = unsafe String(nullable: library.pointee.mysql_error(handle))
         let state = unsafe String(nullable: library.pointee.mysql_sqlstate(handle))
+        let number = Int(unsafe library.pointee.mysql_errno(handle))
         // These errors have the general SQLSTATE HY000 or 42000, so only their numbers identify them.
         let kind: SQLError.Kind? =
-            switch unsafe library.pointee.mysql_errno(handle) {
+            switch number {
             case 1927, 2002, 2003, 2005, 2006, 2013, 2055: .connection
-            case 2026: .tls
+            // The TLS library also reports a lost connection, both after and during the handshake.
+            case 2026:
+                socket >= 0 || Self.lostConnectionTexts.contains(where: message.includes)
+                    ? .connection : .tls
             case 1130, 2059, 2061: .authentication
             case 1044, 1142, 1143, 1227: .permission
             case 1049: .configuration
@@ -224,8 +298,11 @@ internal import Model
             case 1265, 1364, 1366: .data
             default: nil
             }
-        return kind.map { SQLError($0, message, sqlState: state) }
+        var error =
+            kind.map { SQLError($0, message, sqlState: state) }
             ?? SQLError(sqlState: state, message: message)
+        error.number = number
+        return error
     }
 }
 

@@ -27,6 +27,8 @@ public struct SQLError: Error, Equatable, Sendable, CustomStringConvertible {
     public let message: String
     /// The five-character SQLSTATE, if the server sent one.
     public let sqlState: String?
+    /// The error number of MariaDB or MySQL, or nil for other databases.
+    public internal(set) var number: Int?
 
     public init(_ kind: Kind, _ message: String, sqlState: String? = nil) {
         self.kind = kind

@@ -6,6 +6,10 @@
 #include <stdio.h>
 #include <sys/socket.h>
 
+// ma_pvio.h uses this type without declaring it.
+typedef unsigned char uchar;
+#include <mariadb/ma_pvio.h>
+
 #define RESOLVE(name) && (table->name = (__typeof__(name) *)dlsym(library, #name))
 
 /// Defines `csql_load_NAME` and `csql_NAME`. `initialize` is an expression that is true on success.
@@ -38,6 +42,15 @@ _Bool csql_wait(int socket, _Bool readable, _Bool writable, int milliseconds) {
 }
 
 void csql_shutdown(int socket) { shutdown(socket, SHUT_RDWR); }
+
+_Bool csql_mariadb_send(MYSQL *handle, unsigned char command, const unsigned char *argument, size_t length) {
+    return handle->methods->db_command(handle, command, (const char *)argument, length, 1, NULL) == 0;
+}
+
+_Bool csql_mariadb_has_buffered_bytes(const MYSQL *handle) {
+    const MARIADB_PVIO *io = handle->net.pvio;
+    return io && io->cache && io->cache_pos < io->cache + io->cache_size;
+}
 
 /// A failure is harmless, because the server also ends the statement when it writes to the closed connection.
 static void *cancel(void *request) {

@@ -19,7 +19,7 @@
     X(mysql_server_init) X(mysql_init) X(mysql_options) X(mysql_real_connect) X(mysql_close) X(mysql_errno) \
     X(mysql_error) X(mysql_sqlstate) X(mysql_get_socket) X(mysql_get_ssl_cipher) X(mysql_real_query) \
     X(mysql_use_result) X(mysql_field_count) X(mysql_fetch_fields) X(mysql_fetch_row) X(mysql_fetch_lengths) \
-    X(mysql_free_result) X(mysql_affected_rows)
+    X(mysql_free_result) X(mysql_affected_rows) X(mysql_net_read_packet)
 
 #define CSQL_SQLITE(X) \
     X(sqlite3_open_v2) X(sqlite3_close_v2) X(sqlite3_errmsg) X(sqlite3_errcode) X(sqlite3_busy_handler) \
@@ -50,6 +50,12 @@ _Bool csql_wait(int socket, _Bool readable, _Bool writable, int milliseconds);
 
 /// Shuts a socket down in both directions, which ends a blocking call on another thread.
 void csql_shutdown(int socket);
+
+/// Sends a command of the client/server protocol without reading a response. Returns false after an error.
+_Bool csql_mariadb_send(MYSQL *handle, unsigned char command, const unsigned char *argument, size_t length);
+
+/// Returns true if the library has received bytes that it has not yet returned in a packet.
+_Bool csql_mariadb_has_buffered_bytes(const MYSQL *handle);
 
 /// Cancels the statement of a connection on a detached thread, because libpq blocks until the server responds.
 void csql_cancel_postgres(PGconn *connection);
