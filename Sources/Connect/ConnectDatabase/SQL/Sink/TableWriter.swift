@@ -313,7 +313,10 @@ final class TableWriter {
             field.schema.defaultValue, schema: field.schema, kind: type.kind,
             typeName: type.sql.lowercased()), value != .null
         {
-            sql += " DEFAULT \(encoder.sqlLiteral(value))"
+            // MySQL accepts the default of a TEXT, BLOB or JSON column only as an expression.
+            let isLarge = ["text", "blob", "json"].contains(where: type.sql.lowercased().hasSuffix)
+            let literal = encoder.sqlLiteral(value)
+            sql += " DEFAULT " + (isLarge && encoder.product == .mariaDB ? "(\(literal))" : literal)
             canBeRequired = isNewTable || settings.debezium != nil
         }
         return sql

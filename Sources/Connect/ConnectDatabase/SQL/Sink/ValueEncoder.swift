@@ -32,7 +32,7 @@ struct ValueEncoder {
     /// True if the sink shifts dates from UTC to `db.timezone`, as `date.timezone=DB_TIMEZONE` specifies.
     let shiftsDates: Bool
 
-    private var product: SQLProduct { calendar.product }
+    var product: SQLProduct { calendar.product }
 
     /// Returns true if `date.timezone` makes the sink store the day before the given date.
     func movesToPreviousDay(_ days: Int32) -> Bool {
