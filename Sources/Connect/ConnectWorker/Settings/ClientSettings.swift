@@ -122,6 +122,22 @@ package struct ClientSettings: Sendable {
         }
     }
 
+    /// Returns these settings with additional overrides for the producer. `onForbidden` receives the name of each
+    /// override that is omitted because the worker's policy forbids it.
+    func addingProducerOverrides(_ overrides: [String: String], onForbidden: (String) -> Void)
+        -> Self
+    {
+        var connector = connector
+        for (name, value) in overrides.sorted(by: <) {
+            if allowsOverride(name, policy: worker[WorkerSetting.overridePolicy]) {
+                connector["producer.override.\(name)"] = value
+            } else {
+                onForbidden(name)
+            }
+        }
+        return Self(worker: worker, connector: connector)
+    }
+
     private func allowsOverride(_ name: String, policy: String) -> Bool {
         switch policy {
         // Forbid the token URL, because a file URL would let a user send any local file to a broker of their choice.

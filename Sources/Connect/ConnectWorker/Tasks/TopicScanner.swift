@@ -17,12 +17,16 @@ final class TopicScanner {
     private var partitionNumbers: [TopicPartition: Int] = [:]
 
     /// - Parameter role: Selects whether the scanner connects with the connector's producer or consumer settings.
-    init(_ services: PluginServices, role: ClientSettings.Role) throws(ConnectError) {
-        self.services = services
-        admin = BlockingAdmin(
+    convenience init(_ services: PluginServices, role: ClientSettings.Role) throws(ConnectError) {
+        let admin = BlockingAdmin(
             client: try services.setup.clients.clientConfiguration(
                 role, id: "connector-verification-\(services.connectorName)"),
             runtime: services.worker.nextRuntime(), interruption: services.interruption)
+        self.init(services, admin: admin)
+    }
+
+    init(_ services: PluginServices, admin: BlockingAdmin) {
+        (self.services, self.admin) = (services, admin)
     }
 
     /// Returns the offsets from the log start to the last stable offset of each partition. A topic that does not exist
@@ -111,8 +115,8 @@ final class TopicScanner {
             onNotice: { notice = $0 })
         if let notice {
             throw ConnectError(
-                .failed, "Records were deleted during the verification. \(notice)",
-                remedy: "Repeat the verification.")
+                .failed, "Records were deleted while the worker was reading them. \(notice)",
+                remedy: "Repeat the operation.")
         }
         switch event {
         case .chunks(let chunks): return chunks
