@@ -164,10 +164,12 @@ let sources: KeyValuePairs<String, [Target]> = [
             "ConnectDatabase", uses: "ConnectFormats", "ConnectVerification", "ConnectorKit",
             "SQLClient"),
         module("ConnectCapture", uses: "ConnectDatabase", "Cryptography"),
+        module("ConnectPostgres", uses: "ConnectCapture"),
+        module("ConnectMySQL", uses: "ConnectCapture"),
         module("ConnectMirror", uses: "Configuration", "ConnectWorker"),
         module(
-            "MartletConnect", uses: "ConnectCapture", "ConnectDatagen", "ConnectElasticsearch",
-            "ConnectFiles", "ConnectHTTP", "ConnectMirror", for: .size),
+            "MartletConnect", uses: "ConnectDatagen", "ConnectElasticsearch", "ConnectFiles",
+            "ConnectHTTP", "ConnectMirror", "ConnectMySQL", "ConnectPostgres", for: .size),
     ],
     "Sources/Backup": [
         module("BackupCore", uses: "Cryptography", "InternalRecords", "Records"),
@@ -292,7 +294,7 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
     ],
     "Tests/Connect": [
         executable("ConnectScenarios", uses: "MartletConnect", for: .buildTime),
-        tests("ConnectCaptureTests"),
+        tests("ConnectCaptureTests", uses: "ConnectPostgres"),
         tests("ConnectCoreTests", uses: "simulate"),
         tests("ConnectDatabaseTests"),
         tests("ConnectDatagenTests"),
@@ -300,6 +302,7 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
         tests("ConnectFilesTests"),
         tests("ConnectFormatsTests"),
         tests("ConnectMirrorTests"),
+        tests("ConnectMySQLTests"),
         tests("ConnectVerificationTests", uses: "TestSupport"),
     ],
     "Tests/Backup": [

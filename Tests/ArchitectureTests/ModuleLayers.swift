@@ -152,8 +152,12 @@ enum ModuleLayers {
         "ConnectHTTP": ModuleSet(modules: ["MartletConnect"]),
         "ConnectDatagen": ModuleSet(modules: ["MartletConnect"]),
         "ConnectElasticsearch": ModuleSet(modules: ["MartletConnect"]),
-        "ConnectDatabase": ModuleSet(modules: ["MartletConnect", "ConnectCapture"]),
-        "ConnectCapture": ModuleSet(modules: ["MartletConnect", "Tools"]),
+        "ConnectDatabase": ModuleSet(modules: [
+            "MartletConnect", "ConnectCapture", "ConnectMySQL", "ConnectPostgres",
+        ]),
+        "ConnectCapture": ModuleSet(modules: ["MartletConnect", "ConnectMySQL", "ConnectPostgres"]),
+        "ConnectMySQL": ModuleSet(modules: ["MartletConnect"]),
+        "ConnectPostgres": ModuleSet(modules: ["MartletConnect", "Tools"]),
         "ConnectMirror": ModuleSet(modules: ["MartletConnect", "Tools"]),
 
         "CCRC": ModuleSet(modules: ["Bytes"]),

@@ -1,9 +1,14 @@
 package import SQLClient
 
-/// A PostgreSQL permission error, with the SQL statement that grants the missing privilege.
+/// A permission error, with the SQL statement that grants the missing privilege.
 package struct MissingPrivilege: Error, CustomStringConvertible {
     package let message: String
     package let remedy: String
+
+    package init(_ error: SQLError, remedy: String) {
+        let sentence = error.message.hasSuffix(".") ? error.message : error.message + "."
+        (message, self.remedy) = ("The database user lacks a privilege: \(sentence)", remedy)
+    }
 
     package var description: String { "\(message) \(remedy)" }
 }
@@ -18,10 +23,8 @@ extension SQLAddress {
         do {
             return try body()
         } catch let error as SQLError where error.kind == .permission && product == .postgres {
-            let sentence = error.message.hasSuffix(".") ? error.message : error.message + "."
             throw MissingPrivilege(
-                message: "The database user lacks a privilege: \(sentence)",
-                remedy: remedy(user.map(product.quoted) ?? "CURRENT_USER"))
+                error, remedy: remedy(user.map(product.quoted) ?? "CURRENT_USER"))
         }
     }
 }

@@ -7,6 +7,8 @@ internal import ConnectFiles
 internal import ConnectFormats
 internal import ConnectHTTP
 internal import ConnectMirror
+internal import ConnectMySQL
+internal import ConnectPostgres
 
 /// The plug-ins that `martlet connect-standalone` and `martlet connect-distributed` offer.
 public enum BuiltInPlugins {
@@ -15,7 +17,8 @@ public enum BuiltInPlugins {
         [
             ConverterPlugins.all, SchemaConverterPlugins.all,
             CloudEventsPlugins.all, TransformPlugins.all, FilePlugins.all,
-            HTTPPlugins.all, MirrorPlugins.all, PostgresPlugins.all, SQLPlugins.all,
+            HTTPPlugins.all, MirrorPlugins.all, PostgresPlugins.all, MySQLPlugins.all,
+            CaptureTransforms.all, SQLPlugins.all,
             DatagenPlugins.all, ElasticsearchPlugins.all,
         ].joined())
 }

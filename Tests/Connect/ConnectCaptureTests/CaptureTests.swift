@@ -5,6 +5,7 @@ import SQLClient
 import Testing
 
 @testable import ConnectCapture
+@testable import ConnectPostgres
 
 @Suite struct CapturePositionTests {
     @Test
@@ -136,7 +137,7 @@ import Testing
         ].map { Array($0.joined()) }
         var random = PRNG(seed: 2)
         for round in 0..<1_000 {
-            let writer = EventWriter(settings)
+            let writer = PostgresEventWriter(settings)
             let decoder = ChangeDecoder(
                 writer: writer, warnings: warnings, previousCommit: nil, reselector: nil
             ) {
@@ -156,7 +157,7 @@ import Testing
             } catch {
                 #expect(error as? ConnectError == PgOutputReader.malformed)
             }
-            #expect(round > 0 || writer.records.count == 1)
+            #expect(round > 0 || writer.events.records.count == 1)
         }
     }
 
@@ -164,14 +165,14 @@ import Testing
         let (settings, data) = (try settings(), #"{"data-collections": ["a"]}"#)
         var requests: [SnapshotRequest] = []
         for _ in 0..<64 {
-            try requests.apply(signal: "execute-snapshot", data: data, settings: settings)
+            try requests.apply(signal: "execute-snapshot", data: data, settings: settings.common)
         }
         #expect(throws: InvalidValue.self) {
-            try requests.apply(signal: "execute-snapshot", data: data, settings: settings)
+            try requests.apply(signal: "execute-snapshot", data: data, settings: settings.common)
         }
-        try requests.apply(signal: "stop-snapshot", data: data, settings: settings)
-        #expect(try !requests[0].tables(settings).accepts("a"))
-        try requests.apply(signal: "stop-snapshot", data: "", settings: settings)
+        try requests.apply(signal: "stop-snapshot", data: data, settings: settings.common)
+        #expect(try !requests[0].tables(settings.common).accepts("a"))
+        try requests.apply(signal: "stop-snapshot", data: "", settings: settings.common)
         #expect(requests.isEmpty)
     }
 }

@@ -3,6 +3,7 @@ import SQLClient
 import Testing
 
 @testable import ConnectCapture
+@testable import ConnectPostgres
 
 @Suite struct TimelineHistoryTests {
     private let history = TimelineHistory(

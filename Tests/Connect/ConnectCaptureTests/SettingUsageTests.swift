@@ -2,6 +2,7 @@ import ConnectAPI
 import Testing
 
 @testable import ConnectCapture
+@testable import ConnectPostgres
 
 struct SettingUsageTests {
     @Test func `the PostgreSQL connector warns of exactly the settings that have no effect`() {

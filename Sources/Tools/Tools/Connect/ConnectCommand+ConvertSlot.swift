@@ -1,4 +1,4 @@
-internal import ConnectCapture
+internal import ConnectPostgres
 internal import Model
 internal import Platform
 internal import ToolKit

@@ -1,5 +1,5 @@
 internal import ConnectAPI
-internal import ConnectCapture
+internal import ConnectPostgres
 internal import ConnectWorker
 internal import Diagnostics
 internal import TextFormats

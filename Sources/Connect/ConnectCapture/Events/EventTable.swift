@@ -1,0 +1,110 @@
+package import ConnectAPI
+package import ConnectDatabase
+
+/// The topic and the schemas of the events of one version of a table.
+package final class EventTable {
+    package let name: TableName
+    package private(set) var keyFields: [EventField]
+    package private(set) var valueFields: [EventField] = []
+    let topic: String
+    private(set) var keySchema: Schema?
+    private(set) var rowSchema = Schema.string
+    private(set) var envelopeSchema = Schema.string
+
+    private let sourceSchema: Schema
+    private let settings: CaptureSettings
+    private let warnings: TaskWarnings
+    /// The columns for which an unrepresentable value has been logged.
+    private var reportedColumns: Set<Int> = []
+
+    /// Applies the filters, masks and other settings of columns to `fields`.
+    ///
+    /// - Parameter key: The names of the columns that form the record key, in order.
+    /// - Parameter sourceSchema: The schema of the events' field `source`.
+    package init(
+        _ name: TableName, fields: [EventField], key: [String], sourceSchema: Schema,
+        environment: (settings: CaptureSettings, warnings: TaskWarnings)
+    ) throws {
+        (settings, warnings) = environment
+        (self.name, self.sourceSchema) = (name, sourceSchema)
+        topic = settings.topic(of: name)
+        keyFields = key.compactMap { name in fields.first { $0.name == name } }
+        for field in fields where try settings.columns.accepts("\(name).\(field.name)") {
+            valueFields.append(try applyingColumnSettings(to: field))
+        }
+        try buildSchemas()
+    }
+
+    /// Handles a value that a field's schema cannot represent, as `event.converting.failure.handling.mode` specifies.
+    /// If this method returns, the caller replaces the value with null.
+    package func reportUnrepresentable(_ field: EventField, _ cause: String, remedy: String) throws
+    {
+        switch settings[CaptureKeys.conversionFailures] {
+        case .fail:
+            throw ConnectError(.fatal, "\(cause) in \(name).\(field.name).", remedy: remedy)
+        case .skip: return
+        case .warn:
+            guard reportedColumns.insert(field.index).inserted else { return }
+            warnings.set(
+                "valueReplacedByNull", about: "\(name).\(field.name)",
+                "\(cause) in \(name).\(field.name), so the event contains null for that column. \(remedy)"
+            )
+        }
+    }
+
+    /// Makes the fields of a required column optional, so that an event can contain null for the column.
+    package func makeColumnOptional(_ index: Int) throws {
+        for position in keyFields.indices where keyFields[position].index == index {
+            keyFields[position].schema = keyFields[position].schema.optional()
+        }
+        for position in valueFields.indices where valueFields[position].index == index {
+            valueFields[position].schema = valueFields[position].schema.optional()
+        }
+        try buildSchemas()
+    }
+
+    private func buildSchemas() throws {
+        let prefix = [settings[CaptureKeys.topicPrefix], name.description].joined(separator: ".")
+        func schemaName(_ suffix: String) -> String {
+            settings[CaptureKeys.schemaNames].adjust("\(prefix).\(suffix)", allowsDots: true)
+        }
+        func structSchema(_ suffix: String, _ columns: [EventField]) throws -> Schema {
+            var builder = SchemaBuilder(
+                .struct, name: schemaName(suffix), isOptional: suffix == "Value")
+            let adjustment = settings[CaptureKeys.fieldNames]
+            for column in columns {
+                builder.addField(adjustment.adjust(column.name, allowsDots: false), column.schema)
+            }
+            guard Set(builder.fields.map(\.name)).count == columns.count else {
+                throw ConnectError(
+                    .fatal, "Two columns of \(name) have the same field name.",
+                    remedy: "Set field.name.adjustment.mode=avro_unicode, or exclude a column.")
+            }
+            return builder.build()
+        }
+        keySchema = keyFields.isEmpty ? nil : try structSchema("Key", keyFields)
+        rowSchema = try structSchema("Value", valueFields)
+        envelopeSchema = EventSchemas.envelope(
+            name: schemaName("Envelope"), row: rowSchema, source: sourceSchema)
+    }
+
+    private func applyingColumnSettings(to field: EventField) throws -> EventField {
+        var field = field
+        let path = "\(name).\(field.name)"
+        if let rule = try settings.redactions.first(where: { try $0.columns.matches(path) }) {
+            field.apply(rule.redaction)
+            if field.redaction == nil {
+                warnings.set(
+                    "columnNotRedacted", about: path,
+                    "The column \(path) is not masked or truncated, because its type \(field.type.name) is not text. "
+                        + "To hide the values, add the column to column.exclude.list.")
+            }
+        }
+        if try settings[CaptureKeys.columnsWithType].matches(path)
+            || settings[CaptureKeys.typesWithType].matches("\(name).\(field.type.name)")
+        {
+            field.addSourceTypeParameters()
+        }
+        return field
+    }
+}

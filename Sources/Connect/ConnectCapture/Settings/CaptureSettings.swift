@@ -1,0 +1,143 @@
+package import ConnectAPI
+package import ConnectDatabase
+package import SQLClient
+
+/// The parsed settings that all connectors have, including settings with variable names, such as
+/// `column.mask.with.N.chars`.
+package final class CaptureSettings {
+    private typealias Keys = CaptureKeys
+
+    package let config: Config
+    package let schemas: NameFilter
+    package let columns: NameFilter
+    package let signalTable: String
+    private let tables: NameFilter
+    package private(set) var keyColumns: [(tables: NamePatterns, columns: NamePatterns)] = []
+    package private(set) var redactions: [(columns: NamePatterns, redaction: Redaction)] = []
+    /// The problems that validation found in the settings. A task starts only if this list is empty.
+    package private(set) var problems: [ConfigProblem] = []
+
+    /// - Parameter rejected: The settings of Debezium that the connector rejects, each with its accepted values.
+    package init(
+        _ original: Config, definition: ConfigDefinition, earlier: Debezium1Settings,
+        rejected: KeyValuePairs<String, [String]>,
+        schemaLists: (include: ConfigKey<NamePatterns>, exclude: ConfigKey<NamePatterns>)
+    ) {
+        var config = original
+        let translated = earlier.translate(original.properties)
+        do { config = try definition.parse(translated) } catch {
+            problems = definition.validate(translated)
+        }
+        self.config = config
+        schemas = NameFilter(
+            include: config[schemaLists.include], exclude: config[schemaLists.exclude])
+        tables = NameFilter(
+            include: config[Keys.tablesIncluded], exclude: config[Keys.tablesExcluded])
+        columns = NameFilter(
+            include: config[Keys.columnsIncluded], exclude: config[Keys.columnsExcluded])
+        signalTable = config[Keys.signalTable]
+        problems += config.problems(unsupported: rejected)
+        if problems.isEmpty, config[Keys.topicPrefix].isEmpty {
+            problems.append(
+                ConfigProblem(Keys.topicPrefix.name, "The setting topic.prefix is required."))
+        }
+        parseEachSetting(with: parseColumnSetting)
+    }
+
+    package subscript<Parsed>(key: ConfigKey<Parsed>) -> Parsed { config[key] }
+
+    /// Passes each setting that has a value to `parse`, and adds the errors to `problems`.
+    package func parseEachSetting(
+        with parse: (_ name: String, _ value: String) throws(InvalidValue) -> Void
+    ) {
+        // The sort order puts `column.mask` before `column.truncate`, so a mask takes precedence.
+        for (name, value) in config.properties.sorted(by: { $0.key < $1.key }) where !value.isEmpty
+        {
+            do { try parse(name, value) } catch {
+                problems.append(
+                    ConfigProblem(name, "The setting \(name) is invalid. \(error.reason)"))
+            }
+        }
+    }
+
+    /// Returns the server's address with the credentials, the certificates and the query timeout.
+    package func address(_ product: SQLProduct, port: Int, user: String, database: String)
+        -> SQLAddress
+    {
+        let host = SQLAddress.Host(name: self[Keys.host], port: UInt16(port))
+        var address = SQLAddress(product: product, hosts: [host], database: database)
+        address.user = user
+        address.password = self[Keys.password]?.value
+        address.trustedCertificates = self[Keys.trustedCertificates]
+        address.clientCertificate = self[Keys.clientCertificate]
+        address.clientKey = self[Keys.clientKey]
+        address.clientKeyPassword = self[Keys.clientKeyPassword]?.value
+        let day = Duration.seconds(86_400)
+        address.timeout = self[Keys.queryTimeout] == .zero ? day : min(self[Keys.queryTimeout], day)
+        return address
+    }
+
+    /// Returns the columns that `message.key.columns` selects for a table, or nil if the setting selects no column.
+    package func configuredKey(of table: TableName, among names: [String]) throws -> [String]? {
+        let rule = try keyColumns.first { try $0.tables.matches(table.description) }
+        let configured = try rule.map { try names.filter($0.columns.matches) } ?? []
+        return configured.isEmpty ? nil : configured
+    }
+
+    /// Returns the topic of a table's events. Characters that are invalid in a topic name become underscores.
+    package func topic(of table: TableName) -> String {
+        let parts = [self[Keys.topicPrefix], table.schema, table.table]
+        let units = parts.joined(separator: self[Keys.topicDelimiter]).utf16
+        return String(
+            decoding: units.map { $0 < 128 && UInt8($0).isValidInTopic ? UInt8($0) : 95 },
+            as: UTF8.self)
+    }
+
+    package func captures(_ table: TableName) throws -> Bool {
+        try schemas.accepts(table.schema) && tables.accepts(table.description)
+    }
+
+    package func snapshotQuery(for table: TableName) -> String? {
+        guard self[Keys.snapshotOverrides].contains(table.description) else { return nil }
+        return config.properties["\(Keys.snapshotOverrides.name).\(table)"]
+    }
+
+    private func parseColumnSetting(_ name: String, _ value: String) throws(InvalidValue) {
+        let words = name.split(separator: ".")
+        if name.hasPrefix(ColumnHash.prefix) {
+            redactions.append(
+                (try NamePatterns(list: value), .hash(try ColumnHash(settingName: name))))
+        } else if name.hasPrefix("column.mask.with.") || name.hasPrefix("column.truncate.to.") {
+            guard words.count == 5, words[4] == "chars", let length = Int(words[3]),
+                (0...1 << 20).contains(length)
+            else {
+                throw InvalidValue(
+                    "The setting's name must end with LENGTH.chars, as in column.mask.with.12.chars."
+                )
+            }
+            let redaction: Redaction =
+                words[1] == "mask" ? .mask(length: length) : .truncate(length: length)
+            redactions.append((try NamePatterns(list: value), redaction))
+        } else if name == Keys.keyColumns.name {
+            for (tables, columns) in try Self.parsePatternValuePairs(in: value, separator: ";") {
+                keyColumns.append((tables, try NamePatterns(list: columns)))
+            }
+        }
+    }
+
+    package static func parsePatternValuePairs(in text: String, separator: Character)
+        throws(InvalidValue) -> [(
+            NamePatterns, String
+        )]
+    {
+        try text.split(separator: separator).map { entry throws(InvalidValue) in
+            guard let colon = entry.lastIndex(of: ":") else {
+                throw InvalidValue("Each entry must have the form TABLE:VALUE.")
+            }
+            return (
+                try NamePatterns([entry[..<colon].trimmedAsInJava]),
+                entry[colon...].dropFirst().trimmedAsInJava
+            )
+        }
+    }
+}

@@ -1,0 +1,224 @@
+internal import ConnectAPI
+internal import ConnectCapture
+internal import ConnectDatabase
+internal import SQLClient
+
+/// A task's database connections. The task may discard the session after any step, and a new session resumes at the
+/// same position.
+final class BinlogSession {
+    /// The intervals between the checks of the server's settings, and between the checks of its catalog.
+    private static let checkIntervals = (
+        settings: Duration.seconds(10), catalog: Duration.seconds(60)
+    )
+
+    /// The time from a schema change to the next check of the catalog. The delay combines consecutive changes.
+    private static let checkDelayAfterDDL = Duration.seconds(2)
+    /// A wait for the stream that exceeds the interval of the server's heartbeats.
+    private static let silenceThreshold = Duration.milliseconds(300)
+
+    let catalog: MySQLCatalog
+    let snapshots: SnapshotRunner
+
+    private let writer: BinlogEventWriter
+    private let history: SchemaHistory
+    private let warnings: TaskWarnings
+    private let context: any TaskContext
+    private let decoder: BinlogDecoder
+    private let streams: Bool
+    /// The binlog stream, which is opened when the session first needs an event.
+    private var stream: BinlogReader?
+    private var nextChecks = (settings: Duration.zero, catalog: Duration.zero)
+    /// The schema history record at the last check of the catalog.
+    private var checkedHistoryID: Int64?
+    /// True while heartbeats are missing. A query would then block the task for longer than the stream's timeout.
+    private var isServerSilent = false
+
+    private var settings: MySQLSettings { writer.settings }
+
+    init(
+        writer: BinlogEventWriter, history: SchemaHistory, warnings: TaskWarnings,
+        context: any TaskContext,
+        cancellation: SQLCancellation
+    ) throws {
+        (self.writer, self.history, self.warnings, self.context) = (
+            writer, history, warnings, context
+        )
+        streams = writer.settings[MySQLKeys.snapshotMode] != .initialOnly
+        catalog = try MySQLCatalog(writer.settings, cancellation: cancellation)
+        let environment = TableEnvironment(
+            settings: writer.settings, characterSets: catalog.characterSets,
+            sourceSchema: writer.sourceSchema, warnings: warnings)
+        decoder = BinlogDecoder(
+            writer: writer, environment: environment, history: history,
+            lookup: CatalogLookup(catalog),
+            server: (catalog.isMariaDB, catalog.lowercasesNames))
+        snapshots = SnapshotRunner(
+            tables: SnapshotTables(catalog: catalog, environment: environment, history: history),
+            decoder: decoder,
+            writer: writer, warnings: warnings, context: context)
+    }
+
+    /// Checks that the server can continue at `position`, or determines the first position of a new connector.
+    func start(position: inout BinlogPosition) throws {
+        try ServerCheck(catalog: catalog).checkBinlogIsComplete()
+        let inventory = try catalog.inventory()
+        if streams,
+            let gap = try inventory.gap(
+                at: position, sources: settings.gtidSources, creationTime: catalog.creationTime)
+        {
+            try restartAfter(gap, position: &position)
+        }
+        guard position.coordinates != nil else {
+            return try establish(&position, inventory: inventory)
+        }
+        if streams { try recoverHistory(position: &position) }
+        position = try inventory.adopt(position, sources: settings.gtidSources)
+        if catalog.isMariaDB, position.gtids == nil, let coordinates = position.coordinates {
+            position.gtids = try catalog.mariaDBGTIDs(at: coordinates)
+        }
+    }
+
+    /// Processes one snapshot row or one binlog event, and waits at most `limit` for the server.
+    func step(position: inout BinlogPosition, waiting limit: Duration) throws -> CaptureStep {
+        if let step = try snapshots.step(position: &position) { return step }
+        guard streams, let coordinates = position.coordinates else {
+            try context.sleep(for: limit)
+            return .idle
+        }
+        let stream =
+            try stream
+            ?? catalog.openStream(
+                at: coordinates, after: position.gtids?.isEmpty == false ? position.gtids : nil)
+        self.stream = stream
+        let step = try decoder.decodeNextEvent(of: stream, position: &position, waiting: limit)
+        if case .handled = step {
+            isServerSilent = false
+        } else if limit > Self.silenceThreshold {
+            isServerSilent = true
+        }
+        return step
+    }
+
+    /// Copies the progress of snapshots into `position` at the end of a batch.
+    func finishBatch(position: inout BinlogPosition) throws {
+        snapshots.recordProgress(in: &position)
+        for request in exchange(&snapshots.completedRequests, with: []) {
+            try position.scope.snapshotCompleted(request, settings: settings)
+            warnings.set("tablesAdded", position.scope.warning)
+        }
+    }
+
+    /// Repeats the checks of the server, because its settings can change while the stream continues.
+    func checkServerIfDue(position: inout BinlogPosition) throws {
+        guard !isServerSilent else { return }
+        if position.historyID != checkedHistoryID {
+            nextChecks.catalog = min(nextChecks.catalog, context.uptime + Self.checkDelayAfterDDL)
+        }
+        let check = ServerCheck(catalog: catalog)
+        if streams, context.uptime >= nextChecks.settings {
+            let end = try check.checkBinlogIsComplete()
+            guard position.coordinates ?? end <= end else {
+                throw ConnectError(
+                    .retriable,
+                    "The server's binlog now ends at \(end), which is before the connector's position."
+                )
+            }
+            nextChecks.settings = context.uptime + Self.checkIntervals.settings
+        }
+        guard context.uptime >= nextChecks.catalog else { return }
+        try check.updateWarnings(warnings)
+        try position.scope.update(to: settings) {
+            try catalog.tables(where: settings.captures).map(\.name)
+        }
+        warnings.set("tablesAdded", position.scope.warning)
+        checkedHistoryID = position.historyID
+        nextChecks.catalog = context.uptime + Self.checkIntervals.catalog
+    }
+
+    /// Fails the task because of a gap, unless `snapshot.mode` allows a new snapshot.
+    private func restartAfter(_ gap: BinlogInventory.Gap, position: inout BinlogPosition)
+        throws(ConnectError)
+    {
+        guard [.whenNeeded, .always].contains(settings[MySQLKeys.snapshotMode]) else {
+            throw ConnectError(
+                gap.mayClose ? .failed : .fatal, "\(gap.cause).",
+                remedy:
+                    "Connect to a server that has the complete binlog. Otherwise, take a new snapshot: set "
+                    + "snapshot.mode=when_needed, or stop the connector and reset its offsets.")
+        }
+        warnings.set(
+            "changesLost",
+            "\(gap.cause). The connector takes a new snapshot, which has no events for rows that "
+                + "were deleted meanwhile. Run martlet connect verify to find such rows.")
+        position = BinlogPosition()
+        position.snapshots = [SnapshotRequest(.initial)]
+    }
+
+    /// Determines the first position and the definitions of the tables at that position.
+    private func establish(_ position: inout BinlogPosition, inventory: BinlogInventory) throws {
+        let mode = settings[MySQLKeys.snapshotMode]
+        guard !mode.recoversHistory else {
+            throw ConnectError(
+                .fatal,
+                "The snapshot mode \(mode.rawValue) needs an offset, but the connector has none.",
+                remedy: "Set snapshot.mode to initial or no_data.")
+        }
+        var start = position
+        start.serverIdentity = catalog.identity
+        if mode == .never, let oldest = inventory.files.first {
+            (start.coordinates, start.gtids) = (
+                BinlogCoordinates(file: oldest.file),
+                inventory.executed == nil ? nil : inventory.purged
+            )
+            try history.restart(
+                with: DatabaseSchema(characterSets: catalog.databases()).entries(), position: &start
+            )
+            return position = start
+        }
+        // If the definitions are the same before and after the transaction begins, they are those of its position.
+        let (schema, statements) = try catalog.readSchema()
+        let transaction = try SnapshotTransaction(catalog: catalog, context: context)
+        if let request = start.snapshots.first { try snapshots.begin(request, in: transaction) }
+        guard try catalog.readSchema().schema == schema else {
+            throw ConnectError(
+                .retriable,
+                "DDL has changed a table as the snapshot began, so the snapshot begins again.")
+        }
+        let coordinates = transaction.coordinates
+        (start.coordinates, start.time) = (coordinates, writer.events.now / 1_000)
+        start.gtids =
+            catalog.isMariaDB ? try catalog.mariaDBGTIDs(at: coordinates) : transaction.gtids
+        if streams { start.fileCreated = try catalog.creationTime(ofFile: coordinates.file) }
+        let entries = schema.entries(statements: statements)
+        try history.restart(with: entries, position: &start)
+        let source = EventSource(
+            marker: .middle, time: writer.events.now &* 1_000, file: coordinates.file,
+            position: coordinates.position)
+        for entry in entries { try writer.writeSchemaChanges(entry, source: source) }
+        position = start
+    }
+
+    private func recoverHistory(position: inout BinlogPosition) throws {
+        var schema: DatabaseSchema?
+        if let id = position.historyID {
+            guard try !history.recover(upTo: id) else { return }
+        } else {
+            schema = try history.schema(
+                at: position, serverCharacterSet: catalog.variables["character_set_server"])
+        }
+        let mode = settings[MySQLKeys.snapshotMode]
+        guard schema != nil || mode.recoversHistory || mode == .whenNeeded else {
+            throw ConnectError(
+                .fatal,
+                "The schema history \(settings.historyTopic) lacks the definitions of the tables at "
+                    + "the connector's offset.",
+                remedy:
+                    "Check \(MySQLKeys.historyTopic.name), and that the topic's retention is unlimited. To rebuild the "
+                    + "history from the catalog, set snapshot.mode=recovery.")
+        }
+        // A recovery starts without tables, so that `TableResolver` verifies each definition before its first use.
+        var recovered = schema ?? DatabaseSchema()
+        recovered.characterSets.merge(try catalog.databases()) { recorded, _ in recorded }
+        try history.restart(with: recovered.entries(), position: &position)
+    }
+}

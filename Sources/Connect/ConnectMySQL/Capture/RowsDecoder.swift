@@ -1,0 +1,83 @@
+internal import ConnectAPI
+internal import ConnectCapture
+
+/// The decoder of one rows event, which writes a change event for each row.
+struct RowsDecoder {
+    /// The operation of each kind of rows event, and whether the event has the header of version 2 and compressed rows.
+    struct Format {
+        let operation: EventWriter.Operation
+        let hasExtraData: Bool
+        let isCompressed: Bool
+
+        /// Returns nil if the kind is not a kind of rows event.
+        init?(_ kind: BinlogEvent.Kind) {
+            let number = Int(kind.rawValue)
+            // The kinds come in groups of three: insert, update and delete.
+            let first = kind == .partialUpdate ? 38 : number >= 166 ? 166 : number >= 30 ? 30 : 23
+            guard (first..<first + (first == 166 ? 6 : 3)).contains(number),
+                first != 38 || kind == .partialUpdate
+            else { return nil }
+            let index = (number - first) % 3
+            operation = index == 0 ? .create : index == 1 ? .update : .delete
+            (hasExtraData, isCompressed) = (
+                first == 30 || first == 38 || number >= 169, first == 166
+            )
+        }
+    }
+
+    let table: CapturedTable
+    private let map: TableMap
+    private let operation: EventWriter.Operation
+    private var rows: BinlogCursor
+
+    /// Reads the event's header. Returns nil if the connector does not decode the rows of the event's table.
+    init?(_ event: BinlogEvent, format: Format, tables: TableResolver) throws(UndecodableEvent) {
+        var body = event.body
+        let (id, _) = (try body.integer(TableMap.idSize), try body.skip(2))
+        if format.hasExtraData { try body.skip(try body.integer(2) - 2) }
+        let count = try body.packedInteger()
+        // An event without columns only marks the end of a statement.
+        guard count > 0, let mapped = try tables.table(withID: id) else { return nil }
+        (table, map, operation) = (mapped.table, mapped.map, format.operation)
+        guard count == map.columns.count else { throw .malformed }
+        guard event.kind != .partialUpdate else {
+            throw UndecodableEvent(
+                reason: "it has only the changed parts of JSON values of \(table.name)",
+                remedy: "Set binlog_row_value_options='' in the server and in all sessions.")
+        }
+        for _ in 0..<(operation == .update ? 2 : 1) {
+            let present = try body.skip((count + 7) / 8).lowerBound
+            guard (0..<count).allSatisfy({ body.isSet($0, inBitmapAt: present) }) else {
+                throw UndecodableEvent(
+                    reason: "it lacks some columns of \(table.name)",
+                    remedy: "Set binlog_row_image=FULL in the server and in all sessions.")
+            }
+        }
+        rows = format.isCompressed ? try body.inflatingRest() : body
+    }
+
+    /// Returns the cells of the next change, or nil after the last change.
+    mutating func next() throws -> (before: [Value]?, after: [Value]?)? {
+        guard !rows.isAtEnd else { return nil }
+        do {
+            let before = operation == .create ? nil : try table.readCells(from: &rows, map: map)
+            return (before, operation == .delete ? nil : try table.readCells(from: &rows, map: map))
+        } catch let error as UndecodableEvent where error == .malformed {
+            throw UndecodableEvent(
+                reason: "it has a malformed row of \(table.name)", remedy: error.remedy)
+        }
+    }
+
+    /// Writes the events of one change.
+    func write(
+        _ change: (before: [Value]?, after: [Value]?), origin: ChangeOrigin, to writer: EventWriter
+    ) throws {
+        guard table.isCaptured, !writer.skips(operation) else { return }
+        let (before, after) = (try change.before.map(table.row), try change.after.map(table.row))
+        if operation == .update, let after {
+            writer.writeUpdate(of: table.events, rows: (before, after), origin: origin)
+        } else {
+            writer.writeChange(operation, to: table.events, rows: (before, after), origin: origin)
+        }
+    }
+}

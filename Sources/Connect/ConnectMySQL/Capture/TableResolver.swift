@@ -1,0 +1,174 @@
+internal import ConnectAPI
+internal import ConnectCapture
+internal import ConnectDatabase
+
+/// The component that finds the definition with which the rows after a table map can be decoded (decision 0276).
+///
+/// The resolver uses the first of these sources that agrees with the table map: the schema history, the table map's own
+/// full metadata, and the catalog. The catalog counts only if no later DDL statement has changed the table.
+final class TableResolver {
+    /// A table map, and the conversion of the rows that follow the table map.
+    final class MappedTable {
+        let map: TableMap
+        let table: CapturedTable
+
+        init(map: TableMap, table: CapturedTable) { (self.map, self.table) = (map, table) }
+    }
+
+    /// The number of cached table maps above which the cache is cleared. A server assigns new IDs when it reopens
+    /// tables.
+    private static let cachedMapsMax = 4_096
+
+    private let environment: TableEnvironment
+    private let history: SchemaHistory
+    private let lookup: any ServerLookup
+    private let isMariaDB: Bool
+    /// The bytes of each table map and its table, by the table's ID. The table is nil if its rows are not decoded.
+    private var maps: [Int: (bytes: [UInt8], table: MappedTable?)] = [:]
+    private var tables: [TableName: CapturedTable] = [:]
+
+    private var settings: MySQLSettings { environment.settings }
+
+    init(
+        environment: TableEnvironment, history: SchemaHistory, lookup: any ServerLookup,
+        isMariaDB: Bool
+    ) {
+        (self.environment, self.history, self.lookup, self.isMariaDB) = (
+            environment, history, lookup, isMariaDB
+        )
+    }
+
+    /// Returns the table of a rows event, or nil if the connector does not decode the table's rows.
+    func table(withID id: Int) throws(UndecodableEvent) -> MappedTable? {
+        guard let entry = maps[id] else {
+            throw UndecodableEvent(
+                reason: "no table map precedes its rows",
+                remedy: "Check that the offset is the start of a transaction.")
+        }
+        return entry.table
+    }
+
+    /// Returns a table for events without rows, or nil if the table is not captured.
+    func table(named name: TableName) throws -> CapturedTable? {
+        guard try settings.captures(name) else { return nil }
+        return try tables[name]
+            ?? CapturedTable(
+                name, definition: history.schema.tables[name] ?? TableDefinition(),
+                environment: environment)
+    }
+
+    /// Discards the cached tables after a DDL statement.
+    func invalidate(_ effects: StatementEffects) {
+        maps = [:]
+        for change in effects.tables {
+            (tables[change.name], tables[change.previousName ?? change.name]) = (nil, nil)
+        }
+    }
+
+    /// Limits the cache. No table map is in use between transactions.
+    func transactionEnded() { if maps.count > Self.cachedMapsMax { maps = [:] } }
+
+    /// Handles a table map. `end` is the position after the event.
+    func add(_ event: BinlogEvent, end: BinlogCoordinates, position: inout BinlogPosition) throws {
+        var body = event.body
+        let id = try body.integer(TableMap.idSize)
+        if let known = maps[id], body.rest == known.bytes[...] { return }
+        let bytes = Array(body.rest)
+        // If this method throws and the task skips the event, the task also skips the table's rows.
+        maps[id] = (bytes, nil)
+        let name = try TableMap.readName(from: &body)
+        guard try settings.decodes(name) else { return }
+        let map = try TableMap(&body, isMariaDB: isMariaDB)
+        guard let definition = try definition(of: name, map: map, end: end, position: &position)
+        else { return }
+        guard !definition.isVersioned else { throw UndecodableEvent.versioned(name) }
+        warnOfLostLabels(in: definition, of: name, map: map)
+        let table =
+            try tables[name].flatMap { $0.definition == definition ? $0 : nil }
+            ?? CapturedTable(name, definition: definition, environment: environment)
+        tables[name] = table
+        maps[id] = (bytes, MappedTable(map: map, table: table))
+    }
+
+    private func definition(
+        of name: TableName, map: TableMap, end: BinlogCoordinates, position: inout BinlogPosition
+    )
+        throws -> TableDefinition?
+    {
+        let (characterSets, recorded) = (environment.characterSets, history.schema.tables[name])
+        if let definition = try recorded?.reconciled(with: map, characterSets: characterSets) {
+            return definition
+        }
+        guard try !lookup.isSequence(name) else { return nil }
+        let current = try lookup.currentDefinition(of: name)
+        let definition: TableDefinition
+        if map.hasNames {
+            definition = try TableDefinition(
+                map, known: [recorded, current].compactMap { $0 }, characterSets: characterSets)
+        } else if let matching = try current?.reconciled(with: map, characterSets: characterSets)
+            ?? (current?.isVersioned == true ? current : nil),
+            try lookup.isUnaltered(name, since: end)
+        {
+            definition = matching
+        } else {
+            try reportUnknownDefinition(of: name, at: end)
+            return nil
+        }
+        let effects = StatementEffects(tables: [
+            TableChange(kind: .alter, name: name, definition: definition)
+        ])
+        try history.append(
+            SchemaHistory.Entry(database: name.schema, effects: effects), endingAt: nil,
+            position: &position)
+        let mode = settings[MySQLKeys.snapshotMode]
+        if recorded != nil || (mode != .never && !mode.recoversHistory) {
+            environment.warnings.set(
+                "definitionRecovered", about: name.description,
+                "The schema history had no valid definition of \(name), so the connector took the definition from the "
+                    + "server. If the table was hidden from the snapshot or was changed with "
+                    + "sql_log_bin=0, some of its rows have no events. Run martlet connect verify.")
+        }
+        return definition
+    }
+
+    /// The catalog shows a question mark for each character of a label that is outside the Basic Multilingual Plane.
+    private func warnOfLostLabels(in definition: TableDefinition, of name: TableName, map: TableMap)
+    {
+        for (column, mapped) in zip(definition.columns, map.columns)
+        where mapped.labels == nil && column.characterSet == "utf8mb4"
+            && column.labels.contains(where: { $0.contains("?") })
+        {
+            environment.warnings.set(
+                "labelsUncertain", about: "\(name).\(column.name)",
+                "A label of \(name).\(column.name) has a question mark, which the catalog also shows in place of an "
+                    + "emoji. Set binlog_row_metadata=FULL, so that events have the exact labels.")
+        }
+    }
+
+    private func reportUnknownDefinition(of name: TableName, at end: BinlogCoordinates) throws {
+        let cause =
+            "The columns that \(name) had at \(end) are unknown. The schema history does not match the binlog, and the "
+            + "table has been changed since then."
+        guard settings[MySQLKeys.definitionFailures] != .fail else {
+            throw ConnectError(
+                .fatal, cause,
+                remedy:
+                    "Reset the connector's offsets for a new snapshot, or set "
+                    + "inconsistent.schema.handling.mode=warn and then request a snapshot of "
+                    + "the table. Set binlog_row_metadata=FULL to prevent this problem."
+            )
+        }
+        environment.warnings.set(
+            "changesSkipped", about: name.description,
+            "\(cause) Changes of the table were skipped. Request a snapshot of the table.")
+    }
+}
+
+extension UndecodableEvent {
+    static func versioned(_ table: TableName) -> UndecodableEvent {
+        UndecodableEvent(
+            reason:
+                "the table \(table) has system versioning, so its binlog events mix current and historical rows",
+            remedy: "Add the table to table.exclude.list.")
+    }
+}

@@ -1,0 +1,60 @@
+internal import ConnectCapture
+
+/// The effect of a DDL statement on one table.
+struct TableChange: Equatable {
+    enum Kind: String {
+        case create = "CREATE"
+        case alter = "ALTER"
+        case drop = "DROP"
+    }
+
+    var kind: Kind
+    var name: TableName
+    /// The table's earlier name if the statement has renamed the table.
+    var previousName: TableName?
+    /// The new definition, or nil if the table was dropped or its definition is unknown.
+    var definition: TableDefinition?
+}
+
+/// The effects of one statement in the binlog.
+struct StatementEffects: Equatable {
+    enum DatabaseChange: Equatable {
+        case define(name: String, characterSet: String?)
+        case drop(name: String)
+
+        var name: String {
+            switch self {
+            case .define(let name, _), .drop(let name): name
+            }
+        }
+    }
+
+    var tables: [TableChange] = []
+    var database: DatabaseChange?
+    var truncated: TableName?
+    /// The tables whose rows the statement may have added or removed without rows events.
+    var silentlyChanged: [TableName] = []
+    /// For a statement that changes rows but is logged as text, each name in the statement that could be a table.
+    var statementTargets: [TableName]?
+}
+
+/// The definitions of the tables and databases at one position in the binlog.
+struct DatabaseSchema: Equatable {
+    var tables: [TableName: TableDefinition] = [:]
+    /// The default character set of each database.
+    var characterSets: [String: String] = [:]
+
+    mutating func apply(_ effects: StatementEffects) {
+        for change in effects.tables {
+            if let previous = change.previousName { tables[previous] = nil }
+            tables[change.name] = change.definition
+        }
+        switch effects.database {
+        case .define(let name, let characterSet): characterSets[name] = characterSet
+        case .drop(let name):
+            characterSets[name] = nil
+            tables = tables.filter { $0.key.schema != name }
+        case nil: break
+        }
+    }
+}

@@ -1,0 +1,65 @@
+internal import ConnectAPI
+internal import ConnectCapture
+internal import ConnectDatabase
+internal import TextFormats
+
+/// The table filters with which an offset was written, and the tables that a change of these filters has added. The
+/// earlier rows of an added table have no events until a snapshot reads the table.
+struct CaptureScope: Equatable {
+    /// The maximum number of added tables that an offset lists.
+    private static let addedTablesMax = 100
+
+    /// The include and exclude lists of databases and of tables, or an empty array if the lists are unknown.
+    private var lists: [[String]] = []
+    private(set) var addedTables: [String] = []
+
+    init() {}
+
+    init(stored json: JSONValue?) {
+        func strings(_ list: JSONValue?) -> [String] { list?.array?.compactMap(\.string) ?? [] }
+        (lists, addedTables) = (json?["lists"]?.array?.map(strings) ?? [], strings(json?["added"]))
+    }
+
+    var stored: String {
+        JSONValue(fields: ["lists": lists.jsonValue, "added": addedTables.jsonValue]).text()
+    }
+
+    /// Adopts the current filters. `captured` returns the tables that these filters select.
+    mutating func update(to settings: MySQLSettings, captured: () throws -> [TableName]) throws {
+        let keys = [
+            MySQLKeys.databasesIncluded, MySQLKeys.databasesExcluded, CaptureKeys.tablesIncluded,
+            CaptureKeys.tablesExcluded,
+        ]
+        let current = keys.map { settings[$0].texts }
+        if lists.count == current.count, lists != current {
+            let earlier = try lists.map { try NamePatterns($0) }
+            let databases = NameFilter(include: earlier[0], exclude: earlier[1])
+            let tables = NameFilter(include: earlier[2], exclude: earlier[3])
+            let added = try captured().filter {
+                try addedTables.contains($0.description) || !databases.accepts($0.schema)
+                    || !tables.accepts($0.description)
+            }
+            addedTables = added.prefix(Self.addedTablesMax).map(\.description)
+        }
+        lists = current
+    }
+
+    /// Removes the tables that a completed snapshot has read without a filter.
+    mutating func snapshotCompleted(_ request: SnapshotRequest, settings: MySQLSettings) throws {
+        let tables = try request.tables(settings.common)
+        addedTables = try addedTables.filter { name in
+            let schema = name.prefix { $0 != "." }
+            let table = TableName(
+                schema: String(schema), table: String(name.dropFirst(schema.count + 1)))
+            return try !tables.accepts(name) || request.filter(for: table) != nil
+        }
+    }
+
+    /// The warning about the added tables, or nil if there are none.
+    var warning: String? {
+        guard !addedTables.isEmpty else { return nil }
+        return
+            "These tables were added to the captured tables after the snapshot, so their earlier rows have no events: "
+            + "\(addedTables.abbreviatedList). Request a snapshot of the tables."
+    }
+}

@@ -1,0 +1,216 @@
+internal import ConnectAPI
+internal import ConnectCapture
+internal import ConnectDatabase
+internal import SQLClient
+internal import TextFormats
+
+/// The definitions of the tables at the task's position, which are stored in a topic in Debezium's format.
+///
+/// Each record that this connector writes has a random ID and the ID of the record that it builds on, and an offset
+/// names its latest record. Recovery follows this chain, so it ignores the records of a task that crashed before it
+/// stored its offset, and it compares no binlog positions (decision 0276). Only a takeover from Debezium compares
+/// positions.
+final class SchemaHistory {
+    /// A statement and its effects, which become one record.
+    struct Entry {
+        var database: String
+        /// The statement, or nil if a definition comes from another source.
+        var statement: String?
+        var effects: StatementEffects
+    }
+
+    private(set) var schema = DatabaseSchema()
+
+    private let journal: any TopicJournal
+    private let settings: MySQLSettings
+    /// The ID of the latest record in `schema`. The ID 0 stands for the empty schema.
+    private var latestID: Int64? = 0
+
+    init(journal: any TopicJournal, settings: MySQLSettings) {
+        (self.journal, self.settings) = (journal, settings)
+    }
+
+    convenience init(_ settings: MySQLSettings, context: any PluginContext) throws(ConnectError) {
+        guard let context = context as? any JournalContext else {
+            throw ConnectError(.failed, "This worker cannot store a schema history.")
+        }
+        let prefixes = MySQLKeys.historyClientPrefixes
+        self.init(
+            journal: try context.openJournal(
+                topic: settings.historyTopic,
+                readerSettings: settings.historyClientSettings(prefix: prefixes.reader),
+                writerSettings: settings.historyClientSettings(prefix: prefixes.writer)),
+            settings: settings)
+    }
+
+    /// Makes `schema` the schema after the record with the given ID. Returns false if the topic lacks a record.
+    func recover(upTo id: Int64) throws -> Bool {
+        guard id != latestID else { return true }
+        var predecessors: [Int64: Int64] = [:]
+        try forEachRecord { record in
+            if let id = record["martletId"]?.number?.int64 {
+                predecessors[id] = record["martletPreviousId"]?.number?.int64
+            }
+        }
+        var (chain, next) = (Set<Int64>(), id)
+        while next != 0 {
+            guard chain.insert(next).inserted, let previous = predecessors[next] else {
+                return false
+            }
+            next = previous
+        }
+        (schema, latestID) = (DatabaseSchema(), nil)
+        try forEachRecord { record in
+            if record["martletId"]?.number?.int64.flatMap({ chain.remove($0) }) != nil {
+                apply(record, serverCharacterSet: nil)
+            }
+        }
+        latestID = chain.isEmpty ? id : nil
+        return chain.isEmpty
+    }
+
+    /// Returns the schema at a position that Debezium or a user has written, or nil if no record precedes the position.
+    func schema(at position: BinlogPosition, serverCharacterSet: String?) throws -> DatabaseSchema?
+    {
+        (schema, latestID) = (DatabaseSchema(), nil)
+        var isFound = false
+        try forEachRecord { record in
+            guard let recorded = record["position"], try applies(recorded, at: position) else {
+                return
+            }
+            apply(record, serverCharacterSet: serverCharacterSet)
+            isFound = true
+        }
+        return isFound ? schema : nil
+    }
+
+    /// Replaces the schema with the effects of `entries`, which start a new chain of records.
+    func restart(with entries: [Entry], position: inout BinlogPosition) throws {
+        let id = try write(entries, after: 0, at: position, isSnapshot: true)
+        (schema, latestID, position.historyID) = (DatabaseSchema(), id, id)
+        for entry in entries { schema.apply(entry.effects) }
+    }
+
+    /// Stores and applies the effects of a statement. `end` is the position after the statement.
+    func append(_ entry: Entry, endingAt end: BinlogCoordinates?, position: inout BinlogPosition)
+        throws
+    {
+        var recorded = position
+        recorded.coordinates = end ?? position.coordinates
+        let id = try write([entry], after: position.historyID ?? 0, at: recorded, isSnapshot: false)
+        (latestID, position.historyID) = (id, id)
+        schema.apply(entry.effects)
+    }
+
+    /// Writes records, and returns the ID of the last record.
+    private func write(
+        _ entries: [Entry], after previous: Int64, at position: BinlogPosition, isSnapshot: Bool
+    ) throws -> Int64 {
+        var members = position.debeziumOffset.entries.map {
+            JSONValue.Member(
+                name: $0.key.string ?? "",
+                value: $0.value.integer.map { .integer($0) } ?? $0.value.string.jsonValue)
+        }
+        if isSnapshot {
+            members.append(JSONValue.Member(name: "snapshot", value: .string("INITIAL")))
+        }
+        var id = previous
+        let texts = entries.map { entry in
+            let previous = id
+            // The IDs are small enough for JSON parsers that use doubles, through which a user may copy an offset.
+            id = Int64.random(in: 1..<1 << 53)
+            var characterSet: String?
+            if case .define(_, let name) = entry.effects.database { characterSet = name }
+            return JSONValue(fields: [
+                "source": JSONValue(fields: ["server": .string(settings[CaptureKeys.topicPrefix])]),
+                "position": .object(members), "ts_ms": .integer(position.time &* 1_000),
+                "databaseName": .string(entry.effects.database?.name ?? entry.database),
+                "ddl": entry.statement.map(JSONValue.string),
+                "tableChanges": .array(entry.effects.tables.map(\.json)),
+                "martletId": .integer(id), "martletPreviousId": .integer(previous),
+                "martletCharacterSet": characterSet.map(JSONValue.string),
+            ]).text()
+        }
+        try journal.append(texts)
+        return id
+    }
+
+    private func forEachRecord(_ body: (JSONValue) throws -> Void) throws {
+        let prefix = settings[CaptureKeys.topicPrefix]
+        try journal.read { text in
+            let record: JSONValue
+            do { record = try JSONValue(parsing: text) } catch {
+                throw ConnectError(
+                    .fatal, "A record of the schema history \(settings.historyTopic) is \(error).",
+                    remedy:
+                        "Set \(MySQLKeys.historyTopic.name) to a topic that only this connector uses."
+                )
+            }
+            if record["source"]?["server"]?.string == prefix { try body(record) }
+        }
+    }
+
+    private func apply(_ record: JSONValue, serverCharacterSet: String?) {
+        let changes = record["tableChanges"]?.array?.compactMap(TableChange.init) ?? []
+        if let database = record["databaseName"]?.string,
+            let name = record["martletCharacterSet"]?.string
+        {
+            let change = StatementEffects.DatabaseChange.define(name: database, characterSet: name)
+            return schema.apply(StatementEffects(tables: changes, database: change))
+        }
+        guard changes.isEmpty, let statement = record["ddl"]?.string else {
+            return schema.apply(StatementEffects(tables: changes))
+        }
+        // A statement about a database has no table changes. Neither have the records of early versions of Debezium.
+        let session = DDLInterpreter.Session(
+            database: record["databaseName"]?.string ?? "",
+            serverCharacterSet: serverCharacterSet)
+        do {
+            schema.apply(try DDLInterpreter.effects(of: statement, on: schema, session: session))
+        } catch {
+            // The statement may have changed any table, so all definitions become unknown.
+            schema.tables = [:]
+        }
+    }
+
+    /// Returns true if the stream that starts at `position` does not contain the record's statement.
+    private func applies(_ recorded: JSONValue, at position: BinlogPosition) throws -> Bool {
+        let recordedGTIDs = recorded["gtids"]?.string.flatMap { GTIDSet($0) }
+        if let gtids = try position.gtids?.filter(settings.gtidSources.accepts) {
+            guard let earlier = try recordedGTIDs?.filter(settings.gtidSources.accepts) else {
+                return true
+            }
+            // The GTIDs of a streamed statement's record do not include the statement's own transaction.
+            let isSnapshot = recorded["snapshot"].map { $0 != .bool(false) } ?? false
+            return gtids.contains(earlier) && (isSnapshot || !earlier.contains(gtids))
+        }
+        let coordinates = BinlogCoordinates(
+            file: recorded["file"]?.string ?? "", position: recorded["pos"]?.number?.int64 ?? 0)
+        return position.coordinates.map { coordinates.baseName != $0.baseName || coordinates <= $0 }
+            ?? false
+    }
+}
+
+extension DatabaseSchema {
+    /// Returns the entries that create this schema.
+    ///
+    /// - Parameter statements: The CREATE TABLE statement of each table, as far as the statements are known.
+    func entries(statements: [TableName: String] = [:]) -> [SchemaHistory.Entry] {
+        let databases = characterSets.sorted(by: <).map { name, characterSet in
+            SchemaHistory.Entry(
+                database: name,
+                statement:
+                    "CREATE DATABASE \(SQLProduct.mariaDB.quoted(name)) CHARSET \(characterSet)",
+                effects: StatementEffects(database: .define(name: name, characterSet: characterSet))
+            )
+        }
+        return databases
+            + tables.keys.sorted().map { name in
+                SchemaHistory.Entry(
+                    database: name.schema, statement: statements[name],
+                    effects: StatementEffects(tables: [
+                        TableChange(kind: .create, name: name, definition: tables[name])
+                    ]))
+            }
+    }
+}

@@ -1,0 +1,76 @@
+internal import ConnectAPI
+internal import ConnectCapture
+internal import ConnectDatabase
+
+/// The task of the MySQL and MariaDB connectors. It forms batches, stores offsets and reconnects.
+final class MySQLSourceTask: SourceTask {
+    /// How often the task returns its position while no captured table changes. The stored position must keep up with
+    /// the binlog, because the server purges old files whether or not the connector has read them.
+    private static let idleInterval = Duration.seconds(2)
+
+    private let context: any SourceTaskContext
+    private let writer: BinlogEventWriter
+    private let history: SchemaHistory
+    private let warnings: TaskWarnings
+    private let collector: BatchCollector
+
+    private var session: BinlogSession?
+    private var position: BinlogPosition
+    /// The position in the latest offset that `poll` has returned, and the time of that call.
+    private var reported: (position: BinlogPosition?, time: Duration) = (nil, .zero)
+
+    init(_ settings: MySQLSettings, context: any SourceTaskContext) throws(ConnectError) {
+        self.context = context
+        writer = BinlogEventWriter(settings)
+        history = try SchemaHistory(settings, context: context)
+        warnings = TaskWarnings(context)
+        collector = BatchCollector(writer: writer.events, context: context)
+        position =
+            try context.offset(for: writer.events.partition).map(BinlogPosition.init)
+            ?? BinlogPosition()
+        let mode = settings[MySQLKeys.snapshotMode]
+        let isUnfinished = position.snapshots.contains { $0.kind == .initial }
+        if !mode.readsRows, !mode.recoversHistory {
+            position.snapshots.removeAll { $0.kind == .initial }
+        } else if mode.readsRows, mode == .always || position.coordinates == nil, !isUnfinished {
+            position.snapshots.insert(SnapshotRequest(.initial), at: 0)
+        }
+    }
+
+    func poll() throws(ConnectError) -> [SourceRecord] {
+        try collector.collect(fillBatch) {
+            // Discard the session. The position matches the collected events, so a new session can resume from it.
+            session?.snapshots.recordProgress(in: &position)
+            session = nil
+        }
+        let isDue =
+            position.snapshots != reported.position?.snapshots
+            || context.uptime - reported.time >= Self.idleInterval
+        guard !writer.events.records.isEmpty || (isDue && position != reported.position) else {
+            return []
+        }
+        if reported.position == nil { context.requestCommit() }
+        reported = (position, context.uptime)
+        return collector.takeBatch(endingWith: position.offset)
+    }
+
+    private func fillBatch() throws {
+        let session = try session ?? connect()
+        try collector.sendHeartbeatIfDue(execute: session.catalog.connection.executeScript)
+        try session.checkServerIfDue(position: &position)
+        try collector.repeatUntilFull(step: { try session.step(position: &position, waiting: $0) })
+        try session.finishBatch(position: &position)
+    }
+
+    private func connect() throws -> BinlogSession {
+        let session = try BinlogSession(
+            writer: writer, history: history, warnings: warnings, context: context,
+            cancellation: collector.cancellation)
+        try session.start(position: &position)
+        context.log.info("captureStarted", ["position": position.debeziumOffset])
+        self.session = session
+        return session
+    }
+
+    func stop() { session = nil }
+}

@@ -1,0 +1,291 @@
+internal import ConnectAPI
+internal import ConnectCapture
+internal import ConnectDatabase
+internal import SQLClient
+
+/// A connection for queries about a server's tables, settings and binlog.
+final class MySQLCatalog {
+    struct Table {
+        var name: TableName
+        var estimatedRows: Int64
+        var engine: String
+    }
+
+    /// The result of SHOW BINARY LOG STATUS.
+    struct BinlogStatus {
+        var end: BinlogCoordinates
+        /// The databases in the server's options `binlog_do_db` and `binlog_ignore_db`.
+        var loggedDatabases: [String]
+        var ignoredDatabases: [String]
+        /// MySQL's committed transactions, or nil in MariaDB and unless `gtid_mode` is ON.
+        var gtids: GTIDSet?
+    }
+
+    static let unexpectedResult = ConnectError(
+        .failed, "The database has returned an unexpected result.")
+    /// The error numbers for a table or a database that does not exist.
+    static let missingTableErrors: [Int?] = [1146, 1049]
+    /// A timeout of one week, in seconds. The server must keep its connections open while the task is paused.
+    private static let idleSeconds = 604_800
+
+    let settings: MySQLSettings
+    let connection: MariaDBConnection
+    let isMariaDB: Bool
+    /// The server's major, minor and patch version.
+    let version: [Int]
+    let characterSets: CharacterSets
+    /// The global variables that the connector needs, as of the last call of `refreshVariables`.
+    private(set) var variables: [String: String] = [:]
+
+    private let cancellation: SQLCancellation
+
+    init(_ settings: MySQLSettings, cancellation: SQLCancellation) throws {
+        (self.settings, self.cancellation) = (settings, cancellation)
+        let connection = try MariaDBConnection(settings.address, cancellation: cancellation)
+        self.connection = connection
+        let versionText = try connection.texts("SELECT VERSION()", count: 1).first?[0] ?? ""
+        isMariaDB = versionText.lowercased().split(separator: "-").contains("mariadb")
+        version = versionText.prefix { $0 != "-" }.split(separator: ".").compactMap { Int($0) }
+        // From version 10.10 on, MariaDB has the IDs of some collations only in this other table.
+        let collationTable =
+            isMariaDB && !version.lexicographicallyPrecedes([10, 10])
+            ? "COLLATION_CHARACTER_SET_APPLICABILITY" : "COLLATIONS"
+        let collations = try connection.texts(
+            "SELECT id, character_set_name FROM information_schema.\(sql: collationTable)", count: 2
+        )
+        let sizes = try connection.texts(
+            "SELECT character_set_name, maxlen FROM information_schema.CHARACTER_SETS", count: 2)
+        characterSets = CharacterSets(
+            collations: Dictionary(collations.map { (Int($0[0]) ?? 0, $0[1]) }) { $1 },
+            characterSizes: Dictionary(sizes.map { ($0[0], Int($0[1]) ?? 1) }) { $1 }
+        ) { name, character in
+            let quoted = SQLProduct.mariaDB.quoted(name)
+            let query: SQLStatement =
+                "SELECT CONVERT(CONVERT(\(SQLValue.bytes(character)) USING \(sql: quoted)) USING utf8mb4)"
+            return try connection.rows(query).first?.first?.text ?? "?"
+        }
+        try prepareSession(connection)
+        try refreshVariables()
+    }
+
+    /// A text that distinguishes the server from the other servers of its replication topology.
+    var identity: String { variables["server_uuid"] ?? variables["server_id"] ?? "" }
+    var lowercasesNames: Bool { variables["lower_case_table_names"] == "1" }
+
+    func refreshVariables() throws {
+        let query: SQLStatement = """
+            SHOW GLOBAL VARIABLES WHERE Variable_name IN ('log_bin', 'binlog_format', 'binlog_row_image',
+                'binlog_row_value_options', 'binlog_checksum', 'log_slave_updates', 'log_replica_updates', 'gtid_mode',
+                'server_id', 'server_uuid', 'lower_case_table_names', 'character_set_server')
+            """
+        variables = Dictionary(try connection.texts(query, count: 2).map { ($0[0], $0[1]) }) { $1 }
+    }
+
+    /// Opens another connection to the server. `timeout` replaces the timeout for each response.
+    func connect(timeout: Duration? = nil) throws -> MariaDBConnection {
+        var address = settings.address
+        address.timeout = timeout ?? address.timeout
+        let other = try MariaDBConnection(address, cancellation: cancellation)
+        let variable = isMariaDB ? "server_id" : "server_uuid"
+        guard try other.texts("SELECT @@global.\(sql: variable)", count: 1).first?[0] == identity
+        else {
+            throw ConnectError(
+                .retriable,
+                "Two connections to the database's address have reached different servers.",
+                remedy: "Set database.hostname to an address that leads to one server at a time.")
+        }
+        try prepareSession(other)
+        return other
+    }
+
+    /// Overrides the server defaults that would change the text of results, or end a long snapshot or a paused stream.
+    private func prepareSession(_ connection: MariaDBConnection) throws {
+        let lockSeconds = max(settings[MySQLKeys.lockTimeout].components.seconds, 1)
+        try connection.execute(
+            """
+            SET sql_mode = 'STRICT_ALL_TABLES', sql_quote_show_create = 1, lock_wait_timeout = \(lockSeconds),
+                wait_timeout = \(Int64(Self.idleSeconds)), net_write_timeout = \(Int64(Self.idleSeconds)),
+                \(sql: isMariaDB ? "max_statement_time" : "max_execution_time") = 0
+            """)
+        try connection.executeScript(settings[CaptureKeys.initialStatements])
+    }
+
+    /// Runs database calls, and adds the statement that grants `privileges` to a permission error.
+    func requiring<Result>(_ privileges: String, _ body: () throws -> Result) throws -> Result {
+        do { return try body() } catch let error as SQLError where error.kind == .permission {
+            throw MissingPrivilege(
+                error, remedy: "Run GRANT \(privileges) TO \(settings[MySQLKeys.user]).")
+        }
+    }
+
+    func requiringSelect<Result>(on table: TableName, _ body: () throws -> Result) throws -> Result
+    {
+        try requiring("SELECT ON \(table.sql)", body)
+    }
+
+    // MARK: Tables
+
+    /// Returns the default character set of each captured database that the user can see.
+    func databases() throws -> [String: String] {
+        let rows = try connection.texts(
+            "SELECT schema_name, default_character_set_name FROM information_schema.SCHEMATA",
+            count: 2)
+        return Dictionary(
+            try rows.filter { try settings.captures(database: $0[0]) }.map { ($0[0], $0[1]) }
+        ) { $1 }
+    }
+
+    /// Returns the tables that the user can see, in the order of their names.
+    func tables(where isIncluded: (TableName) throws -> Bool) throws -> [Table] {
+        let query: SQLStatement = """
+            SELECT table_schema, table_name, table_rows, engine FROM information_schema.TABLES
+            WHERE table_type IN ('BASE TABLE', 'SYSTEM VERSIONED')
+                AND table_schema NOT IN ('mysql', 'sys', 'performance_schema', 'information_schema')
+            """
+        return try connection.texts(query, count: 4).map {
+            Table(
+                name: TableName(schema: $0[0], table: $0[1]),
+                estimatedRows: max(Int64($0[2]) ?? 0, 0), engine: $0[3])
+        }
+        .filter { try isIncluded($0.name) }.sorted { $0.name < $1.name }
+    }
+
+    /// Returns a table's CREATE TABLE statement and its definition, or nil if the table does not exist.
+    func describe(_ name: TableName) throws -> (statement: String, definition: TableDefinition)? {
+        let statement: String
+        do {
+            let rows = try requiringSelect(on: name) {
+                try connection.texts("SHOW CREATE TABLE \(sql: name.sql)", count: 2)
+            }
+            statement = rows.first?[1] ?? ""
+        } catch let error as SQLError where Self.missingTableErrors.contains(error.number) {
+            return nil
+        }
+        let effects = try DDLInterpreter.effects(
+            of: statement, on: DatabaseSchema(), session: .init(database: name.schema))
+        guard let definition = effects.tables.first?.definition else {
+            throw ConnectError(
+                .fatal,
+                "The table \(name) has a column type or a definition that the connector does not support.",
+                remedy: "Add the table to table.exclude.list.")
+        }
+        return (statement, definition)
+    }
+
+    /// Returns the current definitions of the tracked tables, and their CREATE TABLE statements.
+    func readSchema() throws -> (schema: DatabaseSchema, statements: [TableName: String]) {
+        var (schema, statements) = (
+            DatabaseSchema(characterSets: try databases()), [TableName: String]()
+        )
+        for table in try tables(where: settings.tracks) {
+            do {
+                let description = try describe(table.name)
+                (statements[table.name], schema.tables[table.name]) = (
+                    description?.statement, description?.definition
+                )
+            } catch  where error is MissingPrivilege || error is ConnectError {
+                // The definition of a table without events may remain unknown.
+                if try settings.decodes(table.name) { throw error }
+            }
+        }
+        return (schema, statements)
+    }
+
+    // MARK: The binlog
+
+    func binlogStatus() throws -> BinlogStatus {
+        let hasNewSyntax = !isMariaDB && !version.lexicographicallyPrecedes([8, 2])
+        let rows = try requiring("REPLICATION CLIENT, REPLICATION SLAVE ON *.*") {
+            try connection.texts(
+                hasNewSyntax ? "SHOW BINARY LOG STATUS" : "SHOW MASTER STATUS",
+                count: isMariaDB ? 4 : 5)
+        }
+        guard let row = rows.first, let position = Int64(row[1]) else {
+            throw Self.unexpectedResult
+        }
+        let lists = [row[2], row[3]].map { $0.split(separator: ",").map(String.init) }
+        return BinlogStatus(
+            end: BinlogCoordinates(file: row[0], position: position), loggedDatabases: lists[0],
+            ignoredDatabases: lists[1],
+            gtids: !isMariaDB && variables["gtid_mode"] == "ON" ? GTIDSet(row[4]) : nil)
+    }
+
+    /// Returns the end of each binlog file, from the oldest file to the newest.
+    func binlogFiles() throws -> [BinlogCoordinates] {
+        try requiring("REPLICATION CLIENT, REPLICATION SLAVE ON *.*") {
+            try connection.texts("SHOW BINARY LOGS", count: 2)
+        }.map {
+            BinlogCoordinates(file: $0[0], position: Int64($0[1]) ?? 0)
+        }
+    }
+
+    /// Returns MariaDB's GTID position at a position in its binlog.
+    func mariaDBGTIDs(at coordinates: BinlogCoordinates) throws -> GTIDSet? {
+        if let known = try gtids(
+            "SELECT BINLOG_GTID_POS(\(coordinates.file), \(coordinates.position))")
+        {
+            return known
+        }
+        // The function fails if the file has an event that exceeds max_allowed_packet, but a dump does not fail.
+        var result = try gtids(
+            "SELECT BINLOG_GTID_POS(\(coordinates.file), \(BinlogCoordinates.firstPosition))")
+        var sources: (uuid: [UInt8], text: String) = ([], "")
+        try scan(from: BinlogCoordinates(file: coordinates.file)) { event, reader in
+            guard reader.coordinates <= coordinates else { return false }
+            if event.beginsTransaction, let gtid = try GTIDEvent(event, sources: &sources).gtid {
+                result?.insert(gtid)
+            }
+            return true
+        }
+        return result
+    }
+
+    func inventory() throws -> BinlogInventory {
+        let files = try binlogFiles()
+        guard let oldest = files.first else { throw Self.unexpectedResult }
+        var inventory = BinlogInventory(serverIdentity: identity, files: files)
+        if isMariaDB {
+            inventory.executed = try gtids("SELECT @@global.gtid_binlog_state")
+            inventory.purged =
+                try mariaDBGTIDs(at: BinlogCoordinates(file: oldest.file)) ?? GTIDSet()
+        } else if variables["gtid_mode"] == "ON" {
+            inventory.executed = try gtids("SELECT @@global.gtid_executed")
+            inventory.purged = try gtids("SELECT @@global.gtid_purged") ?? GTIDSet()
+        }
+        return inventory
+    }
+
+    private func gtids(_ query: SQLStatement) throws -> GTIDSet? {
+        try connection.rows(query).first?.first?.text.flatMap { GTIDSet($0) }
+    }
+}
+
+extension TableName {
+    var sql: String { quoted(for: .mariaDB) }
+}
+
+extension MariaDBConnection {
+    /// Returns the rows of a small result that has at least `count` columns. NULL becomes an empty text.
+    func texts(_ query: SQLStatement, count: Int) throws -> [[String]] {
+        let rows = try rows(query).map { $0.map { $0.text ?? "" } }
+        guard rows.allSatisfy({ $0.count >= count }) else { throw MySQLCatalog.unexpectedResult }
+        return rows
+    }
+
+    /// Runs statements that are separated by semicolons. As in Debezium, two semicolons stand for one literal
+    /// semicolon.
+    func executeScript(_ script: String) throws {
+        var (statements, rest) = ([""], script[...])
+        while let character = rest.popFirst() {
+            if character == ";", rest.first != ";" {
+                statements.append("")
+            } else {
+                statements[statements.count - 1].append(character)
+            }
+            if character == ";", rest.first == ";" { rest.removeFirst() }
+        }
+        for statement in statements where !statement.allSatisfy(\.isWhitespace) {
+            try execute(SQLStatement(sql: statement))
+        }
+    }
+}

@@ -1,0 +1,179 @@
+internal import ConnectAPI
+internal import ConnectCapture
+internal import ConnectDatabase
+internal import SQLClient
+
+/// The checks for settings and definitions with which a server changes rows without logging them.
+struct ServerCheck {
+    private typealias Requirement = (name: String, accepts: (String) -> Bool, value: String)
+
+    let catalog: MySQLCatalog
+
+    private var settings: MySQLSettings { catalog.settings }
+
+    /// Throws if a global variable keeps the binlog from containing complete rows.
+    static func checkVariables(_ variables: [String: String], serverID: UInt32) throws(ConnectError)
+    {
+        let requirements: [Requirement] = [
+            ("log_bin", { $0 == "ON" }, "binlog"), ("binlog_format", { $0 == "ROW" }, "ROW"),
+            ("binlog_row_image", { $0.hasPrefix("FULL") }, "FULL"),
+            ("binlog_row_value_options", { $0.isEmpty }, "''"),
+        ]
+        let unmet = requirements.filter { requirement in
+            variables[requirement.name].map { !requirement.accepts($0.uppercased()) } ?? false
+        }
+        guard unmet.isEmpty else {
+            let actual = unmet.map { "\($0.name) is \(variables[$0.name] ?? "")" }.joined(
+                separator: " and its ")
+            let wanted = unmet.map { "\($0.name)=\($0.value)" }.joined(separator: " and ")
+            throw ConnectError(
+                .failed,
+                "The server's \(actual), so its binlog does not contain every changed row in full.",
+                remedy: "Set \(wanted) in the server's configuration, and restart the server.")
+        }
+        guard variables["server_id"] != String(serverID) else {
+            throw ConnectError(
+                .failed, "The connector's database.server.id is the ID of the server itself.",
+                remedy: "Set database.server.id to a number that no server or connector uses.")
+        }
+    }
+
+    /// Throws if the server's binlog lacks changes of captured tables. Returns the end of the binlog.
+    @discardableResult
+    func checkBinlogIsComplete() throws -> BinlogCoordinates {
+        try catalog.refreshVariables()
+        try Self.checkVariables(catalog.variables, serverID: settings.serverID)
+        let status = try catalog.binlogStatus()
+        var unlogged = try status.ignoredDatabases.filter { try settings.captures(database: $0) }
+        if !status.loggedDatabases.isEmpty {
+            unlogged = try catalog.databases().keys.filter { !status.loggedDatabases.contains($0) }
+        }
+        if !unlogged.isEmpty {
+            let tables = try catalog.tables(where: settings.captures).map(\.name).filter {
+                unlogged.contains($0.schema)
+            }
+            guard tables.isEmpty else {
+                throw ConnectError(
+                    .failed,
+                    "The server's binlog_do_db or binlog_ignore_db keeps the changes of these "
+                        + "tables out of the binlog: \(tables.map(\.description).abbreviatedList).",
+                    remedy:
+                        "Remove the option and restart the server, or add the databases to database.exclude.list."
+                )
+            }
+        }
+        let name =
+            catalog.variables["log_replica_updates"] == nil
+            ? "log_slave_updates" : "log_replica_updates"
+        guard try catalog.variables[name] != "OFF" || !isReplicating() else {
+            throw ConnectError(
+                .failed,
+                "The server is a replica with \(name)=OFF, so its binlog lacks the changes that it replicates.",
+                remedy: "Set \(name)=ON and restart the server, or connect to the primary.")
+        }
+        return status.end
+    }
+
+    private func isReplicating() throws -> Bool {
+        guard !catalog.isMariaDB else {
+            let rows = try catalog.connection.texts(
+                "SHOW GLOBAL STATUS LIKE 'Slaves_running'", count: 2)
+            return rows.contains { $0[1] != "0" }
+        }
+        let hasNewSyntax = !catalog.version.lexicographicallyPrecedes([8, 0, 22])
+        // The twelfth column shows whether the thread that applies transactions is running.
+        return try catalog.connection.texts(
+            hasNewSyntax ? "SHOW REPLICA STATUS" : "SHOW SLAVE STATUS", count: 12
+        )
+        .contains { $0[11] == "Yes" }
+    }
+
+    /// Updates the warnings about the catalog, which the binlog does not reveal.
+    func updateWarnings(_ warnings: TaskWarnings) throws {
+        let tables = try catalog.tables { _ in true }
+        let captured = try tables.filter { try settings.captures($0.name) }
+        func warn(_ event: String, _ names: [String], _ text: (String) -> String) {
+            warnings.set(event, names.isEmpty ? nil : text(names.sorted().abbreviatedList))
+        }
+        warnings.set(
+            "noTableCaptured",
+            captured.isEmpty
+                ? "The connector captures no table. Check its include lists, and the user's SELECT privileges. "
+                    + "After a grant, reset the connector's offsets, so that a new snapshot reads the existing rows."
+                : nil)
+        let unmatched = try settings[CaptureKeys.tablesIncluded].expressions(
+            matchingNoneOf: tables.map(\.name.description))
+        warn(
+            "tablesNotFound",
+            try unmatched
+                + settings[MySQLKeys.databasesIncluded].expressions(
+                    matchingNoneOf: Array(catalog.databases().keys))
+        ) {
+            "These entries of the include lists match nothing that the database user can see: "
+                + "\($0). Check the names, and the user's SELECT privileges."
+        }
+        warn("tablesMayBeHidden", try partlyReadableDatabases()) {
+            "The database user lacks SELECT on the whole of these databases, so snapshots omit the "
+                + "tables that the user cannot see: \($0). Grant SELECT on each database, or list "
+                + "the tables by name in table.include.list."
+        }
+        warn("foreignKeysCascade", try cascadingTables()) {
+            "These tables have a foreign key with CASCADE or SET NULL, whose changes the server does not write to the "
+                + "binlog: \($0). Such changes have no events. Change the rows with explicit statements."
+        }
+        warn(
+            "tablesWithoutTransactions",
+            captured.filter {
+                !["InnoDB", "ROCKSDB"].contains($0.engine)
+                    && settings[MySQLKeys.lockingMode] != .extended
+            }.map(\.name.description)
+        ) {
+            "These tables have no transactions, so a snapshot may contain rows that the stream then repeats: \($0). "
+                + "Convert the tables to InnoDB, or set snapshot.locking.mode=extended."
+        }
+        let check = NameSettingsCheck(
+            settings.common, tables: tables.map(\.name), captured: captured.map(\.name))
+        try check.updateWarnings(warnings) {
+            let names = Set(captured.map(\.name.description))
+            let query: SQLStatement =
+                "SELECT CONCAT(table_schema, '.', table_name), column_name FROM information_schema.COLUMNS"
+            return try catalog.connection.texts(query, count: 2).filter { names.contains($0[0]) }
+                .map { ($0[0], $0[1]) }
+        }
+    }
+
+    /// Returns the captured databases in which the filters may match a table that the user cannot see.
+    private func partlyReadableDatabases() throws -> [String] {
+        let included = settings[CaptureKeys.tablesIncluded]
+        guard
+            included.isEmpty
+                || included.texts.contains(where: { $0.contains(where: "*+?[(|".contains) })
+        else { return [] }
+        return try catalog.databases().keys.filter { database in
+            // The server reveals that a table does not exist only to a user who may read the whole database.
+            let probe = TableName(schema: database, table: "martlet privilege probe")
+            do throws(SQLError) {
+                try catalog.connection.execute("SELECT 1 FROM \(sql: probe.sql) LIMIT 0")
+                return false
+            } catch {
+                guard !error.isRetriable, error.kind != .cancelled else { throw error }
+                return error.kind == .permission
+            }
+        }
+    }
+
+    private func cascadingTables() throws -> [String] {
+        // MySQL 9.6 applies foreign keys above the storage engine, and therefore logs their changes.
+        guard catalog.isMariaDB || catalog.version.lexicographicallyPrecedes([9, 6]) else {
+            return []
+        }
+        let query: SQLStatement = """
+            SELECT DISTINCT constraint_schema, table_name FROM information_schema.REFERENTIAL_CONSTRAINTS
+            WHERE delete_rule IN ('CASCADE', 'SET NULL') OR update_rule IN ('CASCADE', 'SET NULL')
+            """
+        return try catalog.connection.texts(query, count: 2).map {
+            TableName(schema: $0[0], table: $0[1])
+        }
+        .filter { try settings.captures($0) }.map(\.description)
+    }
+}

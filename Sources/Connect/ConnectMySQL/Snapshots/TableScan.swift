@@ -1,0 +1,173 @@
+internal import ConnectAPI
+internal import ConnectCapture
+internal import ConnectDatabase
+internal import SQLClient
+
+/// The query that reads a table's rows for a snapshot, in the order of the table's key.
+final class TableScan {
+    private struct RawRow {
+        var bytes: [UInt8] = []
+        var ranges: [Range<Int>?] = []
+
+        mutating func read(from connection: MariaDBConnection) throws(SQLError) -> Bool {
+            try connection.nextRow(into: &bytes, cells: &ranges)
+        }
+    }
+
+    let table: CapturedTable
+    /// The number of rows that `advance` has loaded.
+    private(set) var count = 0
+
+    private let connection: MariaDBConnection
+    private let hasBinaryJSON: Bool
+    /// The indexes of the columns by which the query sorts the rows.
+    private let keyIndexes: [Int]
+    private var current = RawRow()
+    private var spare = RawRow()
+
+    /// Starts the query at the request's cursor.
+    ///
+    /// - Parameter suffix: The end of the query, such as a LIMIT clause.
+    init(
+        _ table: CapturedTable, request: SnapshotRequest, suffix: String = "",
+        on connection: MariaDBConnection,
+        catalog: MySQLCatalog
+    ) throws {
+        (self.table, self.connection, hasBinaryJSON) = (table, connection, !catalog.isMariaDB)
+        let columns = table.definition.columns
+        var (source, provided) = (table.name.sql, columns.map(\.name))
+        if let query = try request.customQuery(for: table.name, settings: catalog.settings.common) {
+            source = "(\(query)\n) AS configured"
+            provided = try connection.start("SELECT * FROM \(sql: source) LIMIT 0").map(\.name)
+        }
+        let isProvided = columns.map { provided.contains(where: $0.isNamed) }
+        keyIndexes =
+            table.orderingIndexes.allSatisfy { isProvided[$0] } ? table.orderingIndexes : []
+        let names = columns.map { SQLProduct.mariaDB.quoted($0.name) }
+        let list = columns.indices.map { index in
+            guard table.converters[index] != nil, isProvided[index] else { return "NULL" }
+            // The server rounds the text of a FLOAT to six digits, unless an expression makes the value a DOUBLE.
+            return columns[index].kind == .float || columns[index].kind == .double
+                ? "\(names[index]) * 1e0" : names[index]
+        }
+        var conditions =
+            try (request.kind == .incremental ? request.filter(for: table.name) : nil).map {
+                ["(\($0)\n)"]
+            } ?? []
+        let key = keyIndexes.map { names[$0] }
+        // If the key has changed since the cursor was stored, the row order differs, so the table is read again.
+        if let cursor = request.cursor, cursor.table == table.name, cursor.keyColumns == keyColumns,
+            cursor.key.count == key.count, !key.isEmpty
+        {
+            conditions.append(Self.condition(key, isAtLeast: cursor.key))
+        }
+        let query =
+            "SELECT \(list.joined(separator: ", ")) FROM \(source)"
+            + (conditions.isEmpty ? "" : " WHERE " + conditions.joined(separator: " AND "))
+            + (key.isEmpty ? "" : " ORDER BY " + key.joined(separator: ", ")) + suffix
+        let result = try catalog.requiringSelect(on: table.name) {
+            try connection.start(SQLStatement(sql: query))
+        }
+        guard result.count == columns.count else { throw MySQLCatalog.unexpectedResult }
+    }
+
+    /// Returns the condition that a key is at least `start`. The servers use no index to compare row constructors.
+    static func condition(_ key: [String], isAtLeast start: [String]) -> String {
+        zip(key, start).reversed().reduce("") { rest, column in
+            rest.isEmpty
+                ? "\(column.0) >= \(column.1)"
+                : "(\(column.0) > \(column.1) OR (\(column.0) = \(column.1) AND \(rest)))"
+        }
+    }
+
+    /// The size of the current row in bytes.
+    var rowSize: Int { current.bytes.count + current.ranges.count }
+
+    /// The cursor at which a new query begins with the current row. Its key consists of SQL literals.
+    var cursor: SnapshotRequest.Cursor {
+        SnapshotRequest.Cursor(
+            table: table.name, key: keyIndexes.map(literal(at:)), keyColumns: keyColumns)
+    }
+
+    /// Loads the next row. After the last row, this method returns false and keeps the current row.
+    func advance() throws -> Bool {
+        guard try spare.read(from: connection) else { return false }
+        swap(&current, &spare)
+        count += 1
+        return true
+    }
+
+    /// Converts the current row.
+    func cells() throws -> [Value] {
+        try table.cells(of: current.bytes, ranges: current.ranges, hasBinaryJSON: hasBinaryJSON)
+    }
+
+    private var keyColumns: [String] {
+        keyIndexes.map { table.definition.columns[$0] }.map {
+            ([$0.name, $0.typeName, $0.characterSet ?? ""] + $0.labels).joined(separator: ":")
+        }
+    }
+
+    private func literal(at index: Int) -> String {
+        let (column, bytes) = (
+            table.definition.columns[index], current.ranges[index].map { current.bytes[$0] } ?? []
+        )
+        if case .integer = column.kind { return bytes.string }
+        if [.boolean, .decimal, .year].contains(column.kind) { return bytes.string }
+        if [.binary, .varbinary, .blob].contains(column.kind) {
+            return "x'\(Array(bytes).hexadecimal)'"
+        }
+        if column.kind == .bit { return String(bytes.reduce(UInt64(0)) { $0 &<< 8 | UInt64($1) }) }
+        // The server sorts an ENUM by the indexes of its labels, but compares it with a text alphabetically.
+        if column.kind == .enumeration {
+            return String((column.labels.firstIndex(of: bytes.string) ?? -1) + 1)
+        }
+        return SQLProduct.mariaDB.literal(bytes.string)
+    }
+}
+
+/// The component that describes tables for snapshots, as they are in the catalog now.
+final class SnapshotTables {
+    let catalog: MySQLCatalog
+    private let environment: TableEnvironment
+    private let history: SchemaHistory
+    private var last: CapturedTable?
+
+    init(catalog: MySQLCatalog, environment: TableEnvironment, history: SchemaHistory) {
+        (self.catalog, self.environment, self.history) = (catalog, environment, history)
+    }
+
+    /// Returns the tables that a snapshot reads, in the order of their names.
+    func list(for request: SnapshotRequest) throws -> [MySQLCatalog.Table] {
+        let filter = try request.tables(catalog.settings.common)
+        return try catalog.tables {
+            try catalog.settings.captures($0) && filter.accepts($0.description)
+        }
+    }
+
+    /// Returns a table, or nil if the table no longer exists.
+    func table(named name: TableName) throws -> CapturedTable? {
+        guard var definition = try catalog.describe(name)?.definition else { return nil }
+        guard !definition.isVersioned else {
+            let error = UndecodableEvent.versioned(name)
+            throw ConnectError(
+                .fatal, "The snapshot cannot continue, because \(error.reason).",
+                remedy: error.remedy)
+        }
+        // The catalog shows some types under another name. The stream uses the name from the table's DDL, which
+        // determines the schema.
+        let aliases = [
+            ["BOOL", "TINYINT"], ["BOOLEAN", "TINYINT"], ["JSON", "LONGTEXT"], ["REAL", "DOUBLE"],
+        ]
+        for (index, column) in definition.columns.enumerated() {
+            guard let known = history.schema.tables[name]?[column.name],
+                aliases.contains([known.type, column.type])
+            else { continue }
+            definition.columns[index] = known
+        }
+        if last?.name != name || last?.definition != definition {
+            last = try CapturedTable(name, definition: definition, environment: environment)
+        }
+        return last
+    }
+}

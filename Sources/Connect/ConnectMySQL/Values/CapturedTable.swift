@@ -1,0 +1,161 @@
+internal import ConnectAPI
+internal import ConnectCapture
+internal import ConnectDatabase
+
+/// The conversion of the rows of one version of a table.
+///
+/// A row is first converted into *cells*, which have one value for each column of the definition. The cell of a column
+/// that nothing needs is null.
+final class CapturedTable {
+    let definition: TableDefinition
+    let events: EventTable
+    /// The converter of each column, or nil if neither events nor signals nor snapshots need the column.
+    let converters: [ColumnConverter?]
+    /// The indexes of the columns by which snapshots order the rows.
+    let orderingIndexes: [Int]
+    /// True if the table has events. A signal table may have none.
+    let isCaptured: Bool
+    let isSignalTable: Bool
+    /// The table's name in the form `database.table`.
+    let qualifiedName: String
+
+    /// True if the cells are exactly the values of the event's row.
+    private let usesCellsAsValues: Bool
+
+    var name: TableName { events.name }
+
+    init(_ name: TableName, definition: TableDefinition, environment: TableEnvironment) throws {
+        let settings = environment.settings
+        (self.definition, qualifiedName) = (definition, name.description)
+        isCaptured = try settings.captures(name)
+        let isSignalTable = name.description == settings.common.signalTable
+        let names = definition.columns.map(\.name)
+        let key = try settings.common.configuredKey(of: name, among: names) ?? definition.key
+        let converters = try definition.columns.map { column in
+            try isSignalTable || (key + definition.key).contains(column.name)
+                || settings.common.columns.accepts("\(name).\(column.name)")
+                ? ColumnConverter(
+                    column, settings: settings, characterSets: environment.characterSets) : nil
+        }
+        let fields = definition.columns.enumerated().compactMap { index, column in
+            converters[index].map {
+                EventField(
+                    index: index, name: column.name, schema: $0.schema, type: SourceType(column))
+            }
+        }
+        events = try EventTable(
+            name, fields: fields, key: key, sourceSchema: environment.sourceSchema,
+            environment: (settings.common, environment.warnings))
+        (self.converters, self.isSignalTable) = (converters, isSignalTable)
+        orderingIndexes = definition.orderingKey.compactMap(names.firstIndex)
+        usesCellsAsValues =
+            events.valueFields.count == names.count
+            && events.valueFields.allSatisfy { $0.redaction == nil && $0.schema.kind != .struct }
+        guard isCaptured, !key.isEmpty, key == definition.key,
+            key.contains(where: { definition[$0]?.isOptional == true })
+        else { return }
+        environment.warnings.set(
+            "ambiguousKey", about: qualifiedName,
+            "Several rows of \(name) can have the same key, because its unique key allows NULL. A "
+                + "consumer that applies events by key can lose such rows. Add a primary key, or "
+                + "name other columns in message.key.columns."
+        )
+    }
+
+    /// Reads one row image of a rows event.
+    func readCells(from row: inout BinlogCursor, map: TableMap) throws -> [Value] {
+        let nulls = try row.skip((map.columns.count + 7) / 8).lowerBound
+        var cells = [Value](repeating: .null, count: converters.count)
+        for index in map.columns.indices where !row.isSet(index, inBitmapAt: nulls) {
+            let storage = map.columns[index].storage
+            let size = try storage.readValueSize(from: &row)
+            guard index < converters.count, let converter = converters[index] else {
+                try row.skip(size)
+                continue
+            }
+            let value: Value?
+            if map.columns[index].isCompressed, size > 0 {
+                var contents = try row.section(size)
+                if contents.rest.first == 0 {
+                    try contents.skip(1)
+                } else {
+                    contents = try contents.inflatingRest()
+                }
+                value = try converter.read(storage, size: contents.remaining, from: &contents)
+            } else {
+                value = try converter.read(storage, size: size, from: &row)
+            }
+            cells[index] = try value ?? replaceUnrepresentable(at: index)
+        }
+        return cells
+    }
+
+    /// Converts a row of a query that selects all columns of the definition.
+    func cells(of bytes: [UInt8], ranges: [Range<Int>?], hasBinaryJSON: Bool) throws -> [Value] {
+        var cells = [Value](repeating: .null, count: converters.count)
+        for index in cells.indices {
+            guard let converter = converters[index] else { continue }
+            if let range = ranges[index] {
+                cells[index] =
+                    try converter.value(ofText: bytes[range], hasBinaryJSON: hasBinaryJSON)
+                    ?? replaceUnrepresentable(at: index)
+            } else if !converter.schema.isOptional, field(at: index)?.schema.isOptional == false {
+                // A custom snapshot query may omit a NOT NULL column.
+                try events.makeColumnOptional(index)
+            }
+        }
+        return cells
+    }
+
+    func row(of cells: [Value]) throws -> EventRow {
+        let key = events.keyFields.map { Self.value(cells[$0.index], of: $0) }
+        guard !usesCellsAsValues else { return EventRow(key: key, values: cells) }
+        let values = try events.valueFields.map { field in
+            try field.redaction?.apply(to: cells[field.index])
+                ?? Self.value(cells[field.index], of: field)
+        }
+        return EventRow(key: key, values: values)
+    }
+
+    /// Returns the values that identify a row. Texts become bytes, because Swift treats some distinct texts as equal.
+    func identity(of cells: [Value]) -> [Value] {
+        orderingIndexes.map { index in
+            cells[index].string.map { .bytes(Array($0.utf8)) } ?? cells[index]
+        }
+    }
+
+    /// Returns a cell as the value of a field. A struct must have the field's schema, which settings may have changed.
+    private static func value(_ cell: Value, of field: EventField) -> Value {
+        cell.struct.map { .struct(Struct(field.schema, values: $0.values)) } ?? cell
+    }
+
+    private func field(at index: Int) -> EventField? {
+        events.valueFields.first { $0.index == index }
+            ?? events.keyFields.first { $0.index == index }
+    }
+
+    private func replaceUnrepresentable(at index: Int) throws -> Value {
+        guard let field = field(at: index) else { return .null }
+        try events.reportUnrepresentable(
+            field, "A value is outside the range of the column's schema",
+            remedy: "Change the handling mode of the column's type, or exclude the column.")
+        if !field.schema.isOptional { try events.makeColumnOptional(index) }
+        return .null
+    }
+}
+
+/// Everything apart from its definition that determines the events of a table.
+struct TableEnvironment {
+    let settings: MySQLSettings
+    let characterSets: CharacterSets
+    let sourceSchema: Schema
+    let warnings: TaskWarnings
+}
+
+extension SourceType {
+    fileprivate init(_ column: ColumnDefinition) {
+        self.init(
+            name: column.typeName, sizes: [column.length, column.scale].compactMap { $0 },
+            charactersMax: column.kind == .char || column.kind == .varchar ? column.length : nil)
+    }
+}

@@ -1,0 +1,126 @@
+internal import ConnectDatabase
+
+/// The character sets of a server, with a decoder for each character set.
+final class CharacterSets {
+    /// A function that makes the server convert one character of a character set to Unicode.
+    typealias Conversion = (_ characterSet: String, _ character: [UInt8]) throws -> String
+
+    /// The name of the character set of each collation ID.
+    private let collations: [Int: String]
+    /// The maximum size of a character in bytes, for each character set.
+    private let characterSizes: [String: Int]
+    private let convert: Conversion
+    private var decoders: [String: TextDecoder] = [:]
+
+    init(collations: [Int: String], characterSizes: [String: Int], convert: @escaping Conversion) {
+        (self.collations, self.characterSizes, self.convert) = (collations, characterSizes, convert)
+    }
+
+    func name(ofCollation id: Int?) -> String? { id.flatMap { collations[$0] } }
+
+    func characterSize(of name: String?) -> Int? { name.flatMap { characterSizes[$0] } }
+
+    /// Returns the decoder of a character set. A nil name stands for UTF-8.
+    func decoder(of name: String?) -> TextDecoder {
+        let name = name?.lowercased() ?? "utf8"
+        let decoder = decoders[name] ?? TextDecoder(name, convert: convert)
+        decoders[name] = decoder
+        return decoder
+    }
+}
+
+/// A decoder of the text of one character set.
+///
+/// The decoder implements only the Unicode encodings. The server converts each other character when the character first
+/// occurs, so streamed text always equals the text that a snapshot reads.
+final class TextDecoder {
+    private enum Encoding {
+        case utf8
+        case utf16(isBigEndian: Bool)
+        case utf32
+        /// A character set that has one byte for each character.
+        case singleByte
+        case shiftJIS, eucJP, gb18030
+        /// A character set in which each character outside ASCII has two bytes.
+        case doubleByte
+    }
+
+    /// The maximum number of cached characters. Only GB 18030 has more characters.
+    private static let cacheCountMax = 70_000
+
+    private let name: String
+    private let encoding: Encoding
+    /// False for the Swedish 7-bit character set, which replaces some ASCII characters.
+    private let extendsASCII: Bool
+    private let convert: CharacterSets.Conversion
+    private var cache: [UInt32: String] = [:]
+
+    fileprivate init(_ name: String, convert: @escaping CharacterSets.Conversion) {
+        (self.name, self.convert, extendsASCII) = (name, convert, name != "swe7")
+        encoding =
+            switch name {
+            case "utf8", "utf8mb3", "utf8mb4", "binary": .utf8
+            case "ucs2", "utf16": .utf16(isBigEndian: true)
+            case "utf16le": .utf16(isBigEndian: false)
+            case "utf32": .utf32
+            case "sjis", "cp932": .shiftJIS
+            case "ujis", "eucjpms": .eucJP
+            case "gb18030": .gb18030
+            case "big5", "euckr", "gb2312", "gbk": .doubleByte
+            default: .singleByte
+            }
+    }
+
+    func decode(_ bytes: ArraySlice<UInt8>) throws -> String {
+        switch encoding {
+        case .utf8: return bytes.string
+        case .utf16(let isBigEndian):
+            let units = Self.units(of: bytes, size: 2).map {
+                isBigEndian ? UInt16($0) : UInt16($0).byteSwapped
+            }
+            return String(decoding: units, as: UTF16.self)
+        case .utf32: return String(decoding: Self.units(of: bytes, size: 4), as: UTF32.self)
+        case .singleByte, .shiftJIS, .eucJP, .gb18030, .doubleByte: break
+        }
+        if extendsASCII, bytes.allSatisfy({ $0 < 0x80 }) { return bytes.string }
+        var (rest, utf8) = (bytes, [UInt8]())
+        while let first = rest.first {
+            let character = rest.prefix(
+                characterSize(first: first, second: rest.dropFirst().first ?? 0))
+            rest = rest.dropFirst(character.count)
+            if extendsASCII, first < 0x80 {
+                utf8.append(first)
+            } else {
+                utf8 += try text(of: character).utf8
+            }
+        }
+        return utf8[...].string
+    }
+
+    private func text(of character: ArraySlice<UInt8>) throws -> String {
+        let code = character.reduce(UInt32(0)) { $0 << 8 | UInt32($1) }
+        if let known = cache[code] { return known }
+        if cache.count == Self.cacheCountMax { cache = [:] }
+        let text = try convert(name, Array(character))
+        cache[code] = text
+        return text
+    }
+
+    private func characterSize(first: UInt8, second: UInt8) -> Int {
+        guard first > 0x80 else { return 1 }
+        return switch encoding {
+        case .shiftJIS: (0xA0...0xDF).contains(first) ? 1 : 2
+        case .eucJP: first == 0x8F ? 3 : 2
+        case .gb18030: second.isDigit ? 4 : 2
+        case .doubleByte: 2
+        case .singleByte, .utf8, .utf16, .utf32: 1
+        }
+    }
+
+    /// Splits bytes into big-endian code units.
+    private static func units(of bytes: ArraySlice<UInt8>, size: Int) -> [UInt32] {
+        stride(from: bytes.startIndex, through: bytes.endIndex - size, by: size).map { start in
+            bytes[start..<start + size].reduce(0) { $0 << 8 | UInt32($1) }
+        }
+    }
+}

@@ -1,0 +1,287 @@
+internal import ConnectAPI
+internal import ConnectCapture
+internal import ConnectDatabase
+internal import SQLClient
+
+/// A decoder that converts the pgoutput messages of one replication connection into change events. The decoder
+/// advances the task's position, and skips the changes that the task has already returned.
+final class ChangeDecoder {
+    private struct OpenTransaction {
+        var id: UInt32
+        var source: EventSource
+        /// The LSN of the last decoded change. After a reconnect, this LSN may be behind the task's position.
+        var lsn = LSN.zero
+        var count: Int64 = 0
+    }
+
+    private struct KnownTable {
+        /// The table's schemas and conversions, or nil if the filters exclude the table.
+        var captured: CapturedTable?
+        var isSignalTable: Bool
+    }
+
+    private let settings: PostgresSettings
+    private let writer: PostgresEventWriter
+    private let warnings: TaskWarnings
+    private let reselector: ColumnReselector?
+    private let resolve: (Relation) throws -> CapturedTable
+
+    private var tables: [UInt32: KnownTable] = [:]
+    private var transaction: OpenTransaction?
+    private var previousCommit: LSN?
+    private var (old, new) = (Tuple(), Tuple())
+
+    /// Creates a decoder. The closure `resolve` looks up the types and the key of a relation in the catalog.
+    init(
+        writer: PostgresEventWriter, warnings: TaskWarnings, previousCommit: LSN?,
+        reselector: ColumnReselector?, resolve: @escaping (Relation) throws -> CapturedTable
+    ) {
+        (self.writer, self.warnings, settings) = (writer, warnings, writer.settings)
+        self.reselector = reselector
+        self.previousCommit = previousCommit
+        self.resolve = resolve
+    }
+
+    var isInTransaction: Bool { transaction != nil }
+
+    /// Decodes the message at `lsn`. Returns the transaction ID for a BEGIN message, and nil for other messages.
+    func decode(_ message: inout PgOutputReader, at lsn: LSN, position: inout CapturePosition)
+        throws -> UInt32?
+    {
+        switch try message.readByte() {
+        case "B": return try decodeBegin(&message, at: lsn, position: &position)
+        case "C": try decodeCommit(&message, position: &position)
+        case "R":
+            let relation = try message.readRelation()
+            tables[relation.id] = KnownTable(
+                captured: try settings.common.captures(relation.name) ? resolve(relation) : nil,
+                isSignalTable: relation.name.description == settings.signalTable)
+            let lacksKey =
+                tables[relation.id]?.captured?.identityContainsKey == false
+                && relation.columns.contains(where: \.isInReplicaIdentity)
+            let warning =
+                "The delete events and tombstones of \(relation.name) have a wrong key, because its replica identity "
+                + "lacks a column of the key. Set REPLICA IDENTITY FULL."
+            // The warning remains after the identity is corrected, because the topic keeps the earlier events.
+            if lacksKey {
+                warnings.set("keyNotInReplicaIdentity", about: relation.name.description, warning)
+            }
+        case "O":
+            let originLSN = try message.readLSN()
+            transaction?.source.origin = (try message.readString(), originLSN)
+        case "Y": break
+        case let type: try decodeChange(type, &message, at: lsn, position: &position)
+        }
+        return nil
+    }
+
+    private func decodeBegin(
+        _ message: inout PgOutputReader, at lsn: LSN, position: inout CapturePosition
+    ) throws -> UInt32 {
+        let commitLSN = try message.readLSN()
+        let (time, id) = (try message.readTimestamp(), try message.readUInt32())
+        position.lastTransaction = LastSentTransaction(lsn: commitLSN, time: time)
+        transaction = OpenTransaction(
+            id: id,
+            source: EventSource(
+                time: time, transactionID: Int64(id), lsn: lsn, previousCommit: previousCommit))
+        writer.events.resetEventCounts()
+        guard position.partial?.transactionID != id else { return id }
+        position.partial = CapturePosition.PartialTransaction(transactionID: id)
+        position.time = time
+        writer.events.writeTransactionBegin(id: "\(id):\(lsn.rawValue)", time: time)
+        return id
+    }
+
+    private func decodeCommit(_ message: inout PgOutputReader, position: inout CapturePosition)
+        throws
+    {
+        _ = try (message.readByte(), message.readLSN())
+        let end = try message.readLSN()
+        guard let ended = transaction.take() else { throw PgOutputReader.malformed }
+        writer.events.writeTransactionEnd(
+            id: "\(ended.id):\(end.rawValue)", time: ended.source.time)
+        previousCommit = end
+        position.commit = end
+        position.partial = nil
+    }
+
+    private func decodeChange(
+        _ type: Unicode.Scalar, _ message: inout PgOutputReader, at lsn: LSN,
+        position: inout CapturePosition
+    ) throws {
+        guard let (id, previous, count) = transaction.map({ ($0.id, $0.lsn, $0.count) }) else {
+            guard type == "M" else { throw PgOutputReader.malformed }
+            // The LSN of a non-transactional message is the end of its WAL record, so the stream can resume there.
+            try decodeLogicalMessage(
+                &message,
+                source: EventSource(time: writer.events.now &* 1_000, lsn: lsn, previousCommit: lsn)
+            )
+            previousCommit = lsn
+            position.commit = lsn
+            position.lastTransaction = LastSentTransaction(lsn: lsn)
+            return
+        }
+        var place = CapturePosition.PartialTransaction(
+            transactionID: id, lsn: lsn, count: previous == lsn ? count + 1 : 1)
+        transaction?.lsn = lsn
+        transaction?.count = place.count
+        transaction?.source.lsn = lsn
+        let isNew = position.partial.map { (place.lsn, place.count) > ($0.lsn, $0.count) } ?? true
+        let firstRecord = writer.events.records.count
+        switch type {
+        case "I", "U", "D":
+            place.messageType = type == "I" ? "INSERT" : type == "U" ? "UPDATE" : "DELETE"
+            let table = try requireTable(message.readUInt32())
+            guard table.captured != nil || table.isSignalTable else { break }
+            let hasOld = try readTuples(&message, hasNew: type != "D")
+            if let captured = table.captured {
+                try writeRowChange(type, in: captured, bytes: message.bytes, hasOld: hasOld)
+            }
+            if table.isSignalTable, type == "I", isNew {
+                position.snapshots.execute(
+                    signal: new.cells.map { $0.text(in: message.bytes) ?? "" },
+                    settings: settings.common, warnings: warnings)
+            }
+        case "T":
+            place.messageType = "TRUNCATE"
+            let count = try message.readUInt32()
+            _ = try message.readByte()
+            for _ in 0..<count {
+                if let table = try requireTable(message.readUInt32()).captured {
+                    writer.events.writeTruncation(
+                        of: table.events, origin: origin(in: table), warnings: warnings)
+                    position.tables.recordTruncation(tableID: table.relation.id)
+                }
+            }
+        case "M":
+            place.messageType = "MESSAGE"
+            if let source = transaction?.source {
+                try decodeLogicalMessage(&message, source: source)
+            }
+        default: throw PgOutputReader.malformed
+        }
+        // A repeated change is converted and then dropped, so that `total_order` in later events stays the same.
+        if isNew {
+            position.partial = place
+        } else {
+            writer.events.records.removeSubrange(firstRecord...)
+        }
+    }
+
+    private func requireTable(_ id: UInt32) throws -> KnownTable {
+        guard let table = tables[id] else { throw PgOutputReader.malformed }
+        return table
+    }
+
+    /// Reads the message's rows into `old` and `new`. Returns true if the message has an old row.
+    private func readTuples(_ message: inout PgOutputReader, hasNew: Bool) throws -> Bool {
+        let hasOld = try message.readByte() != "N"
+        guard hasOld || hasNew else { throw PgOutputReader.malformed }
+        if hasOld { try message.read(into: &old) }
+        guard hasNew else { return hasOld }
+        guard try !hasOld || message.readByte() == "N" else { throw PgOutputReader.malformed }
+        try message.read(into: &new)
+        guard hasOld, old.cells.count == new.cells.count else { return hasOld }
+        for index in new.cells.indices {
+            if case .unchanged = new.cells[index], case .text = old.cells[index] {
+                new.cells[index] = old.cells[index]
+            }
+        }
+        return hasOld
+    }
+
+    private func writeRowChange(
+        _ type: Unicode.Scalar, in table: CapturedTable, bytes: [UInt8], hasOld: Bool
+    ) throws {
+        guard type != "U" || !writer.events.skips(.update) else { return }
+        let before = hasOld ? try table.row(old, in: bytes, isOld: true) : nil
+        guard type != "D" else {
+            return writer.events.writeChange(
+                .delete, to: table.events, rows: (before, nil), origin: origin(in: table))
+        }
+        var bytes = bytes
+        // Unless the replica identity is FULL, an update has an old row only if the update changes the key.
+        let isSuperseded =
+            try type == "U"
+            && !reselectUnchangedValues(in: table, bytes: &bytes, changesKey: hasOld)
+        let after = try table.row(new, in: bytes, keepsPlaceholders: !isSuperseded)
+        let superseded =
+            isSuperseded
+            ? [Header(ChangeEventHeader.superseded, SchemaAndValue(.boolean, .boolean(true)))] : []
+        if type == "I" {
+            writer.events.writeChange(
+                .create, to: table.events, rows: (before, after), origin: origin(in: table))
+        } else {
+            writer.events.writeUpdate(
+                of: table.events, rows: (before, after), origin: origin(in: table),
+                comparesKeys: table.identityContainsKey, createHeaders: superseded)
+        }
+    }
+
+    /// Queries the table for the unchanged TOAST values that the row `new` lacks, and appends their text to `bytes`.
+    /// Returns false if the row no longer exists in the table.
+    private func reselectUnchangedValues(
+        in table: CapturedTable, bytes: inout [UInt8], changesKey: Bool
+    ) throws
+        -> Bool
+    {
+        let indexes = table.unchangedToastIndexes(in: new, changesKey: changesKey)
+        guard !indexes.isEmpty, let reselector, let transactionID = transaction?.id else {
+            return true
+        }
+        let columns = table.relation.columns
+        let identity = zip(columns, new.cells).filter(\.0.isInReplicaIdentity).compactMap {
+            column, cell in cell.text(in: bytes).map { (column: column.name, value: $0) }
+        }
+        switch try reselector.read(
+            indexes.map { columns[$0].name }, ofTable: table.relation.id, identity: identity,
+            after: transactionID)
+        {
+        case .rowDeleted: return false
+        case .values(let values):
+            for (index, value) in zip(indexes, values) {
+                let start = bytes.count
+                bytes += (value.text ?? "").utf8
+                new.cells[index] = value == .null ? .null : .text(start..<bytes.count)
+            }
+        case .unavailable(let cause):
+            let message =
+                "The unchanged TOAST values of an update of \(table.name) cannot be read. \(cause)"
+            guard settings.reselection?.isRequired != true else {
+                throw ConnectError(
+                    .failed, message, remedy: "To continue, set reselect.error.handling.mode=warn.")
+            }
+            warnings.set(
+                "valuesNotReselected", about: table.name.description,
+                "\(message) The event lacks these values. Set REPLICA IDENTITY FULL to avoid the query."
+            )
+        }
+        return true
+    }
+
+    /// The ID of the current change in `provide.transaction.metadata`, or an empty text if the setting is off.
+    private var changeID: String {
+        guard writer.events.describesTransactions, let transaction else { return "" }
+        return "\(transaction.id):\(transaction.lsn.rawValue)"
+    }
+
+    private func origin(in table: CapturedTable) -> ChangeOrigin {
+        ChangeOrigin(
+            source: transaction.map { writer.sourceField($0.source, table: table.name) } ?? .null,
+            transactionID: changeID)
+    }
+
+    private func decodeLogicalMessage(_ message: inout PgOutputReader, source: EventSource) throws {
+        _ = try (message.readByte(), message.readLSN())
+        let (prefix, content) = (try message.readString(), try message.readLengthPrefixedRange())
+        guard try settings.messagePrefixes.accepts(prefix) else { return }
+        writer.writeMessage(
+            prefix: prefix, content: Array(message.bytes[content]), source: source,
+            transaction: transaction == nil
+                ? .null
+                : writer.events.transactionField(
+                    id: changeID, countingEventOf: "LOGICAL_DECODING_MESSAGE"))
+    }
+
+}

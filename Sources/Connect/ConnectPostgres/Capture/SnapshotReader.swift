@@ -1,0 +1,209 @@
+internal import ConnectAPI
+internal import ConnectCapture
+internal import ConnectDatabase
+internal import SQLClient
+
+/// One read-only transaction that reads the remaining rows of a snapshot, or one chunk of an incremental snapshot.
+///
+/// The reader reads one row ahead, to mark a table's last row and to report the key at which a restart resumes.
+final class SnapshotReader {
+    enum ReadResult {
+        /// The reader has read a row. `bytes` is the size of the row.
+        case row(bytes: Int)
+        case waiting
+        /// The chunk or the whole snapshot has been read, and the transaction has ended.
+        case finished
+    }
+
+    /// The state of the COPY statement that reads one table.
+    private final class TableScan {
+        let table: CapturedTable
+        /// The tuple indexes of the columns by which the query sorts the rows.
+        let keyIndexes: [Int]
+        /// The number of rows after which the chunk ends.
+        var limit: Int?
+        /// The names and types of the key's columns, for `SnapshotRequest.Cursor`.
+        var keyColumns: [String] = []
+        var count = 0
+        /// The cached `source` field of the events, which is the same for most rows.
+        var block: (marker: SnapshotMarker, value: Value)?
+
+        init(table: CapturedTable, keyIndexes: [Int]) {
+            self.table = table
+            self.keyIndexes = keyIndexes
+        }
+    }
+
+    private struct CopyLine {
+        var bytes: [UInt8] = []
+        var tuple = Tuple()
+        var scan: TableScan?
+        var isFirstInTable = false
+
+        mutating func splitColumns() { tuple.parse(copyLine: &bytes) }
+    }
+
+    let visibility: SnapshotVisibility
+    /// The LSN that the replication stream must reach to have delivered all transactions in this snapshot.
+    let watermark: LSN
+    let request: SnapshotRequest
+    let estimatedRows: Int64
+    /// An optional row limit that overrides the chunk size. The limit also applies to a table without a key.
+    var rowsMax: Int?
+
+    private let catalog: PostgresCatalog
+    private let settings: PostgresSettings
+    private let writer: PostgresEventWriter
+    private let firstTable: TableName?
+    private var source: EventSource
+    private var remaining: ArraySlice<PostgresCatalog.Table>
+    private var scan: TableScan?
+    private var (held, incoming) = (CopyLine(), CopyLine())
+    private var rows: Int64
+
+    /// Begins the transaction.
+    ///
+    /// - Parameter exported: the snapshot of a new slot, and the position at which the slot's stream starts.
+    /// - Parameter tables: the tables of the request, in the order of their names.
+    init(
+        _ request: SnapshotRequest, tables: [PostgresCatalog.Table],
+        exported: (name: String, lsn: LSN)?, catalog: PostgresCatalog, writer: PostgresEventWriter
+    ) throws {
+        self.request = request
+        self.catalog = catalog
+        (self.writer, settings) = (writer, writer.settings)
+        rows = request.rows
+        firstTable = tables.first?.name
+        estimatedRows = tables.reduce(0) { $0 + $1.estimatedRows }
+        remaining = tables.drop { table in request.cursor.map { table.name < $0.table } ?? false }
+        let connection = catalog.connection
+        let adoption =
+            exported.map { "; SET TRANSACTION SNAPSHOT \(SQLProduct.postgres.literal($0.name))" }
+            ?? ""
+        try connection.executeScript("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY" + adoption)
+        try connection.executeScript(connection.sessionSettingsSQL(isLocal: true))
+        visibility = try connection.currentVisibility()
+        watermark = try exported?.lsn ?? catalog.walPosition()
+        source = EventSource(
+            time: writer.events.now &* 1_000, transactionID: visibility.next, lsn: watermark)
+    }
+
+    /// Locks the tables that this transaction reads. Returns the first table that DDL has changed since the transaction
+    /// began. The transaction is unusable in that case, because a rewritten table appears empty to it.
+    func lockTables() throws -> TableName? {
+        try remaining.prefix(request.kind == .incremental ? 1 : .max).first {
+            try !catalog.lockIfUnchanged($0)
+        }?.name
+    }
+
+    /// The snapshot request with its cursor after the last written event, or nil if no rows remain.
+    var progress: SnapshotRequest? {
+        var progress = request
+        progress.rows = rows
+        if let scan = held.scan {
+            let key = scan.keyIndexes.map { held.tuple.cells[$0].text(in: held.bytes) ?? "" }
+            progress.cursor = SnapshotRequest.Cursor(
+                table: scan.table.name, key: key, keyColumns: scan.keyColumns)
+        } else if let name = scan?.table.name ?? remaining.first?.name {
+            if name != request.cursor?.table {
+                progress.cursor = SnapshotRequest.Cursor(table: name)
+            }
+        } else {
+            return nil
+        }
+        return progress
+    }
+
+    /// Reads one row and writes the event of the previous row. Waits at most `timeout` for the server.
+    func readNextRow(timeout: Duration) throws -> ReadResult {
+        guard let scan else { return try startNextTable() }
+        switch try catalog.connection.readCopyData(into: &incoming.bytes, waiting: timeout) {
+        case .pending: return .waiting
+        case .ended:
+            self.scan = nil
+            return request.kind == .incremental
+                ? try commitSnapshot(writesHeldRow: scan.count <= scan.limit ?? .max)
+                : .row(bytes: 0)
+        case .message:
+            incoming.splitColumns()
+            // Remove the query's dummy last column. Without that column, COPY would write the same line for a row
+            // without columns as for a row with one empty string.
+            guard incoming.tuple.cells.popLast() != nil,
+                scan.keyIndexes.allSatisfy({ $0 < incoming.tuple.cells.count })
+            else { throw PostgresConnection.unexpectedResult }
+            incoming.scan = scan
+            incoming.isFirstInTable = scan.count == 0
+            scan.count += 1
+            try writeHeldRow(ending: incoming.isFirstInTable ? .lastInTable : nil)
+            swap(&held, &incoming)
+            return .row(bytes: held.bytes.count)
+        }
+    }
+
+    private func writeHeldRow(ending: SnapshotMarker?) throws {
+        guard let scan = held.scan else { return }
+        let isFirst = rows == 0 && scan.table.name == firstTable
+        let marker: SnapshotMarker =
+            request.kind == .incremental
+            ? .incremental
+            : SnapshotMarker(isFirst: isFirst, isFirstInTable: held.isFirstInTable, ending: ending)
+        if scan.block?.marker != marker {
+            source.marker = marker
+            scan.block = (marker, writer.sourceField(source, table: scan.table.name))
+        }
+        let row = try scan.table.row(held.tuple, in: held.bytes)
+        writer.events.write(
+            .read, to: scan.table.events, rows: (nil, row),
+            blocks: (scan.block?.value ?? .null, .null))
+        rows += 1
+        held.scan = nil
+    }
+
+    /// Commits the transaction. If `writesHeldRow` is false, the row that was read ahead is left for the next chunk.
+    private func commitSnapshot(writesHeldRow: Bool) throws -> ReadResult {
+        if writesHeldRow { try writeHeldRow(ending: .last) }
+        try catalog.connection.executeScript("COMMIT")
+        return .finished
+    }
+
+    private func startNextTable() throws -> ReadResult {
+        guard let table = remaining.first else { return try commitSnapshot(writesHeldRow: true) }
+        let definition = try catalog.definition(ofTable: table.id)
+        var relation = Relation(
+            id: table.id, name: table.name, columns: definition.columns.map(\.column))
+        let order = definition.orderingKey
+        let needed =
+            try CapturedTable.keyColumnNames(
+                of: relation, definition: definition, settings: settings) + order
+        relation.columns = try relation.columns.filter {
+            try needed.contains($0.name) || settings.columns.accepts("\(table.name).\($0.name)")
+        }
+        let names = relation.columns.map(\.name)
+        let query = try SnapshotQuery(
+            table: table, request: request, settings: settings, connection: catalog.connection)
+        let isOrdered = order.allSatisfy(query.returnsColumn)
+        let scan = TableScan(
+            table: try catalog.capturedTable(relation, definition: definition),
+            keyIndexes: isOrdered ? order.compactMap(names.firstIndex) : [])
+        if request.kind == .incremental, !scan.keyIndexes.isEmpty {
+            scan.limit = settings[CaptureKeys.chunkSize]
+        }
+        scan.limit = rowsMax ?? scan.limit
+        scan.keyColumns = scan.keyIndexes.map { "\(names[$0]):\(relation.columns[$0].typeID)" }
+        // If the key has changed since the cursor was stored, the row order differs, so the table is read again.
+        let start =
+            request.cursor.flatMap {
+                $0.table == table.name && $0.keyColumns == scan.keyColumns ? $0.key : nil
+            } ?? []
+        // The extended query protocol runs only one statement, so a user's filter cannot inject a COMMIT.
+        let copy = query.copyStatement(
+            columns: names, order: isOrdered ? order : [], from: start,
+            limit: scan.limit.map { $0 + 1 })
+        try catalog.explainingReadPermissionErrors(table) {
+            _ = try catalog.connection.start(SQLStatement(sql: copy))
+        }
+        self.scan = scan
+        remaining.removeFirst()
+        return .row(bytes: 0)
+    }
+}

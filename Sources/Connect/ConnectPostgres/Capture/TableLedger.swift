@@ -1,0 +1,185 @@
+internal import ConnectCapture
+internal import TextFormats
+
+/// A record of how each captured table was published at the last check, and of the tables that lack events
+/// (decision 0186).
+///
+/// Some DDL adds, changes or hides rows without any message in the replication stream. The task detects such DDL by
+/// comparing the catalog with this record. The offset stores the record, so the comparison also covers the time during
+/// which the task was not running.
+struct TableLedger: Equatable {
+    /// The reason why a table's topic may lack events.
+    enum EventGap: String, CaseIterable {
+        /// The table had rows when capture of the table began.
+        case earlierRows = "earlier_rows"
+        /// The table has left the publication, or its publication has been altered.
+        case republished
+        /// Another table has taken the name of the captured table.
+        case replaced
+        /// An ALTER TABLE statement has rewritten all rows of the table, or a TRUNCATE had no event.
+        case rewritten
+        /// The table has had another name or schema since the last check.
+        case renamed
+    }
+
+    /// The state of a table or a partition in the catalog.
+    struct State: Equatable {
+        var id: UInt32
+        /// The table's `relfilenode`, which changes with every rewrite.
+        var file: UInt32
+        /// A hash of the catalog rows through which the table is published, or an empty string if it is unpublished.
+        var membership: String
+        /// The version of the name under which the table's changes are published.
+        var nameVersion = NameVersion()
+    }
+
+    /// The `xmin` and the owner of a table's row type. The `xmin` changes only with the table's name, schema or owner.
+    struct NameVersion: Equatable {
+        var writer: UInt32 = 0
+        var owner: UInt32 = 0
+    }
+
+    /// A condition that the task tests on the rows of a table.
+    enum RowProbe {
+        case hasRows
+        /// Tests whether any row was written before the table was renamed, attached as a partition or published.
+        case hasRowsFromBeforeCapture
+        /// Tests whether the table's new data file lacks the earlier row versions, as after ALTER TABLE or TRUNCATE.
+        /// VACUUM FULL and CLUSTER keep the rows' transaction IDs.
+        case wasRewritten
+    }
+
+    struct Entry: Equatable {
+        var state: State
+        var gap: EventGap?
+        /// True if a snapshot of the table began after events were missed. The offset does not store this flag.
+        var isBeingRepaired = false
+    }
+
+    /// The maximum size of the ledger in a source offset, in bytes. A larger ledger is not stored in the offset.
+    static let storedBytesMax = 16_384
+
+    private(set) var entries: [String: Entry] = [:]
+    /// The highest OID of any table at the last check, or nil before the first check.
+    private var newestID: UInt32?
+    /// The OIDs of the tables for which the stream has reported a TRUNCATE since the last check.
+    private var truncatedIDs: Set<UInt32> = []
+    /// The JSON text for the offset. It is cached because every poll returns an offset.
+    private(set) var stored: String?
+
+    init() {}
+
+    init(stored json: JSONValue) {
+        newestID = json["newest"]?.string.flatMap { UInt32($0) }
+        truncatedIDs = Set(json["truncated"]?.array?.compactMap { UInt32($0.string ?? "") } ?? [])
+        for member in json["tables"]?.members ?? [] {
+            let parts = (member.value.string ?? "").split(
+                separator: ":", omittingEmptySubsequences: false)
+            let numbers = parts.prefix(4).compactMap { UInt32($0) }
+            guard parts.count == 6, numbers.count == 4 else { continue }
+            entries[member.name] = Entry(
+                state: State(
+                    id: numbers[0], file: numbers[1], membership: String(parts[4]),
+                    nameVersion: NameVersion(writer: numbers[2], owner: numbers[3])),
+                gap: EventGap(rawValue: String(parts[5])))
+        }
+        updateStoredJSON()
+    }
+
+    /// Records the current state of the captured tables, and marks the tables that may now lack events.
+    ///
+    /// - Parameter probe: tests a condition on the named table, or returns nil if the table is locked. The next
+    ///   update repeats the comparison for a locked table.
+    /// - Returns: the names of the tables that are no longer captured.
+    mutating func update(
+        to states: [String: State], newestID: UInt32, probe: (RowProbe, String) throws -> Bool?
+    ) rethrows -> [String] {
+        var updated: [String: Entry] = [:]
+        var isComplete = true
+        for (name, state) in states.sorted(by: { $0.key < $1.key }) {
+            var entry = entries[name] ?? Entry(state: state)
+            if let (gap, condition) = possibleGap(from: entries[name]?.state, to: state) {
+                guard let isConfirmed = try condition.map({ try probe($0, name) }) ?? true else {
+                    updated[name] = entries[name]
+                    isComplete = isComplete && entries[name] != nil
+                    continue
+                }
+                if isConfirmed { (entry.gap, entry.isBeingRepaired) = (gap, false) }
+            }
+            entry.state = state
+            updated[name] = entry
+        }
+        let removed = entries.keys.filter { states[$0] == nil }.sorted()
+        entries = updated
+        if isComplete { self.newestID = newestID }
+        updateStoredJSON()
+        return removed
+    }
+
+    /// Compares two states of a table, and returns the reason why events may be missing, or nil if no event is missing.
+    /// If the result includes a probe, the reason applies only if the table's rows satisfy the probe.
+    private func possibleGap(from old: State?, to new: State) -> (EventGap, RowProbe?)? {
+        guard let newestID else { return nil }
+        guard let old else {
+            guard !new.membership.isEmpty else { return nil }
+            return (.earlierRows, new.id <= newestID ? .hasRows : .hasRowsFromBeforeCapture)
+        }
+        if old.id != new.id { return (.replaced, nil) }
+        if old.membership != new.membership {
+            guard old.membership.isEmpty else { return (.republished, nil) }
+            // SET LOGGED rewrites all rows and so hides their age. After a rewrite, any existing row may lack an event.
+            return (.earlierRows, old.file == new.file ? .hasRowsFromBeforeCapture : .hasRows)
+        }
+        if old.nameVersion != new.nameVersion, old.nameVersion.owner == new.nameVersion.owner {
+            return (.renamed, nil)
+        }
+        return old.file == new.file ? nil : (.rewritten, .wasRewritten)
+    }
+
+    func tableNames(with gap: EventGap) -> [String] {
+        entries.filter { $0.value.gap == gap }.keys.sorted()
+    }
+
+    /// Records that a snapshot has started to read all rows of the named tables.
+    mutating func snapshotStarted(ofTables names: [String]) {
+        for name in names { entries[name]?.isBeingRepaired = true }
+    }
+
+    /// Marks the named tables as complete again, unless a table has missed further events since the snapshot began.
+    mutating func snapshotCompleted(ofTables names: [String]) {
+        for name in names where entries[name]?.isBeingRepaired == true { entries[name]?.gap = nil }
+        updateStoredJSON()
+    }
+
+    /// Records that the stream has reported a TRUNCATE of a table, or of the root of a partition tree.
+    mutating func recordTruncation(tableID: UInt32) {
+        if truncatedIDs.insert(tableID).inserted { updateStoredJSON() }
+    }
+
+    /// Accepts the new data files of the truncated tables, so that the next update does not report them as rewritten.
+    mutating func acceptTruncations(of tables: [PostgresCatalog.Table]) {
+        for table in tables where !truncatedIDs.isDisjoint(with: [table.id, table.rootID]) {
+            let name = table.name.description
+            guard entries[name]?.state.id == table.id else { continue }
+            entries[name]?.state.file = table.fileID
+            if entries[name]?.gap == .rewritten { entries[name]?.gap = nil }
+        }
+        truncatedIDs = []
+    }
+
+    private mutating func updateStoredJSON() {
+        guard let newestID else { return }
+        let tables = entries.sorted { $0.key < $1.key }.map { name, entry in
+            let (state, gap) = (entry.state, entry.gap?.rawValue ?? "")
+            let numbers = [state.id, state.file, state.nameVersion.writer, state.nameVersion.owner]
+            let parts = numbers.map { "\($0)" } + [state.membership, gap]
+            return JSONValue.Member(name: name, value: .string(parts.joined(separator: ":")))
+        }
+        let truncated = truncatedIDs.sorted().map { JSONValue.string("\($0)") }
+        let text = JSONValue(fields: [
+            "newest": .string("\(newestID)"), "truncated": .array(truncated),
+            "tables": .object(tables),
+        ]).text()
+        stored = text.utf8.count <= Self.storedBytesMax ? text : nil
+    }
+}

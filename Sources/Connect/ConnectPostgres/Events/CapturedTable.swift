@@ -1,0 +1,179 @@
+internal import ConnectAPI
+internal import ConnectCapture
+internal import ConnectDatabase
+
+/// The conversion of the tuples of one version of a table.
+final class CapturedTable {
+    let relation: Relation
+    let events: EventTable
+    /// True if the replica identity includes the key columns, so that the old row of a change contains the key.
+    let identityContainsKey: Bool
+
+    var name: TableName { relation.name }
+
+    /// The column for each cell of a tuple, or nil if events omit the column.
+    private var columns: [CapturedColumn?]
+    private let warnings: TaskWarnings
+    /// The tuple indexes of the columns whose unchanged TOAST values must be read from the table.
+    private var reselectedIndexes: Set<Int> = []
+
+    /// Creates a table whose tuples have the columns of `relation`. `types` has the type of each column.
+    init(
+        _ relation: Relation, definition: TableDefinition, types: [PostgresType],
+        mapper: TypeMapper, environment: (settings: PostgresSettings, warnings: TaskWarnings)
+    ) throws {
+        let (settings, name) = (environment.settings, relation.name)
+        (self.relation, warnings) = (relation, environment.warnings)
+        columns = relation.columns.map { _ in nil }
+        let key = try Self.keyColumnNames(of: relation, definition: definition, settings: settings)
+        identityContainsKey = relation.columns.allSatisfy {
+            $0.isInReplicaIdentity || !key.contains($0.name)
+        }
+        var fields: [EventField] = []
+        for (index, column) in relation.columns.enumerated()
+        where try settings.columns.accepts("\(name).\(column.name)") || key.contains(column.name) {
+            guard let mapping = mapper.map(types[index], modifier: column.typeModifier) else {
+                warnings.set(
+                    "columnOmitted", about: "\(name).\(column.name)",
+                    "Events omit the column \(name).\(column.name), because its type \(types[index].name) has no "
+                        + "schema. Set include.unknown.datatypes=true, or exclude the column.")
+                continue
+            }
+            let known =
+                definition[column.name] ?? TableDefinition.Column(column: column, isRequired: false)
+            let captured = CapturedColumn(
+                definition: known, type: types[index], mapping: mapping,
+                marker: settings.placeholderBytes)
+            columns[index] = captured
+            fields.append(
+                EventField(
+                    index: index, name: column.name, schema: captured.schema,
+                    type: SourceType(types[index], modifier: column.typeModifier)))
+        }
+        events = try EventTable(
+            name, fields: fields, key: key, sourceSchema: EventSchemas.source,
+            environment: (settings.common, warnings))
+        for field in events.valueFields
+        where try columns[field.index]?.placeholder == nil
+            || field.redaction?.dependsOnValue == true
+            || settings.reselection?.columns.accepts("\(name):\(field.name)") == true
+        {
+            reselectedIndexes.insert(field.index)
+        }
+        warnOfAmbiguousKey(key, definition: definition)
+        warnOfIncompleteKey(key, definition: definition)
+    }
+
+    /// Returns the positions of the unchanged TOAST values that the event of an update needs.
+    ///
+    /// - Parameter changesKey: true if the update becomes a delete and a create event.
+    func unchangedToastIndexes(in tuple: Tuple, changesKey: Bool) -> [Int] {
+        guard changesKey || !reselectedIndexes.isEmpty, tuple.cells.count == columns.count else {
+            return []
+        }
+        return events.valueFields.map(\.index).filter {
+            guard case .unchanged = tuple.cells[$0] else { return false }
+            return changesKey || reselectedIndexes.contains($0)
+        }
+    }
+
+    /// Converts a tuple whose cells refer to `bytes`. An old row contains only the replica identity columns.
+    ///
+    /// This method may make a column optional, so callers must read the table's schemas after the call.
+    ///
+    /// - Parameter keepsPlaceholders: If true, the placeholder for an unchanged value is neither hashed nor truncated,
+    ///   so that a sink recognizes it.
+    func row(
+        _ tuple: Tuple, in bytes: [UInt8], isOld: Bool = false, keepsPlaceholders: Bool = false
+    ) throws -> EventRow {
+        guard tuple.cells.count == columns.count else { throw PgOutputReader.malformed }
+        var row = EventRow(key: [], values: [])
+        row.key.reserveCapacity(events.keyFields.count)
+        row.values.reserveCapacity(events.valueFields.count)
+        for column in events.keyFields {
+            row.key.append(try decodeValue(of: column, tuple.cells[column.index], bytes, isOld))
+        }
+        for column in events.valueFields {
+            let value = try decodeValue(of: column, tuple.cells[column.index], bytes, isOld)
+            if keepsPlaceholders, case .unchanged = tuple.cells[column.index],
+                column.redaction?.dependsOnValue == true
+            {
+                row.values.append(value)
+            } else {
+                row.values.append(try column.redaction?.apply(to: value) ?? value)
+            }
+        }
+        return row
+    }
+
+    @inline(__always)
+    private func decodeValue(
+        of field: EventField, _ cell: Tuple.Cell, _ bytes: [UInt8], _ isOld: Bool
+    ) throws -> Value {
+        let remedy =
+            "Change the handling mode of the column's type, set REPLICA IDENTITY FULL, or exclude the column."
+        switch cell {
+        case .text(let range):
+            if let value = columns[field.index]?.decoder.decode(bytes[range], schema: field.schema)
+            {
+                return value
+            }
+            try events.reportUnrepresentable(
+                field, "A value is outside the range of the column's schema", remedy: remedy)
+        case .unchanged:
+            if let placeholder = columns[field.index]?.placeholder { return placeholder }
+            try events.reportUnrepresentable(
+                field, "An unchanged TOAST value has no placeholder in the column's schema",
+                remedy: remedy)
+        case .null:
+            if isOld { return columns[field.index]?.fallback ?? .null }
+        }
+        // A change can contain null if the change is older than the NOT NULL constraint.
+        if !field.schema.isOptional { try events.makeColumnOptional(field.index) }
+        return .null
+    }
+
+    private func warnOfAmbiguousKey(_ key: [String], definition: TableDefinition) {
+        guard !key.isEmpty, key == definition.key,
+            definition.isKeyDeferrable || definition.orderingKey.isEmpty
+        else { return }
+        warnings.set(
+            "ambiguousKey", about: name.description,
+            "Several rows of \(name) can have the same key, because its unique constraint "
+                + (definition.isKeyDeferrable ? "is deferrable" : "allows NULL")
+                + ". A consumer that applies events by key can lose such rows. Add a primary key that is not "
+                + "deferrable, or name other columns in message.key.columns.")
+    }
+
+    private func warnOfIncompleteKey(_ key: [String], definition: TableDefinition) {
+        let missing = definition.key.first { name in !relation.columns.contains { $0.name == name }
+        }
+        guard let missing, key.allSatisfy(definition.key.contains) else { return }
+        let cause =
+            definition[missing] == nil
+            ? "PostgreSQL does not publish the generated column \(missing). Name other columns in "
+                + "message.key.columns, and set REPLICA IDENTITY FULL."
+            : "some of its changes lack the key column \(missing). Check whether the column was added or renamed "
+                + "after these changes, and whether the publication contains the column."
+        warnings.set(
+            "incompleteKey", about: name.description,
+            "The keys of \(name) may not be unique, because \(cause)")
+    }
+
+    static func keyColumnNames(
+        of relation: Relation, definition: TableDefinition, settings: PostgresSettings
+    )
+        throws -> [String]
+    {
+        let names = relation.columns.map(\.name)
+        if let configured = try settings.common.configuredKey(of: relation.name, among: names) {
+            return configured
+        }
+        // The Relation message has the key columns at the time of the change. Only the catalog has their order.
+        let identity =
+            relation.hasDefaultIdentity
+            ? relation.columns.filter(\.isInReplicaIdentity).map(\.name) : []
+        return identity.isEmpty || Set(identity) == Set(definition.key)
+            ? definition.key.filter(names.contains) : identity
+    }
+}

@@ -1,0 +1,171 @@
+internal import ConnectAPI
+internal import ConnectCapture
+internal import ConnectDatabase
+internal import SQLClient
+
+/// The task of `PostgresConnector`. It forms batches, stores offsets, confirms them to the server, and reconnects.
+///
+/// The replication slot is never ahead of the stored offset, because only `commit` advances the slot.
+final class PostgresSourceTask: SourceTask {
+    private typealias Keys = PostgresKeys
+
+    /// The interval between publication checks, as a multiple of `status.update.interval.ms`. The default is one
+    /// minute.
+    private static let idleIntervalsPerCheck = 6
+    private static let serverProbeInterval = Duration.seconds(1)
+
+    private let settings: PostgresSettings
+    private let context: any SourceTaskContext
+    private let writer: PostgresEventWriter
+    private let warnings: TaskWarnings
+    private let collector: BatchCollector
+    private let idleInterval: Duration
+
+    private var session: CaptureSession?
+    private var position: CapturePosition
+    /// The position in the latest offset that `poll` has returned, and the time of that call.
+    private var reported: (position: CapturePosition?, time: Duration) = (nil, .zero)
+    /// The position in the latest offset that the worker has stored.
+    private var stored: (lsn: LSN?, generation: Int64)
+    private var nextServerProbe = Duration.zero
+    private var nextCheck = Duration.zero
+
+    init(_ settings: PostgresSettings, context: any SourceTaskContext) throws(ConnectError) {
+        self.settings = settings
+        self.context = context
+        writer = PostgresEventWriter(settings)
+        warnings = TaskWarnings(context)
+        collector = BatchCollector(writer: writer.events, context: context)
+        idleInterval = settings[Keys.idleInterval]
+        let offset = try context.offset(for: writer.events.partition)
+        position = try offset.map(CapturePosition.init) ?? CapturePosition()
+        stored = (position.commit, position.generation)
+        let isUnfinished = position.snapshots.contains { $0.kind == .initial }
+        switch settings[Keys.snapshotMode] {
+        case .noData, .never: position.snapshots.removeAll { $0.kind == .initial }
+        case .initialOnly: if offset == nil { position.snapshots = [SnapshotRequest(.initial)] }
+        case let mode where (mode == .always || position.commit == nil) && !isUnfinished:
+            position.snapshots.insert(SnapshotRequest(.initial), at: 0)
+        case .initial, .always, .whenNeeded, .exported: break
+        }
+    }
+
+    func poll() throws(ConnectError) -> [SourceRecord] {
+        try collector.collect(fillBatch) {
+            // Discard the session. The position matches the collected events, so a new session can resume from it.
+            session?.recordProgress(in: &position)
+            session = nil
+        }
+        return finishBatch()
+    }
+
+    private func fillBatch() throws {
+        let session = try session ?? connect()
+        try session.stream?.keepAlive()
+        try collector.sendHeartbeatIfDue { try session.catalog.connection.executeScript($0) }
+        try checkForMissingChangesIfDue(session)
+        try collector.repeatUntilFull(
+            step: { try session.processNextRowOrMessage(position: &position, waiting: $0) },
+            isUrgent: { session.isServerWaiting })
+        session.recordProgress(in: &position)
+        try confirmStoredPosition()
+        if session.isServerWaiting, !advancesSlot { try probeServer() }
+    }
+
+    private func connect() throws -> CaptureSession {
+        let session = try CaptureSession(
+            writer: writer, warnings: warnings, context: context,
+            cancellation: collector.cancellation,
+            position: &position)
+        context.log.info("captureStarted", ["lsn": position.commit ?? .zero])
+        self.session = session
+        nextCheck = session.stream == nil ? .zero : context.uptime + checkInterval
+        return session
+    }
+
+    private var checkInterval: Duration {
+        max(idleInterval * Self.idleIntervalsPerCheck, .seconds(1))
+    }
+
+    /// Checks the catalog periodically, because the stream does not report DDL.
+    private func checkForMissingChangesIfDue(_ session: CaptureSession) throws {
+        guard context.uptime >= nextCheck else { return }
+        try session.checkForMissingChangesUnlessLocked(position: &position)
+        nextCheck = context.uptime + checkInterval
+    }
+
+    /// Returns the batch's events, followed by the current offset. If there are no events, this method periodically
+    /// returns only the offset, so that the slot advances even while the captured tables are idle.
+    private func finishBatch() -> [SourceRecord] {
+        let isUrgent = session?.isServerWaiting == true
+        session?.isServerWaiting = false
+        let isDue =
+            isUrgent || position.snapshots != reported.position?.snapshots
+            || position.tables != reported.position?.tables
+            || context.uptime - reported.time >= idleInterval
+        guard !writer.events.records.isEmpty || (isDue && position != reported.position) else {
+            return []
+        }
+        if isUrgent || reported.position == nil { context.requestCommit() }
+        reported = (position, context.uptime)
+        return collector.takeBatch(endingWith: position.offset)
+    }
+
+    func keepAlive() throws(ConnectError) {
+        try sendStatusUpdate {
+            try session?.stream?.keepAlive()
+            try probeServer()
+        }
+    }
+
+    /// Throws if the server is shutting down, so that the task closes its replication connection.
+    ///
+    /// A fast shutdown ends ordinary connections at once, but waits until each replication client has confirmed all
+    /// WAL or has disconnected. A task that is paused, or that never advances its slot, cannot confirm the WAL.
+    private func probeServer() throws {
+        guard context.uptime >= nextServerProbe else { return }
+        try session?.catalog.connection.executeScript("SELECT")
+        nextServerProbe = context.uptime + Self.serverProbeInterval
+    }
+
+    func commit(_ offsets: [SourcePartition: SourceOffset]) throws(ConnectError) {
+        guard let offset = offsets[writer.events.partition] else { return }
+        stored = (LSN(offset["lsn_commit"]), offset[CapturePosition.generationKey]?.integer ?? 0)
+        try sendStatusUpdate(confirmStoredPosition)
+    }
+
+    private var advancesSlot: Bool {
+        settings[Keys.flushMode] != .manual && settings[Keys.flushesLSN]
+    }
+
+    private func confirmStoredPosition() throws {
+        // An offset from an earlier generation refers to a different WAL history, so it must not advance the slot.
+        guard advancesSlot, let lsn = stored.lsn, stored.generation == position.generation,
+            session?.isReplaying == false
+        else { return }
+        try session?.stream?.confirm(lsn)
+    }
+
+    /// Sends a status update. After a connection failure, the next poll reconnects and resends the update.
+    private func sendStatusUpdate(_ send: () throws -> Void) throws(ConnectError) {
+        do { try context.interruption.runCancellable(collector.cancellation, during: send) } catch {
+            session = nil
+            guard error.isRetriable || error.kind == .interrupted else { throw error }
+            if error.isRetriable { context.log.warn("databaseConnectionLost", ["error": error]) }
+        }
+    }
+
+    func stop() {
+        session = nil
+        guard settings[Keys.dropsSlot] else { return }
+        do {
+            var address = settings.replicationAddress
+            address.timeout = address.connectTimeout
+            try PostgresConnection(address, cancellation: SQLCancellation())
+                .executeScript("DROP_REPLICATION_SLOT \"\(settings[Keys.slot])\" WAIT")
+        } catch {
+            context.log.error(
+                "replicationSlotNotDropped", ["slot": settings[Keys.slot], "error": error])
+        }
+    }
+}

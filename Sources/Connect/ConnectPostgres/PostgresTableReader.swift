@@ -1,0 +1,180 @@
+internal import ConnectAPI
+internal import ConnectCapture
+internal import ConnectDatabase
+internal import ConnectVerification
+internal import SQLClient
+
+/// A reader that gives the verification access to the tables that `PostgresConnector` captures. The reader works like
+/// an incremental snapshot, so each chunk of rows has its own short transaction.
+///
+/// The locator of a row is its key as a SQL row constructor, such as `('7', 'north')`.
+final class PostgresTableReader: CapturedTableReader {
+    private typealias Keys = PostgresKeys
+
+    private static let readTimeout = Duration.milliseconds(500)
+
+    private let settings: PostgresSettings
+    private let context: any PluginContext
+    private let cancellation = SQLCancellation()
+    private let catalog: PostgresCatalog
+    private let writer: PostgresEventWriter
+    private let placeholder: ToastPlaceholder
+    private var knownTables: [String: PostgresCatalog.Table] = [:]
+    private var mark = LSN.zero
+
+    init(_ settings: PostgresSettings, context: any PluginContext) throws(ConnectError) {
+        (self.settings, self.context) = (settings, context)
+        writer = PostgresEventWriter(settings)
+        placeholder = ToastPlaceholder(settings[Keys.placeholder])
+        // Do not log the catalog's warnings about columns, because the running task already reports them.
+        let warnings = TaskWarnings(log: PluginLog { _, _, _ in }, report: { _ in })
+        catalog = try context.interruption.runCancellable(cancellation) { [cancellation] in
+            try PostgresCatalog(settings, warnings: warnings, cancellation: cancellation)
+        }
+    }
+
+    func tables() throws(ConnectError) -> [CapturedTableDescription] {
+        let tables = try runCancellable { try catalog.tablesWithEvents(among: catalog.tables()) }
+        knownTables = Dictionary(tables.map { ($0.name.description, $0) }) { first, _ in first }
+        return tables.filter { $0.name.description != settings.signalTable }.map {
+            CapturedTableDescription(name: $0.name.description, estimatedRows: $0.estimatedRows)
+        }
+    }
+
+    func sampleEvent(of name: String) throws(ConnectError) -> ConnectRecord {
+        try runCancellable {
+            let table = try requireTable(name)
+            var first: ConnectRecord?
+            _ = try readChunk(of: table, request: SnapshotRequest(.incremental), rowsMax: 1) {
+                event, _ in first = event
+            }
+            return try first ?? eventWithoutValues(of: table)
+        }
+    }
+
+    func readRows(of name: String, _ receive: (ConnectRecord, String) throws -> Void)
+        throws(ConnectError)
+    {
+        try runCancellable {
+            var next: SnapshotRequest? = SnapshotRequest(.incremental)
+            while let request = next {
+                next = try readChunk(of: requireTable(name), request: request, receive)
+            }
+        }
+    }
+
+    func missingValuesCause(in name: String) -> String? {
+        catalog.warnings.firstText(of: ["columnOmitted", "valueReplacedByNull"]) {
+            $0.hasPrefix("\(name).")
+        }
+    }
+
+    func isPlaceholder(_ value: Value) -> Bool { placeholder.matchesAfterConversion(value) }
+
+    func markLogPosition() throws(ConnectError) {
+        // Wait until the visible transactions are flushed, because the stream delivers only flushed WAL. With
+        // synchronous_commit=off, the flush can take three times wal_writer_delay.
+        let query: SQLStatement = """
+            SELECT pg_sleep(0.003 * setting::int) FROM pg_settings WHERE name = 'wal_writer_delay'
+                AND CASE WHEN pg_is_in_recovery() THEN false
+                    ELSE pg_current_wal_insert_lsn() > pg_current_wal_flush_lsn() END
+            """
+        mark = try runCancellable {
+            try catalog.connection.execute(query)
+            return try catalog.walPosition()
+        }
+    }
+
+    func isMarkReached(by offsets: [SourcePartition: SourceOffset]) throws(ConnectError) -> Bool {
+        guard let offset = offsets[writer.events.partition] else { return false }
+        let position = try CapturePosition(offset)
+        return position.snapshots.first?.isPaused != false
+            && (settings[Keys.snapshotMode] == .initialOnly || position.commit ?? .zero >= mark)
+    }
+
+    func checkSnapshotsCanBeRequested() throws(ConnectError) { _ = try runCancellable(signalTable) }
+
+    func requestSnapshot(of name: String, rows: RowSelection) throws(ConnectError) {
+        try runCancellable {
+            let columns = try catalog.definition(ofTable: requireTable(name).id).orderingKey
+            let signal = RepairSignal(
+                table: name, key: columns.map(SQLProduct.postgres.quoted), rows: rows)
+            let table = try signalTable().sql
+            try settings.address.explainingPermissionErrors(
+                in: {
+                    try catalog.connection.execute(signal.insertion(into: table))
+                }, remedy: { "Run GRANT INSERT ON \(table) TO \($0)." })
+        }
+    }
+
+    /// Returns the signal table. Throws if the connector would not receive a row that is inserted into the table.
+    private func signalTable() throws -> TableName {
+        let published = try catalog.publishedTables(settings[Keys.publication])
+        guard settings[Keys.snapshotMode] != .initialOnly,
+            let table = published.first(where: { $0.description == settings.signalTable })
+        else {
+            throw ConnectError(
+                .failed,
+                "A repair needs a signal table, but the connector does not stream changes from such a table.",
+                remedy:
+                    "Create a table with the columns id, type and data, add it to the publication, "
+                    + "and name it in signal.data.collection."
+            )
+        }
+        return table
+    }
+
+    private func runCancellable<Result>(_ body: () throws -> Result) throws(ConnectError) -> Result
+    {
+        try context.interruption.runCancellable(cancellation, during: body)
+    }
+
+    private func requireTable(_ name: String) throws(ConnectError) -> PostgresCatalog.Table {
+        guard let table = knownTables[name] else { throw PostgresConnection.unexpectedResult }
+        return table
+    }
+
+    /// Reads one chunk of an incremental snapshot. Returns the request for the next chunk, or nil after the last chunk.
+    ///
+    /// - Parameter rowsMax: A limit that replaces the chunk size, and that also applies to a table without a key.
+    private func readChunk(
+        of table: PostgresCatalog.Table, request: SnapshotRequest, rowsMax: Int? = nil,
+        _ receive: (ConnectRecord, String) throws -> Void
+    ) throws -> SnapshotRequest? {
+        let reader = try SnapshotReader(
+            request, tables: [table], exported: nil, catalog: catalog, writer: writer)
+        reader.rowsMax = rowsMax
+        guard try reader.lockTables() == nil else {
+            throw ConnectError(
+                .failed, "DDL has changed the table \(table.name) during the verification.",
+                remedy: "Repeat the verification.")
+        }
+        while true {
+            // The reader is one row ahead, so its cursor holds the key of the row whose event the next call writes.
+            let key = reader.progress?.cursor?.key ?? []
+            let step = try reader.readNextRow(timeout: Self.readTimeout)
+            if let event = writer.events.records.popLast()?.record {
+                try receive(
+                    event, "(\(key.map(SQLProduct.postgres.literal).joined(separator: ", ")))")
+            }
+            if case .finished = step { return reader.progress }
+        }
+    }
+
+    /// Returns a snapshot event in which each column is null, or has a substitute value if it is NOT NULL.
+    private func eventWithoutValues(of table: PostgresCatalog.Table) throws -> ConnectRecord {
+        let definition = try catalog.definition(ofTable: table.id)
+        let relation = Relation(
+            id: table.id, name: table.name, columns: definition.columns.map(\.column))
+        let captured = try catalog.capturedTable(relation, definition: definition)
+        let row = try captured.row(
+            Tuple(cells: relation.columns.map { _ in .null }), in: [], isOld: true)
+        let source = writer.sourceField(
+            EventSource(marker: .incremental, time: 0, lsn: .zero), table: table.name)
+        writer.events.write(.read, to: captured.events, rows: (nil, row), blocks: (source, .null))
+        guard let event = writer.events.records.popLast()?.record else {
+            throw PostgresConnection.unexpectedResult
+        }
+        return event
+    }
+}
