@@ -111,6 +111,7 @@ class Bank:
 
 class BackupTestCase(unittest.TestCase):
     def setUp(self):
+        super().setUp()
         self.scratch = self.enterContext(tempfile.TemporaryDirectory(prefix="martlet-backup-"))
         self.path = os.path.join(self.scratch, "backup")
         self.url = "file://" + self.path

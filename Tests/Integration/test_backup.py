@@ -8,6 +8,7 @@ import re
 import shutil
 import struct
 import time
+import types
 import unittest
 import urllib.request
 
@@ -18,6 +19,7 @@ from backups import LIMIT, BackupTestCase, Bank, read
 from cluster import PORT_BASE, Cluster
 from console_data import SINGLE_NODE, client_settings, commit, committed, produce
 from object_store import ACCESS_KEY, BUCKET, SECRET_KEY, SeaweedFS, needs_seaweedfs
+from pages import BASE, Page
 from raw_client import crc32c
 from test_disk import MIB, SKIP_REASON, SmallDisk
 
@@ -182,6 +184,15 @@ class Contents(OneBroker):
         self.assertEqual(committed(target, "billing"), [7, 0])
 
 
+class LocalCopy(OneBroker, Page):
+    def test_up_starts_a_cluster_from_a_backup(self):
+        self.back_up(self.source)
+        expected = read(self.source, "orders")
+        self.source.nodes[1].kill()
+        self.up(BASE, "--nodes", "2", "--restore", self.url)
+        self.assertEqual(read(types.SimpleNamespace(bootstrap=f"localhost:{BASE}"), "orders"), expected)
+
+
 class Running(OneBroker):
     def test_only_one_of_two_backups_continues(self):
         backups = [self.start_backup(self.source) for _ in range(2)]
@@ -268,8 +279,10 @@ class BadInput(OneBroker):
         self.change(self.objects()[-1], lambda content: content.__setitem__(-1, content[-1] ^ 1))
         self.assertRegex(self.refused("backup", "verify", "--from", self.url), f"is corrupt.*{first}")
         self.assertRegex(self.refused(*restore), f"is corrupt.*{first}")
-        self.assertIn("incomplete-restore", self.refused("server-start", self.node.config))
-        self.assertIn("incomplete-restore", self.refused("storage", "format", "-t", "id", "-c", self.node.config))
+        self.assertIn("a restore has not finished", self.refused("server-start", self.node.config))
+        self.assertIn(
+            "a restore has not finished", self.refused("storage", "format", "-t", "id", "-c", self.node.config)
+        )
         self.tool(*restore, "--time", first)
         self.start_restored(self.node.cluster)
         self.assertEqual(len(read(self.node.cluster, "orders")), 10)
@@ -294,7 +307,8 @@ class BadInput(OneBroker):
     def test_a_restore_continues_after_the_disk_was_full(self):
         self.fill("orders", "large", size=100_000)
         _, restore = self.two_points()
-        disk = SmallDisk(self.node.properties["log.dirs"])
+        disk = SmallDisk(os.path.join(self.scratch, "disk"))
+        self.node.write_config(log_dirs=os.path.join(disk.directory, "data"))
         self.addCleanup(disk.unmount)
         disk.fill(leave=2 * MIB)
         self.assertIn("Free some space", self.refused(*restore))
@@ -327,9 +341,10 @@ class Disaster(BackupTestCase):
         self.until("the load", lambda: bank.audited >= 40)
         self.next_point()
         backup.kill()
+        # The backup has ended under load. The clients stop before the nodes, because they cannot close without them.
+        bank.stop()
         for node in source.nodes.values():
             node.kill()
-        bank.stop()
         self.tool("backup", "verify", "--from", self.url)
         target = self.enterContext(Cluster(2, port_base=PORT_BASE + 10, **SINGLE_NODE))
         self.restore(target, "--time", self.listing()["newest"])

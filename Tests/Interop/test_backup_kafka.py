@@ -23,8 +23,8 @@ class BackupAndRestore(BackupTestCase, InteropTest):
         self.until("the load", lambda: bank.audited >= 40)
         time = self.next_point()
         backup.kill()
-        source.nodes[1].kill()
         bank.stop()
+        source.nodes[1].kill()
         self.assertEqual(self.listing()["omissions"], [])
 
         target = self.own(MixedCluster(len(target_implementations), port_base=PORT_BASE + 10))

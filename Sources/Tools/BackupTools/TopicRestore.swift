@@ -61,7 +61,8 @@ struct TopicRestore {
 
     func run(replicationFactor: Int?) async throws(ToolFailure) {
         host.output.line(
-            "Restoring \(partitions.count) partitions of \(topic) as \(target) with --time \(source.point.time.iso8601)."
+            "Restoring \(partitions.count) partitions of \(topic) as \(target) "
+                + "with --time \(source.point.time.iso8601)."
         )
         host.output.flush()
         var filters = partitions.mapValues { CommittedRecordFilter($0.cut) }

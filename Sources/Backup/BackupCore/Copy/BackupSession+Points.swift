@@ -42,7 +42,7 @@ extension BackupSession {
             let position = trackers[partition]?.progress.position
             let lowest = attempt?.highWatermarks[partition]?.last ?? position ?? .zero
             guard let offset = sweep[partition], offset >= lowest else {
-                // The next copy pass asks the leader whether the log was truncated.
+                // The next copy pass checks whether the log was truncated.
                 trackers[partition]?.confirmedEpoch = nil
                 attempt?.isInvalid = true
                 continue

@@ -13,7 +13,7 @@ package struct BackupSession {
         package let lastFetchedEpoch: LeaderEpoch
     }
 
-    /// The answer of a leader to a `Fetch`.
+    /// The response of a leader to a `Fetch`.
     package enum FetchResult: Sendable {
         case records(SharedBytes)
         case diverged
@@ -171,7 +171,7 @@ package struct BackupSession {
             partition: partition, offset: progress.position, lastFetchedEpoch: progress.lastEpoch)
     }
 
-    /// Returns true if `leader` may be asked for a log. A deposed leader or another topic must not be mistaken for
+    /// Returns true if a log may be fetched from `leader`. A deposed leader or another topic must not be mistaken for
     /// a truncation.
     package func accepts(_ leader: ClusterTopology.Partition, of partition: TopicPartition) -> Bool
     {

@@ -3,7 +3,7 @@ internal import Model
 /// The search for a consistent cut through all logs (decision 0268, which also has the proof).
 ///
 /// A *sweep* reads the high watermark of every log, and ends before the next sweep starts. Between two sweeps, the
-/// backup asks the coordinators which producers are *settled*, which means that no marker of the producer is being
+/// coordinators report which producers are *settled*, which means that no marker of the producer is being
 /// written. The cut starts at the first sweep and grows until it is closed under these rules:
 ///
 /// 1. A committed run whose marker is inside the cut is included.

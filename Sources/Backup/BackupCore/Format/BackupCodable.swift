@@ -12,7 +12,7 @@ extension ByteReader {
         try Value(from: &self)
     }
 
-    /// Decodes an integer from -1 to `limit`. The default limit leaves room for arithmetic without overflow.
+    /// Decodes an integer from -1 to `limit`. The default limit allows arithmetic without overflow.
     mutating func number(upTo limit: Int64 = 1 << 62) throws(DecodeError) -> Int64 {
         let value = try varlong()
         guard (-1...limit).contains(value) else { throw .invalidValue("number \(value)") }

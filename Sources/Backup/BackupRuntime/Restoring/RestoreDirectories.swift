@@ -6,11 +6,6 @@ package import Ports
 
 /// The directories of the node that a restore fills.
 package struct RestoreDirectories: Sendable {
-    /// The content of `meta.properties` during a restore. Martlet and Apache Kafka neither start from such a
-    /// directory nor format it, and both print the version in their error.
-    private static let incompleteProperties =
-        "version=incomplete-restore--run-martlet-restore-again\n"
-
     package let nodeID: BrokerID
     /// The directories for partitions. Empty for a node that is only a controller.
     package let logDirectories: [String]
@@ -81,7 +76,8 @@ package struct RestoreDirectories: Sendable {
             try AtomicFile(
                 fileSystem: fileSystem, path: PathName.join(directory, MetaProperties.fileName)
             )
-            .replace(with: SharedBytes(utf8: Self.incompleteProperties))
+            .replace(
+                with: SharedBytes(utf8: "version=\(MetaProperties.incompleteRestoreVersion)\n"))
         }
         for directory in all {
             for entry in try fileSystem.list(directory)

@@ -120,7 +120,7 @@ package final class BackupService {
         }
     }
 
-    /// Deletes chains. If the store refuses, as a bucket with an object lock does, the next new chain tries again.
+    /// Deletes chains. A deletion that fails, for example because of an object lock, is repeated a period later.
     private func delete(_ chains: ArraySlice<ChainListing>, then: @escaping () -> Void) {
         guard let chain = chains.first, onEnd != nil else { return then() }
         location.delete(chain, from: chain.lastSequence) { [self] result in

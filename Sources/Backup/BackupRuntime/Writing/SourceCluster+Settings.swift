@@ -19,7 +19,7 @@ extension SourceCluster {
         var deniedConfigs: [Identifier] = []
         var failure: BackupError?
 
-        /// Returns the response if it succeeded. Notes an omission if the cluster refuses the request permanently.
+        /// Returns the response if it succeeded. Notes an omission if the cluster rejects the request permanently.
         func accept<Response>(
             _ result: Result<Response, ClientError>, _ subject: String,
             errorCode: (Response) -> ErrorCode

@@ -22,7 +22,7 @@ final class SourceCluster {
 
     /// The time limit of one request.
     static let requestTimeout = Duration.seconds(15)
-    /// The size limit of one Fetch response. The allocator maps a buffer of 4 MiB afresh each time, which costs CPU time.
+    /// The size limit of one Fetch response. The allocator maps larger buffers afresh, which costs CPU time.
     private static let responseBytesMax = 3 << 20
 
     let admin: LoopAdmin
@@ -75,7 +75,7 @@ final class SourceCluster {
         }
     }
 
-    /// Makes `topology(then:)` ask another broker, because a broker that is cut off reports an outdated topology.
+    /// Makes `topology(then:)` use another broker, because a broker that is cut off reports an outdated topology.
     func changeTopologySource() {
         untriedBrokers = untriedBrokers.isEmpty ? knownBrokers : Array(untriedBrokers.dropFirst())
     }
@@ -182,7 +182,7 @@ final class SourceCluster {
     func settledProducers(in topology: ClusterTopology, then: @escaping (Set<ProducerID>) -> Void) {
         let request = ListTransactionsRequest()
         gather(topology.brokers, { send(request, to: .node($0), then: $1) }) { results in
-            // A broker that does not answer may be a producer's new coordinator.
+            // A broker that does not respond may be a producer's new coordinator.
             guard results.allSatisfy({ $0.value?.errorCode == ErrorCode.none }) else {
                 return then([])
             }

@@ -6,6 +6,9 @@ internal import TextFormats
 /// The contents of `meta.properties`: the cluster id, node id and directory id of a log directory (KIP-631, KIP-853).
 public struct MetaProperties: Hashable, Sendable {
     public static let fileName = "meta.properties"
+    /// The value of `version` while `martlet restore` fills the directory. It is not a number, so Apache Kafka does not
+    /// start from the directory or format it either.
+    public static let incompleteRestoreVersion = "incomplete-restore"
     private static let sizeMax = 64 << 10
 
     /// The format version: 1, or 0 for a directory that was written before KRaft.
@@ -37,6 +40,9 @@ public struct MetaProperties: Hashable, Sendable {
         guard let contents = bytes.utf8 else { throw invalid }
         let entries: Properties
         do { entries = try Properties(parsing: contents) } catch { throw invalid }
+        guard entries["version"] != incompleteRestoreVersion else {
+            throw fault("a restore has not finished; run `martlet restore` again")
+        }
         guard let version = entries["version"].flatMap({ Int($0) }) else {
             throw fault("version is missing")
         }
