@@ -1,8 +1,10 @@
 """Backs up Apache Kafka, and starts Apache Kafka on restored directories."""
 
-from backups import BackupTestCase, Bank, read
+from confluent_kafka import Consumer, TopicPartition
+
+from backups import LIMIT, BackupTestCase, Bank, read
 from cluster import PORT_BASE
-from console_data import commit, produce
+from console_data import client_settings, committed, produce
 from mixed_cluster import KAFKA, MARTLET, InteropTest, MixedCluster
 
 
@@ -14,7 +16,11 @@ class BackupAndRestore(BackupTestCase, InteropTest):
         for topic, partitions in (("ledger", Bank.PARTITIONS), ("audit", 1), ("orders", 1)):
             source.create_topic(topic, partitions)
         produce(source, "orders", [{"value": f"order-{number}"} for number in range(5)])
-        commit(source, ["billing"], "orders", [3])
+        # Unlike the admin client, a consumer retries its commit while Kafka loads the new `__consumer_offsets`.
+        consumer = Consumer(client_settings(source, group_id="billing"))
+        consumer.committed([TopicPartition("orders", 0)], LIMIT)
+        consumer.commit(offsets=[TopicPartition("orders", 0, 3)], asynchronous=False)
+        consumer.close()
         orders = read(source, "orders")
         bank = Bank(source)
         self.addCleanup(bank.stop)
@@ -34,7 +40,8 @@ class BackupAndRestore(BackupTestCase, InteropTest):
         self.start_restored(target)
         target.wait_in_sync()
         self.assertEqual(read(target, "orders"), orders)
-        arguments = ["--topic", "orders", "--group", "billing", "--max-messages", "2"]
+        self.assertEqual(committed(target, "billing"), [3])
+        arguments = ["--topic", "orders", "--group", "billing", "--max-messages", "2", "--timeout-ms", "60000"]
         consumed = target.tool("console-consumer", *arguments, implementation=KAFKA).stdout
         self.assertEqual([line for line in consumed.splitlines() if line.startswith("order-")], ["order-3", "order-4"])
         self.check_bank_continues(target)
