@@ -55,14 +55,14 @@ BIOME := $(BUILD)/biome/bin/biome
 .PHONY: deps packages python java build quick quick-test debug-build test test-extended test-all unit seeds tested-binary integration \
 	conformance processes simulate simulate-soak simulate-mutants fuzz lint api format bench failover-bench counts cluster \
 	debezium-bench librdkafka-suite interop upgrade-drill install install-files dist docker-image docker-test clean help \
-	coverage seaweedfs opensearch helm console-screenshots docs release-check kubernetes kubernetes-test
+	coverage seaweedfs opensearch mysql helm console-screenshots docs release-check kubernetes kubernetes-test
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{ printf "make %-16s %s\n", $$1, $$2 }' Makefile
 
 quick cluster install dist docker-image: PACKAGES = $(LIBRARIES)
 
-deps: packages python java seaweedfs opensearch helm ## install the build and test dependencies (Debian, Ubuntu)
+deps: packages python java seaweedfs opensearch mysql helm ## install the build and test dependencies (Debian, Ubuntu)
 
 packages:
 	@missing=(); for package in $(PACKAGES); do \
@@ -123,6 +123,17 @@ opensearch:
 	    opensearch=2.19.1 openjdk=21; \
 	else \
 	  echo "OpenSearch was not found, so the tests of the Elasticsearch sink will be skipped. To run them, install" \
+	    "micromamba (https://mamba.readthedocs.io) and run 'make deps' again." >&2; \
+	fi
+
+# Debian packages MariaDB but not MySQL. Without MySQL, change data capture is tested only with MariaDB.
+mysql:
+	@if [ -x .build/mysql/bin/mysqld ]; then :; \
+	elif command -v micromamba >/dev/null; then \
+	  micromamba create --quiet --yes --prefix $(abspath .build)/mysql --override-channels -c conda-forge \
+	    mysql-server=8.4 mysql-client=8.4; \
+	else \
+	  echo "MySQL was not found, so the tests of change data capture from MySQL will be skipped. To run them, install" \
 	    "micromamba (https://mamba.readthedocs.io) and run 'make deps' again." >&2; \
 	fi
 
@@ -272,10 +283,12 @@ bench: $(if $(BINARY),,build) python java ## measure speed and memory; QUICK=1 O
 	  $(if $(AGAINST),--against '$(AGAINST)') $(if $(AGAINST_PIDS),--against-pids '$(AGAINST_PIDS)')
 	$(if $(ONLY)$(CELL)$(AGAINST),,@$(MAKE) --no-print-directory debezium-bench)
 
-debezium-bench: $(if $(BINARY),,build) python ## change data capture against Debezium; KAFKA_HOME=… DEBEZIUM_HOME=… BINARY=…
-	MARTLET_BINARY=$(abspath $(or $(BINARY),$(BUILD)/release/martlet)) PYTHONDONTWRITEBYTECODE=1 \
-	  KAFKA_HOME='$(KAFKA_HOME)' DEBEZIUM_HOME='$(DEBEZIUM_HOME)' PYTHONPATH=Tests/Integration \
-	  $(PYTHON) Tests/Interop/debezium_bench.py $(if $(QUICK),--rows 50000 --rounds 1)
+debezium-bench: $(if $(BINARY),,build) python mysql ## change data capture against Debezium; KAFKA_HOME=… DEBEZIUM_HOME=… DATABASES='postgres mysql' BINARY=…
+	for database in $(or $(DATABASES),postgres $$(test ! -x .build/mysql/bin/mysqld || echo mysql)); do \
+	  MARTLET_BINARY=$(abspath $(or $(BINARY),$(BUILD)/release/martlet)) PYTHONDONTWRITEBYTECODE=1 \
+	    KAFKA_HOME='$(KAFKA_HOME)' DEBEZIUM_HOME='$(DEBEZIUM_HOME)' PYTHONPATH=Tests/Integration \
+	    $(PYTHON) Tests/Interop/debezium_bench.py --database $$database $(if $(QUICK),--rows 50000 --rounds 1); \
+	done
 
 failover-bench: $(if $(BINARY),,build) python java ## failover per partition; KAFKA_HOME=… adds Apache Kafka; TRIALS=n JOBS=n FAULTS=… CLIENTS=… BINARY=…
 	MARTLET_BINARY=$(abspath $(or $(BINARY),$(BUILD)/release/martlet)) PYTHONDONTWRITEBYTECODE=1 KAFKA_HOME='$(KAFKA_HOME)' \

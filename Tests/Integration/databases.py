@@ -1,15 +1,21 @@
 """Real database servers for the connector tests. Each lives in a temporary directory and listens on loopback."""
 
+import atexit
+import functools
 import glob
 import os
+import pathlib
 import shutil
 import signal
 import sqlite3
 import subprocess
 import tempfile
 import time
+import unittest
+import zlib
 
 PASSWORD = "s3cret&'pw"
+MYSQL_PROGRAMS = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", "..", ".build", "mysql", "bin"))
 
 
 def eventually(condition, what, timeout=120):
@@ -28,7 +34,7 @@ class Server:
     def __init__(self, port, owner):
         self.port = port
         self.directory = tempfile.mkdtemp(prefix="martlet-database-")
-        self.owner = {"user": owner, "group": owner} if os.geteuid() == 0 else {}
+        self.owner = {"user": owner, "group": owner} if owner and os.geteuid() == 0 else {}
         self.process = None
         self.give(self.directory)
 
@@ -238,61 +244,65 @@ class PgBouncer(Server):
         self.halt(signal.SIGKILL)
 
 
-class MariaDB(Server):
-    """A MariaDB server with the database `test` and the user `martlet`. `server_options` are passed to mariadbd."""
+class BinlogServer(Server):
+    """A MySQL or MariaDB server with the database `test` and the user `martlet`.
 
-    def __init__(self, port, *server_options):
-        super().__init__(port, "mysql")
-        self.socket = os.path.join(self.directory, "socket")
-        self.server_options = server_options
-        self.options = [
-            "--no-defaults",
-            f"--datadir={self.directory}/data",
-            "--innodb-buffer-pool-size=16M",
-            "--innodb-log-file-size=8M",
-            "--innodb-flush-method=fsync",
-            "--character-set-server=utf8mb4",
-        ]
-        subprocess.run(
-            ["mariadb-install-db", *self.options, "--auth-root-authentication-method=normal", "--skip-test-db"],
-            check=True,
-            capture_output=True,
-            cwd=self.directory,
-            timeout=600,
-            **self.owner,
-        )
+    `server_options` are passed to the server. With `binlog`, the server has a binlog with GTIDs and full metadata.
+    """
+
+    def __init__(self, port, *server_options, binlog=False):
+        super().__init__(port, self.OWNER)
+        self.socket, self.data = os.path.join(self.directory, "socket"), os.path.join(self.directory, "data")
+        self.options = [*self.OPTIONS, *(self.BINLOG_OPTIONS if binlog else []), *server_options]
+        subprocess.run(["cp", "-a", self.initialized_directory(), self.data], check=True, timeout=300)
         self.start()
         password = PASSWORD.replace("'", "''")
         self.sql(
-            f"CREATE DATABASE test; CREATE USER martlet IDENTIFIED BY '{password}'; GRANT ALL ON *.* TO martlet",
+            f"SET sql_log_bin = 0; CREATE DATABASE test; CREATE USER martlet IDENTIFIED BY '{password}';"
+            "GRANT ALL ON *.* TO martlet",
             database="mysql",
         )
 
+    @classmethod
+    @functools.cache
+    def initialized_directory(cls):
+        """Returns a data directory for servers to copy. Initializing a directory takes seconds of processor time."""
+        parent = Server(None, cls.OWNER)
+        atexit.register(shutil.rmtree, parent.directory, ignore_errors=True)
+        data = os.path.join(parent.directory, "data")
+        command = [
+            cls.INITIALIZE[0],
+            *cls.OPTIONS,
+            f"--datadir={data}",
+            f"--tmpdir={parent.directory}",
+            *cls.INITIALIZE[1:],
+        ]
+        subprocess.run(command, check=True, capture_output=True, cwd=parent.directory, timeout=600, **parent.owner)
+        # Without this file, each MySQL server generates its own UUID.
+        pathlib.Path(data, "auto.cnf").unlink(missing_ok=True)
+        return data
+
     def start(self):
         self.launch(
-            shutil.which("mariadbd") or "/usr/sbin/mariadbd",
-            *self.options,
+            self.SERVER,
+            self.options[0],
+            f"--datadir={self.data}",
+            # A starting server deletes all temporary tables in this directory, including those of other servers.
+            f"--tmpdir={self.directory}",
             f"--port={self.port}",
+            f"--server-id={self.port}",
             "--bind-address=127.0.0.1",
             f"--socket={self.socket}",
             "--default-time-zone=+05:30",
-            *self.server_options,
+            *self.options[1:],
         )
 
     def client(self, database):
-        return [
-            "mariadb",
-            "--no-defaults",
-            "-BNr",
-            "-u",
-            "root",
-            "-S",
-            self.socket,
-            "--default-character-set=utf8mb4",
-            database,
-        ]
+        options = ["--no-defaults", "-BNrn", "--comments", "--default-character-set=utf8mb4"]
+        return [self.CLIENT, *options, "-u", "root", "-S", self.socket, database]
 
     def is_ready(self):
+        assert self.process.poll() is None, f"the database exited\n{self.log()[-2000:]}"
         return subprocess.run(self.client("mysql"), input=b"", capture_output=True).returncode == 0
 
     def kill(self):
@@ -303,10 +313,99 @@ class MariaDB(Server):
 
     def jdbc_settings(self, database="test"):
         return {
-            "connection.url": f"jdbc:mariadb://127.0.0.1:{self.port}/{database}",
+            "connection.url": f"jdbc:{self.NAME}://127.0.0.1:{self.port}/{database}",
             "connection.user": "martlet",
             "connection.password": PASSWORD,
         }
+
+    def debezium_settings(self, database, bootstrap):
+        return {
+            "connector.class": self.CONNECTOR,
+            "database.hostname": "127.0.0.1",
+            "database.port": str(self.port),
+            "database.user": "martlet",
+            "database.password": PASSWORD,
+            "database.server.id": str(100_000 + zlib.crc32(database.encode()) // 4),
+            "database.include.list": database,
+            "topic.prefix": database,
+            "schema.history.internal.kafka.bootstrap.servers": bootstrap,
+            "schema.history.internal.kafka.topic": f"history.{database}",
+        }
+
+    def binlog_position(self):
+        """Returns the name and the size of the current binlog file."""
+        name, size, *_ = self.sql("SHOW BINARY LOGS", "mysql")[-1]
+        return name, int(size)
+
+    def purge_binlog(self):
+        """Starts a new binlog file and deletes all others. The server keeps a file for as long as it needs the file."""
+
+        def is_purged():
+            self.sql(f"FLUSH BINARY LOGS; DO SLEEP(0.1); PURGE BINARY LOGS TO '{self.binlog_position()[0]}'")
+            return self.sql("SHOW BINARY LOGS")[0][0] > last
+
+        last = self.binlog_position()[0]
+        eventually(is_purged, "the binlog to be purged")
+
+    def replicate_from(self, primary):
+        self.sql(self.CHANGE_SOURCE.format(port=primary.port, password=PASSWORD.replace("'", "''")))
+        self.sql("START REPLICA")
+
+    def catch_up_with(self, primary):
+        ((gtids,),) = primary.sql(f"SELECT REPLACE({self.EXECUTED_GTIDS}, '\\n', '')")
+        assert self.sql(f"SELECT {self.WAIT_FOR_GTIDS}('{gtids}', 120)") == [["0"]], self.log()[-2000:]
+
+
+COMMON_OPTIONS = [
+    "--no-defaults",
+    "--innodb-buffer-pool-size=16M",
+    "--innodb-flush-method=fsync",
+    "--character-set-server=utf8mb4",
+]
+# A killed server loses no write, because the writes are in the page cache. The servers therefore need not call fsync.
+COMMON_BINLOG_OPTIONS = [
+    "--log-bin=binlog",
+    "--relay-log=relay",
+    "--binlog-row-metadata=FULL",
+    "--sync-binlog=0",
+    "--innodb-flush-log-at-trx-commit=2",
+    "--log-bin-trust-function-creators",
+]
+
+
+class MariaDB(BinlogServer):
+    NAME, OWNER, CONNECTOR = "mariadb", "mysql", "io.debezium.connector.mariadb.MariaDbConnector"
+    SERVER, CLIENT = shutil.which("mariadbd") or "/usr/sbin/mariadbd", "mariadb"
+    INITIALIZE = ["mariadb-install-db", "--auth-root-authentication-method=normal", "--skip-test-db"]
+    OPTIONS = [*COMMON_OPTIONS, "--innodb-log-file-size=8M"]
+    BINLOG_OPTIONS = [*COMMON_BINLOG_OPTIONS, "--binlog-format=ROW", "--log-slave-updates"]
+    CHANGE_SOURCE = """CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_PORT = {port}, MASTER_USER = 'martlet',
+        MASTER_PASSWORD = '{password}', MASTER_USE_GTID = current_pos"""
+    EXECUTED_GTIDS, WAIT_FOR_GTIDS = "@@gtid_binlog_pos", "MASTER_GTID_WAIT"
+
+
+class MySQL(BinlogServer):
+    # The installation is inside the repository, which other users may be unable to read. So root keeps its identity.
+    NAME, OWNER, CONNECTOR = "mysql", None, "io.debezium.connector.mysql.MySqlConnector"
+    SERVER, CLIENT = os.path.join(MYSQL_PROGRAMS, "mysqld"), os.path.join(MYSQL_PROGRAMS, "mysql")
+    INITIALIZE = [SERVER, "--initialize-insecure"]
+    OPTIONS = [
+        *COMMON_OPTIONS,
+        *["--user=root"] * (os.geteuid() == 0),
+        "--innodb-redo-log-capacity=8M",
+        "--innodb-log-writer-threads=OFF",
+        "--performance-schema=OFF",
+        "--loose-mysqlx=OFF",
+    ]
+    BINLOG_OPTIONS = [*COMMON_BINLOG_OPTIONS, "--gtid-mode=ON", "--enforce-gtid-consistency"]
+    CHANGE_SOURCE = """CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1', SOURCE_PORT = {port},
+        SOURCE_USER = 'martlet', SOURCE_PASSWORD = '{password}', SOURCE_AUTO_POSITION = 1, GET_SOURCE_PUBLIC_KEY = 1"""
+    EXECUTED_GTIDS, WAIT_FOR_GTIDS = "@@global.gtid_executed", "WAIT_FOR_EXECUTED_GTID_SET"
+
+
+needs_mysql = unittest.skipUnless(
+    os.path.exists(MySQL.SERVER), "MySQL is not installed. Run `make deps` with micromamba"
+)
 
 
 class SQLite:
