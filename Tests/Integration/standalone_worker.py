@@ -17,6 +17,11 @@ from databases import eventually
 MARTLET = [os.environ.get("MARTLET_CONNECT_BINARY", BINARY), "connect-standalone"]
 
 
+def peak_mebibytes(process):
+    with open(f"/proc/{process.pid}/status") as file:
+        return next(int(line.split()[1]) for line in file if line.startswith("VmHWM")) / 1024
+
+
 class StandaloneWorker:
     def __init__(self, cluster, directory, port, command=None, **properties):
         self.command, self.port, self.process = command or MARTLET, port, None

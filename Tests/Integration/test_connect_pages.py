@@ -26,8 +26,8 @@ def example(page, marker):
     return dict(line.split("=", 1) for line in block(page, "properties", marker).splitlines())
 
 
-class PagesTestCase(WorkerTestCase):
-    """A test case with the worker of connect.md, and a database server with the users of the examples."""
+class DocumentedWorkerTestCase(WorkerTestCase):
+    """A test case with the worker of connect.md."""
 
     worker_overrides = {}
 
@@ -39,13 +39,6 @@ class PagesTestCase(WorkerTestCase):
         settings = {name: value.replace("/tmp/connect", cls.directory) for name, value in documented.items()}
         settings = {"key.converter": None, "value.converter": None, **settings, **cls.worker_overrides}
         return StandaloneWorker(cls.cluster, cls.directory, cls.cluster.port_base + 60, **settings)
-
-    @classmethod
-    def setUpClass(cls):
-        super().setUpClass()
-        cls.postgres = cls.start_database(PostgreSQL)
-        cls.postgres.sql("""CREATE ROLE capture LOGIN REPLICATION PASSWORD 'secret';
-            CREATE ROLE mirror LOGIN PASSWORD 'secret'; CREATE DATABASE mirror OWNER mirror""")
 
     def connect(self, *words):
         done = run("connect", "--url", self.worker.url, *words, check=False, timeout=240)
@@ -59,6 +52,17 @@ class PagesTestCase(WorkerTestCase):
     def apply(self, settings):
         self.addCleanup(self.worker.delete, settings["name"])
         self.assertRegex(self.connect("apply", self.write(settings)), r"\A\S+: (created|updated)\n\Z")
+
+
+class PagesTestCase(DocumentedWorkerTestCase):
+    """A test case that also has a PostgreSQL server with the users of the examples."""
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.postgres = cls.start_database(PostgreSQL)
+        cls.postgres.sql("""CREATE ROLE capture LOGIN REPLICATION PASSWORD 'secret';
+            CREATE ROLE mirror LOGIN PASSWORD 'secret'; CREATE DATABASE mirror OWNER mirror""")
 
     def capture(self, name):
         """Creates a database, and returns the connector of postgres.md for that database."""

@@ -1,6 +1,5 @@
 """Tests that `martlet connect verify` finds every difference between a table and its topic, and no false difference."""
 
-import json
 import signal
 import subprocess
 
@@ -22,29 +21,6 @@ TYPED_ROWS = r"""INSERT INTO items VALUES (10, 1.256, 0.1, '2020-02-29 01:02:03.
 
 
 class VerificationTestCase(SinkTestCase):
-    def command(self, *options, name=None):
-        return "connect", "verify", name or self.name, "--url", self.worker.url, *options
-
-    def verify(self, *options, name=None):
-        done = run(*self.command("--json", *options, name=name), check=False)
-        self.assertTrue(done.stdout, done.stderr)
-        result = json.loads(done.stdout)
-        self.assertEqual(done.returncode, 0 if result["outcome"] == "equal" else 1)
-        return result
-
-    def assert_findings(self, expected, *options, name=None):
-        """Checks the examples of the only table, as a dictionary from each key to its finding and columns."""
-        result = self.verify(*options, name=name)
-        (table,) = result["tables"]
-        actual = {each["key"]: " ".join([each["finding"], *each["columns"]]) for each in table["examples"]}
-        self.assertEqual((actual, result["outcome"]), (expected, "different" if expected else "equal"), result)
-        return table
-
-    def assert_fails(self, text, *options, name=None):
-        done = run(*self.command(*options, name=name), check=False)
-        self.assertEqual(done.returncode, 1)
-        self.assertIn(text, done.stdout + done.stderr)
-
     def change_without_events(self, statements):
         """Changes `items` while the table is not in the connector's publication."""
         self.sql(f"""ALTER PUBLICATION dbz_publication DROP TABLE items; {statements};
@@ -80,7 +56,7 @@ class CapturedTables(VerificationTestCase):
         self.change_without_events("""UPDATE items SET version = 5 WHERE id IN (51, 200); INSERT INTO items VALUES (0);
             DELETE FROM items WHERE id = 7""")
         changed = {"id=0": "onlyInTable", "id=51": "different version", "id=200": "different version"}
-        report = run(*self.command(), check=False)
+        report = run(*self.verify_command(), check=False)
         self.assertRegex(report.stdout, r"public.items +gaps.public.items +different +200 +1 +1 +2 +0 +0\n")
         self.assertIn("id=51 differs in version", report.stdout)
         self.assertTrue(self.assert_findings({**changed, "id=7": "onlyInTopic"}, "--repair")["isSnapshotRequested"])
@@ -156,7 +132,9 @@ class CapturedTables(VerificationTestCase):
         self.assertIn("have no key", result["tables"][1]["skipCause"])
         self.assert_findings({}, "--table", "public.items")
         self.produce('{"id":1}', "not JSON")
-        self.assert_fails("The record at offset 1 of partial.public.items-0 cannot be", "--table", "public.items")
+        self.assert_verify_fails(
+            "The record at offset 1 of partial.public.items-0 cannot be", "--table", "public.items"
+        )
 
     def test_connect_verify_warns_if_the_converter_replaces_null_values_with_column_defaults(self):
         self.prepare("masked", "CREATE TABLE items (id int PRIMARY KEY, rank int DEFAULT 7);")
@@ -179,18 +157,18 @@ class CapturedTables(VerificationTestCase):
         self.stop_connector()
         self.assert_findings({})
         self.sql("INSERT INTO items VALUES (2)")
-        self.assert_fails("it is paused or stopped")
+        self.assert_verify_fails("it is paused or stopped")
 
     def test_connect_verify_fails_if_the_table_is_unknown_or_the_connector_or_repair_is_not_supported(self):
         self.prepare_pipeline("refused", rows=1)
         self.start_streaming()
         self.start_sink()
         self.create("file", {"connector.class": "FileStreamSink", "topics": "none", "file": self.directory + "/out"})
-        self.assert_fails("no table named items", "--table", "items")
-        self.assert_fails("signal.data.collection", "--repair")
-        self.assert_fails("reset its offsets", "--repair", name="refused-sink")
-        self.assert_fails("cannot be verified", name="file")
-        self.assert_fails("not found", name="missing")
+        self.assert_verify_fails("no table named items", "--table", "items")
+        self.assert_verify_fails("signal.data.collection", "--repair")
+        self.assert_verify_fails("reset its offsets", "--repair", name="refused-sink")
+        self.assert_verify_fails("cannot be verified", name="file")
+        self.assert_verify_fails("not found", name="missing")
 
     def test_interrupting_connect_verify_cancels_a_verification_that_is_waiting_for_a_table_lock(self):
         self.prepare("locked", rows=1)
@@ -200,7 +178,7 @@ class CapturedTables(VerificationTestCase):
         print("BEGIN; LOCK items;", file=holder.stdin, flush=True)
         locks = "SELECT count(*) FROM pg_locks WHERE relation = 'items'::regclass AND "
         eventually(lambda: self.sql(locks + "mode = 'AccessExclusiveLock'") == [["1"]], "the lock")
-        with subprocess.Popen([BINARY, *self.command()], stderr=subprocess.PIPE, text=True) as command:
+        with subprocess.Popen([BINARY, *self.verify_command()], stderr=subprocess.PIPE, text=True) as command:
             try:
                 self.assertRegex(command.stderr.readline(), "connecting|listing the tables")
                 eventually(lambda: self.sql(locks + "NOT granted") != [["0"]], "the verification to wait")

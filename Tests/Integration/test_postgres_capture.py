@@ -5,103 +5,33 @@ import os
 import random
 import re
 import signal
-import subprocess
 import threading
 
+from change_capture import ITEMS, ChangeCaptureTestCase
 from cluster import run
 from databases import PostgreSQL, eventually
-from standalone_worker import WorkerTestCase
 from test_connect_distributed import distributed_worker
 
-ITEMS = "CREATE TABLE items (id int PRIMARY KEY, version int NOT NULL DEFAULT 0);"
 SIGNALS = "CREATE TABLE signals (id serial PRIMARY KEY, type text, data text);"
 
 
-class Writer(threading.Thread):
-    """Runs random inserts, updates and deletes on `items` until it is stopped. Versions only ever increase."""
+class CaptureTestCase(ChangeCaptureTestCase):
+    ON_CONFLICT = "ON CONFLICT (id) DO UPDATE SET"
 
-    def __init__(self, postgres, database, keys, pause):
-        super().__init__()
-        self.postgres, self.database, self.keys, self.pause = postgres, database, keys, pause
-        self.random, self.stopping, self.rounds = random.Random(1), threading.Event(), 0
-        postgres.sql("CREATE SEQUENCE versions", database)
-        self.start()
-
-    def statement(self):
-        key = self.random.randrange(self.keys)
-        if self.random.random() < 0.2:
-            return f"DELETE FROM items WHERE id = {key};"
-        return (
-            f"INSERT INTO items (id, version) VALUES ({key}, nextval('versions')) "
-            "ON CONFLICT (id) DO UPDATE SET version = EXCLUDED.version;"
-        )
-
-    def run(self):
-        while not self.stopping.wait(self.pause):
-            # A failure is expected while a test has the server down.
-            done = subprocess.run(
-                self.postgres.client(self.database),
-                text=True,
-                capture_output=True,
-                input="\n".join(self.statement() for _ in range(20)),
-            )
-            self.rounds += done.returncode == 0
-
-    def wait_for_rounds(self, count=3):
-        target = self.rounds + count
-        eventually(lambda: self.rounds >= target, "the writer")
-
-    def stop(self):
-        self.stopping.set()
-        self.join()
-
-
-class CaptureTestCase(WorkerTestCase):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        cls.postgres = cls.start_database(PostgreSQL)
+        cls.server = cls.postgres = cls.start_database(PostgreSQL)
 
     def prepare(self, name, setup=ITEMS, rows=0, **settings):
         self.name, self.topic = name, f"{name}.public.items"
         self.postgres.sql(f"CREATE DATABASE {name}")
         self.sql(f"{setup} INSERT INTO items (id) SELECT generate_series(1, {rows})")
-        self.config = {
-            **self.postgres.debezium_settings(name),
-            "status.update.interval.ms": "200",
-            "key.converter": "org.apache.kafka.connect.json.JsonConverter",
-            "key.converter.schemas.enable": "false",
-            "value.converter": "org.apache.kafka.connect.json.JsonConverter",
-            "value.converter.schemas.enable": "false",
-            **{key.replace("_", "."): str(value) for key, value in settings.items()},
-        }
-
-    def start(self):
-        self.create(self.name, self.config)
+        self.configure({**self.postgres.debezium_settings(name), "status.update.interval.ms": "200"}, settings)
 
     def start_streaming(self):
         self.start()
         self.wait(lambda: self.worker.offset(self.name).keys() & {"lsn", "snapshot"} == {"lsn"}, "the stream")
-
-    def start_writer(self, keys, pause=0.02):
-        writer = Writer(self.postgres, self.name, keys, pause)
-        self.addCleanup(writer.stop)
-        return writer
-
-    def sql(self, statements):
-        return self.postgres.sql(statements, self.name)
-
-    def wait(self, condition, what):
-        return self.worker.wait(self.name, condition, what)
-
-    def status(self, name=None):
-        return json.dumps(self.worker.request("GET", f"/connectors/{name or self.name}/status")[1])
-
-    def wait_for_status(self, *texts, name=None):
-        eventually(
-            lambda: all(json.dumps(text)[1:-1] in self.status(name) for text in texts),
-            lambda: f"{texts} in {self.status(name)}",
-        )
 
     def slot(self, column):
         return self.sql(f"SELECT {column} FROM pg_replication_slots WHERE slot_name = '{self.name}'")[0][0]
@@ -109,36 +39,6 @@ class CaptureTestCase(WorkerTestCase):
     def stop_connector(self):
         self.worker.request("PUT", f"/connectors/{self.name}/stop")
         eventually(lambda: self.slot("active") == "f", "the slot to be released")
-
-    def resume_connector(self):
-        self.worker.request("PUT", f"/connectors/{self.name}/resume")
-
-    def events(self):
-        return [json.loads(record.value()) for record in self.reader.read(self.topic) if record.value()]
-
-    def replayed(self):
-        """Applies all events of the topic, and returns the resulting version of each row by its ID."""
-        rows = {}
-        for event in self.events():
-            if event["after"]:
-                rows[event["after"]["id"]] = event["after"]["version"]
-            else:
-                rows.pop(event["before"]["id"], None)
-        return rows
-
-    def assert_converges(self):
-        expected = {int(key): int(version) for key, version in self.sql("SELECT id, version FROM items")}
-        eventually(lambda: self.replayed() == expected, lambda: f"equal rows\n{self.worker.log()[-2000:]}", 180)
-
-    def assert_versions_never_decrease(self):
-        latest = {}
-        for row in (event["after"] for event in self.events() if event["after"]):
-            self.assertGreaterEqual(row["version"], latest.get(row["id"], 0), row)
-            latest[row["id"]] = row["version"]
-
-    def assert_no_duplicates(self):
-        rows = [(event["after"]["id"], event["after"]["version"]) for event in self.events() if event["after"]]
-        self.assertEqual(len(rows), len(set(rows)))
 
 
 class Snapshots(CaptureTestCase):

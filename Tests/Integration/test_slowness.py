@@ -1,12 +1,10 @@
 """Slow or stalled disks, links, name servers and log readers must give a slow cluster, never a stopped one."""
 
 import asyncio
-import contextlib
 import fcntl
 import os
 import signal
 import subprocess
-import threading
 import time
 import unittest
 import urllib.error
@@ -15,6 +13,7 @@ import urllib.request
 from confluent_kafka import Producer
 
 from cluster import BINARY, Cluster
+from tcp_proxy import TCPProxy
 
 FOREVER_MS = 600_000
 
@@ -33,39 +32,16 @@ def metric(node, name):
     return sum(float(line.split()[-1]) for line in node.metrics().splitlines() if line.startswith(name))
 
 
-class DelayingProxy:
-    """Forwards TCP connections from each listening port to its target, and delays every byte."""
+class DelayingProxy(TCPProxy):
+    """A proxy that delays every byte."""
 
     def __init__(self, targets, one_way_delay):
         self.delay = one_way_delay
-        self.stopped = threading.Event()
-        self.thread = threading.Thread(target=asyncio.run, args=(self.serve(targets),), daemon=True)
-        self.thread.start()
+        super().__init__(targets)
 
-    async def serve(self, targets):
-        servers = [
-            await asyncio.start_server(lambda r, w, target=target: self.forward(r, w, target), "127.0.0.1", port)
-            for port, target in targets.items()
-        ]
-        await asyncio.to_thread(self.stopped.wait)
-        for server in servers:
-            server.close()
-
-    async def forward(self, reader, writer, target):
-        with contextlib.suppress(OSError, asyncio.CancelledError), contextlib.closing(writer):
-            target_reader, target_writer = await asyncio.open_connection("127.0.0.1", target)
-            with contextlib.closing(target_writer):
-                await asyncio.gather(self.copy(reader, target_writer), self.copy(target_reader, writer))
-
-    async def copy(self, reader, writer):
-        with contextlib.suppress(OSError), contextlib.closing(writer):
-            while data := await reader.read(1 << 20):
-                await asyncio.sleep(self.delay)
-                writer.write(data)
-
-    def stop(self):
-        self.stopped.set()
-        self.thread.join(10)
+    async def send(self, data, writer, sent):
+        await asyncio.sleep(self.delay)
+        writer.write(data)
 
 
 class Slowness(unittest.TestCase):
