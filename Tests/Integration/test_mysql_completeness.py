@@ -1,0 +1,407 @@
+"""Tests that change data capture fails or warns whenever MySQL or MariaDB no longer delivers every change."""
+
+import os
+import signal
+import subprocess
+
+from confluent_kafka.admin import AdminClient
+
+from binlog_capture import BinlogTestCase, insert
+from change_capture import ITEMS
+from databases import PASSWORD, MariaDB, MySQL, eventually, needs_mysql
+
+NEW_SNAPSHOT = "snapshot.mode=when_needed"
+SKIP_EVENT = "event.processing.failure.handling.mode"
+
+
+def separate_inserts(keys):
+    return "".join(insert([key]) for key in keys)
+
+
+class Failover:
+    def start_with_replica(self, name):
+        """Captures a new primary through a proxy, and returns the primary's replica."""
+        self.server, replica = self.start_server(1), self.start_server(2)
+        # The two servers have different file names and positions for the same transactions.
+        replica.sql("FLUSH LOCAL BINARY LOGS;" * 3)
+        replica.replicate_from(self.server)
+        self.prepare(name, rows=2)
+        self.proxy = self.connect_through_proxy()
+        self.start_streaming()
+        replica.catch_up_with(self.server)
+        return replica
+
+    def redirect_to(self, server):
+        """Closes the connector's connections, and makes its address lead to another server."""
+        self.proxy.stop()
+        self.server = server
+        self.proxy = self.connect_through_proxy()
+
+    def assert_fails_until_a_snapshot_is_allowed(self, *texts):
+        count = len(self.events())
+        self.assert_fails(NEW_SNAPSHOT, *texts)
+        self.assertEqual(len(self.events()), count)
+        self.reconfigure(snapshot_mode="when_needed")
+        self.wait_for_recovery()
+        self.assert_converges()
+
+    def test_capture_continues_on_a_promoted_replica_without_gaps_or_duplicates(self):
+        replica = self.start_with_replica("failover")
+        self.sql(f"ALTER TABLE items ADD a int DEFAULT 1; {insert([3])}")
+        self.assert_converges()
+        # The connector receives these transactions only from the replica.
+        self.proxy.limit = 0
+        self.sql(f"{insert([4])} ALTER TABLE items ADD b int DEFAULT 2 FIRST; {insert([5])}")
+        replica.catch_up_with(self.server)
+        self.server.kill()
+        self.redirect_to(replica)
+        self.sql(f"STOP REPLICA; ALTER TABLE items DROP a; {insert([6])}")
+        self.wait_until_committed()
+        self.stop_connector()
+        self.sql(insert([7]))
+        self.resume_connector()
+        self.assert_changes([("r", 1), ("r", 2), *(("c", key) for key in range(3, 8))])
+        columns = [list(event["after"]) for event in self.events()[2:]]
+        self.assertEqual(
+            columns, [["id", "version", "a"]] * 2 + [["b", "id", "version", "a"]] + [["b", "id", "version"]] * 2
+        )
+
+    def test_the_task_fails_if_a_failover_loses_a_transaction_that_was_already_captured(self):
+        replica = self.start_with_replica("diverged")
+        replica.sql("STOP REPLICA")
+        self.sql("UPDATE items SET version = 1 WHERE id = 1; UPDATE items SET version = 1 WHERE id = 2")
+        self.wait_until_committed()
+        # The new primary writes more transactions than it has lost, so its sequence numbers are higher.
+        replica.sql(separate_inserts(range(10, 20)), self.name)
+        self.server.kill()
+        self.redirect_to(replica)
+        self.assert_fails_until_a_snapshot_is_allowed()
+
+    def test_capture_continues_on_a_lagging_replica_only_after_the_replica_has_caught_up(self):
+        replica, primary = self.start_with_replica("lagging"), self.server
+        replica.sql("STOP REPLICA")
+        self.sql(separate_inserts([3, 4]))
+        self.wait_until_committed()
+        self.stop_connector()
+        self.sql(insert([5]))
+        self.redirect_to(replica)
+        self.resume_connector()
+        self.assert_fails("replica")
+        replica.sql("START REPLICA")
+        replica.catch_up_with(primary)
+        self.worker.request("POST", f"/connectors/{self.name}/restart?includeTasks=true")
+        self.wait_for_recovery()
+        self.assert_changes([("r", 1), ("r", 2), ("c", 3), ("c", 4), ("c", 5)])
+
+    def check_reset(self, name, clause=""):
+        """Resets the binlog while the connector is stopped, and then writes beyond the connector's offset."""
+        self.server = self.start_server(1)
+        self.prepare(name, rows=2)
+        self.start_streaming()
+        self.sql(insert([3]))
+        self.wait_until_committed()
+        self.stop_connector()
+        # A restart ends the server's thread for the connector, which could block the reset.
+        self.server.kill()
+        self.server.start()
+        self.sql(f"DO SLEEP(1); {self.RESET_BINLOG} {clause}; {separate_inserts(range(10, 40))}")
+        self.resume_connector()
+        self.assert_fails_until_a_snapshot_is_allowed()
+
+    def test_the_task_fails_if_the_binlog_was_reset_even_if_the_server_has_written_beyond_the_offset(self):
+        self.check_reset("wiped")
+
+    def test_the_task_fails_if_the_binlog_was_reset_to_a_higher_file_number(self):
+        self.check_reset("renumbered", "TO 100")
+
+    def test_the_task_fails_if_a_closed_binlog_file_has_lost_its_end(self):
+        self.prepare("shortened")
+        self.start_streaming()
+        self.stop_connector()
+        self.sql(insert([1]))
+        file, size = self.server.binlog_position()
+        self.sql(f"{insert([2])} FLUSH BINARY LOGS; {insert([3])}")
+        os.truncate(os.path.join(self.server.data, file), size)
+        self.resume_connector()
+        self.assert_fails("snapshot")
+        self.assertNotIn(("c", 3), self.changes())
+
+    def test_the_task_fails_if_the_server_was_restored_from_a_copy_of_its_files(self):
+        self.server = self.start_server(1)
+        self.prepare("restored", rows=2)
+        self.start_streaming()
+        # A copy of a frozen server's files is equivalent to a disk snapshot.
+        self.server.process.send_signal(signal.SIGSTOP)
+        copy = f"{self.server.data}.copy"
+        subprocess.run(["cp", "-a", self.server.data, copy], check=True)
+        self.server.process.send_signal(signal.SIGCONT)
+        self.sql("UPDATE items SET version = 1")
+        self.wait_until_committed()
+        self.stop_connector()
+        self.server.kill()
+        self.server.data = copy
+        self.server.start()
+        self.sql(separate_inserts(range(10, 40)))
+        self.resume_connector()
+        self.assert_fails_until_a_snapshot_is_allowed("restore")
+
+    def test_the_task_fails_if_the_server_has_purged_the_binlog_at_the_offset(self):
+        self.prepare("purged", rows=2)
+        self.start_streaming()
+        self.stop_connector()
+        self.sql(insert([3]))
+        self.server.purge_binlog()
+        self.sql(insert([4]))
+        self.resume_connector()
+        self.assert_fails_until_a_snapshot_is_allowed("purged")
+
+
+class BadInput:
+    def assert_rejected(self, change, *texts):
+        status, body = self.worker.request("PUT", f"/connectors/{self.name}/config", self.config | change)
+        self.addCleanup(self.worker.delete, self.name)
+        self.assertEqual(status, 400, change)
+        for text in texts:
+            self.assertIn(text, body["message"])
+        self.assertNotIn("wrong-secret", body["message"] + self.worker.log())
+
+    def assert_fails_until_the_event_may_be_skipped(self, *texts):
+        """Checks that the task stops at an unusable event, and that it warns if it skips that event."""
+        count = len(self.events())
+        self.sql(insert([99]))
+        self.assert_fails(SKIP_EVENT, *texts)
+        self.assertEqual(len(self.events()), count)
+        self.reconfigure(event_processing_failure_handling_mode="warn")
+        self.wait_for_recovery()
+        self.wait(lambda: ("c", 99) in self.changes(), "the next change")
+        self.wait_for_warning(texts[0])
+
+    def test_invalid_settings_and_wrong_credentials_are_rejected_with_their_cause(self):
+        self.prepare("invalid")
+        self.assert_rejected({"database.password": "wrong-secret"}, "Access denied")
+        self.assert_rejected({"table.include.list": "("}, "regular expression")
+        self.assert_rejected({"snapshot.mode": "custom"}, "snapshot.mode")
+        self.assert_rejected({"database.server.id": str(self.server.port)}, "database.server.id")
+
+    def test_a_server_without_a_binlog_or_with_a_binlog_filter_is_rejected(self):
+        for number, (options, cause) in enumerate(
+            (("--skip-log-bin", "log_bin"), ("--binlog-do-db=x", "binlog_do_db"))
+        ):
+            with self.subTest(cause):
+                self.server = self.start_server(1 + number, options, binlog=number > 0)
+                self.prepare(f"unlogged{number}")
+                self.assert_rejected({}, cause)
+
+    def test_a_replica_that_does_not_log_replicated_changes_is_rejected(self):
+        self.prepare("relayed")
+        replica = self.start_server(1, "--log-slave-updates=OFF")
+        replica.replicate_from(self.start_server(2))
+        self.assert_rejected({"database.port": str(replica.port)}, "_updates=ON")
+
+    def test_an_unsuitable_server_setting_is_rejected_at_the_start_and_fails_a_running_task(self):
+        for number, (variable, value) in enumerate(self.UNSUITABLE_SETTINGS):
+            with self.subTest(variable):
+                self.prepare(f"unsuitable{number}")
+                self.start_streaming()
+                self.set_global(variable, value)
+                self.assert_rejected({}, variable)
+                self.assert_fails(variable)
+            self.doCleanups()
+
+    def test_a_missing_privilege_is_reported_until_it_is_granted(self):
+        for number, privilege in enumerate(("REPLICATION SLAVE", "REPLICATION CLIENT", "SELECT")):
+            with self.subTest(privilege):
+                user = f"limited{number}"
+                self.prepare(user, rows=1, database_user=user, database_password="pw")
+                self.sql(f"""SET sql_log_bin = 0; CREATE USER {user} IDENTIFIED BY 'pw';
+                    GRANT SELECT, RELOAD, REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO {user};
+                    REVOKE {privilege} ON *.* FROM {user}""")
+                self.addCleanup(self.worker.delete, user)
+                status, body = self.worker.request("PUT", f"/connectors/{user}/config", self.config)
+                report = self.status if status < 300 else lambda: body["message"]
+                eventually(lambda: privilege in report(), report)
+                self.sql(f"SET sql_log_bin = 0; GRANT {privilege} ON *.* TO {user}")
+                self.worker.delete(user)
+                self.worker.create(user, self.config | {"snapshot.mode": "always"})
+                self.wait(self.events, "the snapshot")
+                self.sql(insert([2]))
+                self.assert_converges()
+
+    def test_the_task_fails_if_a_session_logs_a_change_of_a_captured_table_as_a_statement(self):
+        self.prepare("statements", ITEMS + "CREATE TABLE other (id int);", 1, table_include_list="statements.items")
+        self.start_streaming()
+        self.server.sql(
+            "CREATE TABLE unrelated (id int); SET binlog_format = STATEMENT; INSERT INTO unrelated VALUES (1)"
+        )
+        self.sql(insert([2]))
+        self.assert_converges()
+        self.sql("SET binlog_format = STATEMENT; UPDATE items SET version = 1")
+        self.assert_fails_until_the_event_may_be_skipped("binlog_format")
+
+    def test_the_status_warns_if_a_logged_statement_may_change_a_captured_table_through_a_trigger(self):
+        setup = (
+            ITEMS
+            + """CREATE TABLE other (id int);
+            CREATE TRIGGER copies AFTER INSERT ON other FOR EACH ROW INSERT INTO items (id) VALUES (NEW.id);"""
+        )
+        self.prepare("triggered", setup, table_include_list="triggered.items")
+        self.start_streaming()
+        self.sql("SET binlog_format = STATEMENT; INSERT INTO other VALUES (1)")
+        self.wait_for_warning("binlog_format")
+
+    def test_the_task_fails_if_a_session_logs_only_some_columns_of_a_row(self):
+        self.prepare("partial", rows=1)
+        self.start_streaming()
+        self.sql("SET binlog_row_image = MINIMAL; UPDATE items SET version = 1")
+        self.assert_fails_until_the_event_may_be_skipped("binlog_row_image")
+
+    def corrupt_next_row(self, name, distance):
+        """Inserts a row while the connector is stopped, and inverts a byte near the row's text in the binlog."""
+        self.prepare(name, ITEMS + "ALTER TABLE items ADD note varchar(50);")
+        self.start_streaming()
+        self.stop_connector()
+        self.sql("INSERT INTO items VALUES (1, 0, concat('mar', 'ker'))")
+        with open(os.path.join(self.server.data, self.server.binlog_position()[0]), "r+b") as file:
+            position = (content := file.read()).rindex(b"marker") + distance
+            file.seek(position)
+            file.write(bytes([content[position] ^ 0xFF]))
+        self.sql("FLUSH BINARY LOGS")
+        self.resume_connector()
+
+    def test_the_task_fails_at_an_event_with_a_wrong_checksum(self):
+        self.corrupt_next_row("damaged", distance=0)
+        self.assert_fails_until_the_event_may_be_skipped("checksum")
+
+    def test_the_task_fails_at_a_row_whose_length_exceeds_its_event(self):
+        self.set_global("binlog_checksum", "NONE")
+        self.corrupt_next_row("malformed", distance=-1)
+        self.assert_fails_until_the_event_may_be_skipped("malformed.items")
+
+    def test_a_schema_change_that_is_not_in_the_binlog_never_produces_an_event_with_wrong_columns(self):
+        self.set_global("binlog_row_metadata", "MINIMAL")
+        self.prepare("unlogged")
+        self.start_streaming()
+        self.sql(
+            f"SET sql_log_bin = 0; ALTER TABLE items ADD a int DEFAULT 1 FIRST; SET sql_log_bin = 1; {insert([1])}"
+        )
+        self.wait_until_committed()
+        self.assertEqual([event["after"] for event in self.events()], [{"a": 1, "id": 1, "version": 0}])
+        # The catalog no longer describes this row when the connector reads the row.
+        self.stop_connector()
+        self.sql(f"""SET sql_log_bin = 0; ALTER TABLE items ADD b int DEFAULT 2 FIRST; SET sql_log_bin = 1;
+            {insert([2])} ALTER TABLE items CHANGE b c int""")
+        self.resume_connector()
+        self.assert_fails("unlogged.items", "binlog_row_metadata")
+        self.assertEqual(len(self.events()), 1)
+
+    def test_full_row_metadata_lets_the_connector_decode_rows_that_neither_its_history_nor_the_catalog_describes(self):
+        self.prepare("described")
+        self.start_streaming()
+        self.stop_connector()
+        self.sql(f"""SET sql_log_bin = 0; ALTER TABLE items ADD a enum('x','é') DEFAULT 'é' FIRST; SET sql_log_bin = 1;
+            {insert([1])} ALTER TABLE items DROP a""")
+        self.resume_connector()
+        self.wait_for_warning("described.items")
+        self.assertEqual(self.wait(self.events, "the event")[0]["after"], {"a": "é", "id": 1, "version": 0})
+
+    def test_the_task_fails_without_its_schema_history_until_the_recovery_mode_rebuilds_the_history(self):
+        self.prepare("forgetful", rows=1)
+        self.start_streaming()
+        self.stop_connector()
+        admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
+        admin.delete_topics(["history.forgetful"])["history.forgetful"].result(120)
+        self.sql(insert([2]))
+        self.resume_connector()
+        self.assert_fails("history.forgetful", "snapshot.mode=recovery")
+        self.reconfigure(snapshot_mode="recovery")
+        self.wait_for_recovery()
+        self.assert_changes([("r", 1), ("c", 2)])
+
+    def test_the_status_warns_of_each_statement_that_changes_rows_without_row_events(self):
+        setup = """CREATE TABLE items (id int PRIMARY KEY); CREATE TABLE dropped (id int PRIMARY KEY);
+            CREATE TABLE parted (id int PRIMARY KEY) PARTITION BY HASH (id) PARTITIONS 2;
+            CREATE TABLE test.arrived (id int PRIMARY KEY);"""
+        self.prepare("silent", setup, rows=1)
+        self.start_streaming()
+        self.assertEqual(self.worker.warnings(self.name), "")
+        for table, statement in {
+            "items": "TRUNCATE items",
+            "dropped": "DROP TABLE dropped",
+            "parted": "ALTER TABLE parted TRUNCATE PARTITION p0",
+            "arrived": "RENAME TABLE test.arrived TO arrived",
+        }.items():
+            with self.subTest(statement):
+                self.sql(statement)
+                self.wait_for_warning(f"silent.{table}")
+
+    def test_the_status_warns_of_tables_and_filters_that_make_the_events_incomplete(self):
+        tables = """CREATE TABLE children (id int, FOREIGN KEY (id) REFERENCES items (id) ON DELETE CASCADE);
+            CREATE TABLE plain (id int PRIMARY KEY) ENGINE = MyISAM;"""
+        self.prepare("risky", ITEMS + tables, table_include_list="risky.items,risky.children,risky.plain,risky.absent")
+        self.start_streaming()
+        for table in "children", "plain", "absent":
+            self.wait_for_warning(f"risky.{table}")
+
+    def test_the_status_warns_that_the_existing_rows_of_a_newly_included_table_have_no_events(self):
+        self.prepare("widened", ITEMS + "CREATE TABLE other (id int);", rows=1, table_include_list="widened.other")
+        self.start_streaming()
+        self.reconfigure(table_include_list="widened.other,widened.items")
+        self.wait_for_warning("snapshot")
+
+    def test_the_connector_uses_tls_only_if_the_servers_certificate_is_trusted(self):
+        self.server = self.start_server(1)
+        trusted, other = (self.server.make_certificate(name, self.server.directory) for name in ("server", "other"))
+        self.server.kill()
+        self.server.options += [f"--ssl-cert={trusted}", f"--ssl-key={trusted[:-3]}key"]
+        self.server.start()
+        self.prepare("tls", rows=1, database_ssl_mode=self.VERIFY_TLS, database_sslrootcert=other)
+        self.sql("ALTER USER martlet REQUIRE SSL")
+        self.assert_rejected({}, "certificate")
+        self.config["database.sslrootcert"] = trusted
+        self.start_streaming()
+        self.sql(insert([2]))
+        self.assert_changes([("r", 1), ("c", 2)])
+        self.assertNotIn(PASSWORD, self.worker.log())
+
+
+@needs_mysql
+class WithMySQL(Failover, BadInput, BinlogTestCase):
+    kind, RESET_BINLOG, VERIFY_TLS = MySQL, "RESET BINARY LOGS AND GTIDS", "verify_identity"
+    UNSUITABLE_SETTINGS = [
+        ("binlog_format", "MIXED"),
+        ("binlog_row_image", "NOBLOB"),
+        ("binlog_row_value_options", "PARTIAL_JSON"),
+    ]
+
+    def test_the_task_fails_if_a_session_logs_a_partial_update_of_a_json_document(self):
+        self.prepare("patched", ITEMS + "ALTER TABLE items ADD doc json;", rows=1)
+        self.sql("UPDATE items SET doc = json_object('a', 1, 'b', repeat('x', 100))")
+        self.start_streaming()
+        self.sql("SET binlog_row_value_options = PARTIAL_JSON; UPDATE items SET doc = json_set(doc, '$.a', 2)")
+        self.assert_fails_until_the_event_may_be_skipped("binlog_row_value_options")
+
+    def test_without_gtids_the_connector_resumes_on_the_same_server_and_fails_on_another_server(self):
+        self.server, other = (self.start_server(number, "--gtid-mode=OFF") for number in (1, 2))
+        self.prepare("anonymous", rows=1)
+        self.proxy = self.connect_through_proxy()
+        self.start_streaming()
+        self.stop_connector()
+        self.sql(insert([2]))
+        self.resume_connector()
+        self.assert_changes([("r", 1), ("c", 2)])
+        self.stop_connector()
+        other.sql(f"CREATE DATABASE anonymous; USE anonymous; {ITEMS} {separate_inserts(range(1, 20))}")
+        self.redirect_to(other)
+        self.resume_connector()
+        self.assert_fails_until_a_snapshot_is_allowed("GTID")
+
+
+class WithMariaDB(Failover, BadInput, BinlogTestCase):
+    kind, RESET_BINLOG, VERIFY_TLS = MariaDB, "RESET MASTER", "verify-full"
+    UNSUITABLE_SETTINGS = [("binlog_format", "MIXED"), ("binlog_row_image", "NOBLOB")]
+
+    def test_the_task_fails_at_a_change_of_a_table_with_system_versioning(self):
+        self.prepare("versioned", ITEMS + "CREATE TABLE other (id int PRIMARY KEY);")
+        self.start_streaming()
+        self.sql("ALTER TABLE other ADD SYSTEM VERSIONING; INSERT INTO other VALUES (1)")
+        self.assert_fails("versioned.other", "versioning")
