@@ -359,7 +359,7 @@ def normalize(value, name=None):
         return "LOGICAL_DECODING_MESSAGE"  # Debezium reports a Java object's address.
     if name in VARYING and value is not None:
         return type(value).__name__
-    if isinstance(value, str) and (name == "sequence" or name == "id" and ":" in value):
+    if isinstance(value, str) and (name == "sequence" or name == "id" and re.fullmatch(r"\d+:\d+", value)):
         return re.sub(r"\d+", "N", value)
     if isinstance(value, str) and len(value) > 500:
         return f"{value[:20]}... ({len(value)})"
@@ -401,8 +401,8 @@ def describe(records):
     return events
 
 
-def unexpected_differences(expected, actual):
-    return [line for line in differences(expected, actual) if not any(re.match(p, line) for p in KNOWN_DIFFERENCES)]
+def unexpected_differences(expected, actual, known=KNOWN_DIFFERENCES):
+    return [line for line in differences(expected, actual) if not any(re.match(pattern, line) for pattern in known)]
 
 
 def differences(expected, actual, path=""):

@@ -1,9 +1,10 @@
-"""Runs Debezium's PostgreSQL connector and JDBC sink in Apache Kafka's standalone worker.
+"""Runs Debezium's PostgreSQL connector, MySQL connector and JDBC sink in Apache Kafka's standalone worker.
 
-DEBEZIUM_HOME is a directory for `plugin.path` that contains both connectors. As a script, this module records
-Debezium's events for Tests/Integration/test_postgres_events.py.
+DEBEZIUM_HOME is a directory for `plugin.path` that contains these connectors. As a script, this module records
+Debezium's events for test_postgres_events.py and test_mysql_events.py in Tests/Integration.
 """
 
+import functools
 import json
 import os
 import tempfile
@@ -11,12 +12,14 @@ import unittest
 
 import debezium_cases
 import distribution
+import mysql_cases
 from cluster import Cluster
-from databases import PostgreSQL
+from databases import MySQL, PostgreSQL
 from standalone_worker import StandaloneWorker, TopicReader
 
 HOME = os.environ.get("DEBEZIUM_HOME", "")
 MAIN_CLASS = "org.apache.kafka.connect.cli.ConnectStandalone"
+SERVERS = {debezium_cases: PostgreSQL, mysql_cases: functools.partial(MySQL, binlog=True)}
 required = unittest.skipUnless(HOME, "DEBEZIUM_HOME is not set")
 
 
@@ -32,22 +35,23 @@ def worker(cluster, directory, command=None, **properties):
     )
 
 
-def capture_all():
-    """Returns Debezium's events for all cases."""
+def capture_all(cases):
+    """Returns Debezium's events for all cases of the module `cases`."""
     with Cluster(1) as cluster, tempfile.TemporaryDirectory() as directory:
         cluster.start(timeout=120)
-        postgres, java, reader = PostgreSQL(cluster.port_base + 50), worker(cluster, directory), TopicReader(cluster)
+        server, java, reader = SERVERS[cases](cluster.port_base + 50), worker(cluster, directory), TopicReader(cluster)
         try:
             java.start()
-            return {name: debezium_cases.capture(name, java, postgres, reader) for name in debezium_cases.CASES}
+            return {name: cases.capture(name, java, server, reader) for name in cases.CASES}
         finally:
             reader.close()
             java.kill()
-            postgres.stop()
+            server.stop()
 
 
 if __name__ == "__main__":
-    # One line per event keeps the differences between two recordings readable.
-    text = json.dumps(capture_all(), separators=(",", ":"), ensure_ascii=False)
-    with open(debezium_cases.RECORDED, "w") as file:
-        file.write(text.replace('{"headers":', '\n{"headers":') + "\n")
+    for cases in SERVERS:
+        # One line per event keeps the differences between two recordings readable.
+        text = json.dumps(capture_all(cases), separators=(",", ":"), ensure_ascii=False)
+        with open(cases.RECORDED, "w") as file:
+            file.write(text.replace('{"headers":', '\n{"headers":') + "\n")

@@ -14,7 +14,8 @@ class Events(unittest.TestCase):
     def test_real_debezium_produces_the_same_change_events_as_the_recorded_fixture(self):
         """Tests/Integration/test_postgres_events.py compares Martlet with the same recording."""
         with open(debezium_cases.RECORDED) as file:
-            self.assertEqual(list(debezium_cases.differences(json.load(file), debezium.capture_all())), [])
+            recorded = json.load(file)
+        self.assertEqual(list(debezium_cases.differences(recorded, debezium.capture_all(debezium_cases))), [])
 
 
 @debezium.required

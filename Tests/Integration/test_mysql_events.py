@@ -1,0 +1,79 @@
+"""Compares the events of the MySQL and MariaDB connectors with those recorded from Debezium's MySQL connector."""
+
+import json
+import re
+
+import debezium_cases
+import mysql_cases
+from binlog_capture import BinlogTestCase
+from databases import MariaDB, MySQL, needs_mysql
+
+# docs/connectors/mysql.md lists these differences.
+KNOWN_DIFFERENCES = [
+    # Debezium's snapshot and stream have different values. The other test checks that Martlet's values are the same.
+    r'.*/c_timestamp_\d_null: expected "([\d:T-]+)\.?(\d*)Z", got "\1\.\2[0]+Z"$',
+    r".*/c_year: expected 2000, got 1900$",
+    r'.*/c_enum_x_y_it_s_: expected "x\\\\,y", got "x,y"$',
+    # The snapshot has JSON without spaces, like the stream. The last streamed document has values that JSON lacks.
+    r"/documents.documents.types/([0567]|16)/value/after/c_json: ",
+    # Debezium does not unescape a default, and its snapshot shifts a TIMESTAMP's default by the server's time zone.
+    r""".*/b/default: expected "it''s", got "it's"$""",
+    r'.*/w/default: expected "2020-01-02T08:34:05Z", got "2020-01-02T03:04:05Z"$',
+    # Debezium's schema change events rewrite DROP TABLE, keep the previous row number, and have headers but no thread.
+    r'/altered/6/value/ddl: expected "DROP TABLE',
+    r"/altered/5/value/source/row: expected 1, got 0$",
+    r"/altered/\d/headers: missing \[('__debezium.context.\w+'(, )?)+\], extra \[\]$",
+    r'/altered/\d/value/source/thread: expected null, got "int"$',
+]
+
+
+class RecordedEvents:
+    def test_change_events_equal_the_events_recorded_from_debezium(self):
+        self.set_global("binlog_row_metadata", "MINIMAL")
+        with open(mysql_cases.RECORDED) as file:
+            recorded = json.loads(self.adapt(file.read()))
+        self.assertEqual(list(recorded), list(mysql_cases.CASES))
+        for name, expected in recorded.items():
+            with self.subTest(name):
+                actual = mysql_cases.capture(name, self.worker, self.server, self.reader)
+                differences = debezium_cases.unexpected_differences(expected, actual, self.KNOWN_DIFFERENCES)
+                self.assertEqual(len(differences), 0, "\n" + "\n".join(differences[:40]))
+
+    def test_connect_verify_finds_the_streamed_values_of_all_types_equal_to_the_values_of_a_snapshot(self):
+        ordinary = mysql_cases.NUMBERS | mysql_cases.STRINGS | mysql_cases.TEMPORAL | mysql_cases.DOCUMENTS
+        for name, types in ("ordinary", ordinary | mysql_cases.SPATIAL), ("unusual", mysql_cases.EXTREMES):
+            with self.subTest(name):
+                case = mysql_cases.types_case(types)
+                self.prepare(name, case["setup"])
+                self.start_streaming()
+                self.sql(case["changes"])
+                self.assertEqual(self.assert_findings({})["rows"], int(self.sql("SELECT count(*) FROM types")[0][0]))
+
+
+@needs_mysql
+class WithMySQL(RecordedEvents, BinlogTestCase):
+    kind, KNOWN_DIFFERENCES = MySQL, KNOWN_DIFFERENCES
+
+    def adapt(self, recording):
+        return recording
+
+
+class WithMariaDB(RecordedEvents, BinlogTestCase):
+    kind = MariaDB
+    KNOWN_DIFFERENCES = [
+        *KNOWN_DIFFERENCES,
+        # MariaDB's binlog has other events than MySQL's, and no thread IDs for transactions.
+        r'.*/(pos|gtid|id): expected "(GTID of )?event \d+[^"]*", got "(GTID of )?event \d+',
+        r'.*/source/thread: expected "int", got null',
+        # MariaDB shows the display width of an integer.
+        r"/altered/\d/value/tableChanges/0/table/columns/\d/length: expected null, got 11$",
+        r"/altered/7/value/ddl: .*int\(11\)",
+        # MariaDB logs the statements by default.
+        r"/queries.queries.zz_end/2/value/source/query: expected null",
+        # MariaDB's JSON is an alias of LONGTEXT, so the catalog shows no JSON column, and the text is not normalized.
+        r"/documents.documents.types/(9|14|15)/value/after/c_json: ",
+        r".*/c_json: missing \['name', 'version'\], extra \[\]$",
+    ]
+
+    def adapt(self, recording):
+        return re.sub(r"\bmysql\b", "mariadb", recording)
