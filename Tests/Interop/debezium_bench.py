@@ -1,8 +1,8 @@
 """Measures the rows per CPU-second and the memory of Martlet's worker and of Debezium on Kafka Connect, in one run.
 
-Both capture the same table with JsonConverter. The first round warms up the JVM and is not reported. CPU time is that
-of the worker process alone. Without KAFKA_HOME and DEBEZIUM_HOME, only Martlet is measured. `make bench` and
-`make debezium-bench` run this script.
+Both capture the same table of PostgreSQL or MySQL with JsonConverter. The first round warms up the JVM and is not
+reported. CPU time is that of the worker process alone. Without KAFKA_HOME and DEBEZIUM_HOME, only Martlet is measured.
+`make bench` and `make debezium-bench` run this script.
 """
 
 import argparse
@@ -16,14 +16,48 @@ from confluent_kafka import TopicPartition
 import debezium
 import distribution
 from cluster import Cluster, run
-from databases import PostgreSQL, eventually
-from standalone_worker import StandaloneWorker, TopicReader
+from databases import MySQL, PostgreSQL, eventually
+from standalone_worker import StandaloneWorker, TopicReader, peak_mebibytes
 
-TABLE = """CREATE TABLE orders (id bigint PRIMARY KEY, customer int NOT NULL, status text NOT NULL, note text,
-    total numeric(12,2), paid boolean, created timestamptz NOT NULL, reference uuid)"""
-ROWS = """INSERT INTO orders SELECT n, n % 1000, 'shipped', repeat(md5(n::text), 2), n / 7.0, n % 2 = 0,
-    now() - n * interval '1.1 s', md5(n::text)::uuid FROM generate_series({}, {}) n;"""
 TRANSACTION_ROWS = 100
+
+
+class PostgresWorkload:
+    TOPIC = "{0}.public.orders"
+    TABLE = """CREATE TABLE orders (id bigint PRIMARY KEY, customer int NOT NULL, status text NOT NULL, note text,
+        total numeric(12,2), paid boolean, created timestamptz NOT NULL, reference uuid)"""
+    ROWS = """INSERT INTO orders SELECT n, n % 1000, 'shipped', repeat(md5(n::text), 2), n / 7.0, n % 2 = 0,
+        now() - n * interval '1.1 s', md5(n::text)::uuid FROM generate_series({}, {}) n;"""
+
+    def __init__(self, cluster):
+        self.server = PostgreSQL(cluster.port_base + 50)
+
+    def settings(self, name):
+        return self.server.debezium_settings(name)
+
+
+class MySQLWorkload:
+    TOPIC = "{0}.{0}.orders"
+    TABLE = """CREATE TABLE orders (id bigint PRIMARY KEY, customer int NOT NULL, status varchar(20) NOT NULL,
+        note text, total decimal(12,2), paid boolean, created timestamp(6) NOT NULL, reference char(36))"""
+    ROWS = """INSERT INTO orders
+        WITH RECURSIVE numbers (n) AS (SELECT {} UNION ALL SELECT n + 1 FROM numbers WHERE n < {})
+        SELECT n, n % 1000, 'shipped', repeat(md5(n), 2), round(n / 7, 2), n % 2 = 0, now(6) - INTERVAL n * 1.1 SECOND,
+        bin_to_uuid(unhex(md5(n))) FROM numbers;"""
+
+    def __init__(self, cluster):
+        options = (
+            "--cte-max-recursion-depth=4000000000",
+            "--innodb-buffer-pool-size=256M",
+            "--innodb-redo-log-capacity=128M",
+        )
+        self.server, self.bootstrap = MySQL(cluster.port_base + 50, *options, binlog=True), cluster.bootstrap
+
+    def settings(self, name):
+        return self.server.debezium_settings(name, self.bootstrap)
+
+
+WORKLOADS = {"postgres": PostgresWorkload, "mysql": MySQLWorkload}
 
 
 def cpu_seconds(process):
@@ -32,14 +66,9 @@ def cpu_seconds(process):
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
-def peak_mebibytes(process):
-    with open(f"/proc/{process.pid}/status") as file:
-        return next(int(line.split()[1]) for line in file if line.startswith("VmHWM")) / 1024
-
-
-def measure(worker, name, postgres, reader, rows):
+def measure(worker, name, workload, reader, rows):
     """Returns the rows per CPU-second of the snapshot and of the stream."""
-    topic = f"{name}.public.orders"
+    topic, server = workload.TOPIC.format(name), workload.server
 
     def rate(action, total):
         start = cpu_seconds(worker.process)
@@ -55,11 +84,13 @@ def measure(worker, name, postgres, reader, rows):
         )
         return rows / (cpu_seconds(worker.process) - start)
 
-    postgres.sql(f"CREATE DATABASE {name}")
-    postgres.sql(f"{TABLE}; {ROWS.format(1, rows)}", name)
-    snapshot = rate(lambda: worker.create(name, postgres.debezium_settings(name)), rows)
-    changes = "\n".join(ROWS.format(n + 1, n + TRANSACTION_ROWS) for n in range(rows, 2 * rows, TRANSACTION_ROWS))
-    stream = rate(lambda: postgres.sql(changes, name), 2 * rows)
+    server.sql(f"CREATE DATABASE {name}")
+    server.sql(f"{workload.TABLE}; {workload.ROWS.format(1, rows)}", name)
+    snapshot = rate(lambda: worker.create(name, workload.settings(name)), rows)
+    changes = "\n".join(
+        workload.ROWS.format(n + 1, n + TRANSACTION_ROWS) for n in range(rows, 2 * rows, TRANSACTION_ROWS)
+    )
+    stream = rate(lambda: server.sql(changes, name), 2 * rows)
     worker.delete(name)
     run("topics", "--bootstrap-server", reader.bootstrap, "--delete", "--topic", topic)
     return snapshot, stream
@@ -67,6 +98,7 @@ def measure(worker, name, postgres, reader, rows):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--database", choices=WORKLOADS, default="postgres")
     parser.add_argument("--rows", type=int, default=300_000)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--schemas", choices=["true", "false"], default="false", help="JsonConverter's schemas.enable")
@@ -93,8 +125,8 @@ def main():
     with contextlib.ExitStack() as stack:
         cluster = stack.enter_context(Cluster(1))
         cluster.start(timeout=120)
-        postgres, reader = PostgreSQL(cluster.port_base + 50), TopicReader(cluster)
-        stack.callback(postgres.stop)
+        workload, reader = WORKLOADS[options.database](cluster), TopicReader(cluster)
+        stack.callback(workload.server.stop)
         stack.callback(reader.close)
         directories = [stack.enter_context(tempfile.TemporaryDirectory()) for _ in range(2)]
         workers = {"martlet": StandaloneWorker(cluster, directories[0], cluster.port_base + 60, **settings)}
@@ -106,12 +138,12 @@ def main():
             worker.start()
         for number in range(options.rounds + 1):
             for name, worker in workers.items():
-                results[name].append(measure(worker, f"{name}{number}", postgres, reader, options.rows))
+                results[name].append(measure(worker, f"{name}{number}", workload, reader, options.rows))
         table = [
             [*map(statistics.median, zip(*results[name][1:])), peak_mebibytes(worker.process)]
             for name, worker in workers.items()
         ]
-    print(f"{'':34}{'Martlet':>10}{'Debezium':>10}{'ratio':>8}")
+    print(f"{options.database:34}{'Martlet':>10}{'Debezium':>10}{'ratio':>8}")
     labels = "snapshot rows per CPU-second", "streamed rows per CPU-second", "peak memory, MiB"
     for label, ours, *theirs in zip(labels, *table):
         print(f"{label:34}{ours:10.0f}", *(f"{other:9.0f}{ours / other:8.2f}" for other in theirs))
