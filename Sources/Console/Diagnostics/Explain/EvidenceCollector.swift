@@ -138,6 +138,8 @@ final class EvidenceCollector: Sendable {
         addProbeResults(await probed, to: &snapshot)
         await probe.close()
         await addStorageState(to: &snapshot)
+        let tiered = configs.filter { $1["remote.storage.enable"] == "true" }.keys.sorted()
+        await addTieredPartitions(of: tiered, to: &snapshot)
         let isDegraded = partitions.contains {
             $0.leader == .none || $0.inSyncReplicas.count < $0.replicas.count
         }
@@ -184,6 +186,19 @@ final class EvidenceCollector: Sendable {
         ) {
             [admin] in try await admin.describeSetAsideRecords(of: $0)
         }.sorted { $0.key < $1.key }.map { .init(broker: $0.key, result: .success($0.value)) }
+    }
+
+    private func addTieredPartitions(of topics: [Identifier], to snapshot: inout ClusterSnapshot)
+        async
+    {
+        guard !topics.isEmpty else { return }
+        let brokers = snapshot.reachableBrokers.map(\.id)
+        for report in await BrokerTieredPartitions.fetch(topics, from: brokers, using: admin) {
+            let statuses = await fetchOrRecordMissing("The status of tiered storage") {
+                try report.result.get()
+            }
+            if statuses != nil { snapshot.tieredPartitions.append(report) }
+        }
     }
 
     // MARK: Offsets

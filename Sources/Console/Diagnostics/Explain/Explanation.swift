@@ -79,7 +79,7 @@ public struct Explanation: Sendable {
         switch finding.check {
         case "leaderless", "leader-unreachable", "below-min-isr", "coordinator-unavailable":
             .unavailable
-        case "missing-records", "corrupt-records":
+        case "missing-records", "corrupt-records", "remote-read":
             finding.severity == .error ? .unavailable : .degraded
         case "rebalancing": .rebalancing
         case "open-transaction", "stalled-follower", "slow-member", "group-lag", "no-members",

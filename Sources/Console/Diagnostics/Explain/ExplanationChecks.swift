@@ -18,7 +18,7 @@ enum ExplanationChecks {
             ClusterChecks.checkOfflinePartitions(snapshot), recordLossFindings(evidence),
             unreachableReplicaFindings(evidence), laggingFollowerFindings(evidence),
             ClusterChecks.checkUnderReplicatedPartitions(snapshot),
-            openTransactionFindings(evidence),
+            ClusterChecks.checkTieredStorage(snapshot), openTransactionFindings(evidence),
             // A risky setting is not a failure, so it does not change the state.
             ClusterChecks.checkReplicationSettings(snapshot).map { $0.withSeverity(.note) },
         ]
@@ -236,6 +236,7 @@ enum ExplanationChecks {
             }.map(\.id))
         let ordered =
             all.filter { !healthy.contains($0.id) } + all.filter { healthy.contains($0.id) }
+        let tiered = evidence.snapshot.tieredPartitions.byPartition
         var lines = ordered.prefix(observedPartitionsMax).map { id, topic, state in
             let parts: [String?] = [
                 state.leader == .none ? "no leader" : "leader \(state.leader.rawValue)",
@@ -243,7 +244,7 @@ enum ExplanationChecks {
                 "ISR [\(ClusterChecks.brokerIDList(state.inSyncReplicas))]",
                 topic.minInSync.map { "min.insync.replicas \($0)" },
                 last.highWatermarks[id].map { "high watermark \($0)" },
-                last.group?.offsets[id].map { "committed \($0)" },
+                last.group?.offsets[id].map { "committed \($0)" }, tiered[id]?.summary,
             ]
             return "\(id): " + parts.compactMap { $0 }.joined(separator: ", ")
         }

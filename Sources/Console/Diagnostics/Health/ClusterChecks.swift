@@ -11,7 +11,7 @@ package enum ClusterChecks {
             checkQuorum, checkLaggingVoters, checkDuplicateIDs, checkTopicListingFailure,
             checkOfflinePartitions,
             checkUnderReplicatedPartitions, checkReplicationSettings, checkClockSkew,
-            checkSetAsideRecords,
+            checkSetAsideRecords, checkTieredStorage,
         ]
         return checks.flatMap { $0(snapshot) }
     }

@@ -42,6 +42,7 @@ package struct ClusterInspector: Sendable {
             from: snapshot.reachableBrokers.map(\.id), using: admin)
         do {
             snapshot.topics = try await describeAllTopics()
+            snapshot.tieredPartitions = try await describeTieredPartitions(snapshot)
             snapshot.maxTimestamps = await fetchMaxRecordTimestamps(snapshot)
         } catch {
             snapshot.topicsFailure = error
@@ -120,6 +121,16 @@ package struct ClusterInspector: Sendable {
                 description: description, minInSync: minimums[name].flatMap { Int($0) },
                 allowsUncleanElection: unclean[name] == "true")
         }
+    }
+
+    private func describeTieredPartitions(_ snapshot: ClusterSnapshot) async throws(ClientError)
+        -> [BrokerTieredPartitions]
+    {
+        let tiering = try await admin.topicConfig(
+            "remote.storage.enable", of: snapshot.topics.map(\.description.name))
+        guard tiering.values.contains("true") else { return [] }
+        return await BrokerTieredPartitions.fetch(
+            [], from: snapshot.reachableBrokers.map(\.id), using: admin)
     }
 
     private func fetchMaxRecordTimestamps(

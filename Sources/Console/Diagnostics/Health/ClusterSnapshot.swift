@@ -59,6 +59,7 @@ package struct ClusterSnapshot: Sendable {
     package var addingReplicas: [TopicPartition: Set<BrokerID>] = [:]
     package var directories: [BrokerLogDirectories] = []
     package var setAsideRecords: [BrokerSetAsideRecords] = []
+    package var tieredPartitions: [BrokerTieredPartitions] = []
     package var replicationConfigs: [BrokerReplicationConfigs] = []
     /// The largest record timestamp of each partition, if its leader returned the timestamp.
     package var maxTimestamps: [(partition: TopicPartition, time: Timestamp)] = []

@@ -1,4 +1,5 @@
 internal import ClientRuntime
+internal import Diagnostics
 internal import Model
 internal import TextFormats
 
@@ -36,6 +37,8 @@ extension APICall {
         } catch {
             guard case .rejected(.topicAuthorizationFailed, _) = error else { throw error }
         }
+        let leaders = topic.partitions.map { BrokerID($0.leader) }
+        let tiered = await tieredPartitions(of: name, from: leaders, configs)
         let partitions = zip(Int32(0)..., topic.partitions).map { number, partition in
             object([
                 "partition": number, "leader": partition.leader,
@@ -43,6 +46,7 @@ extension APICall {
                 "replicas": partition.replicas, "isr": partition.isr,
                 "startOffset": starts[name, number], "endOffset": ends[name, number],
                 "size": sample?.sizes.ofLeaders[name, number],
+                "remoteLog": tiered[TopicPartition(name, number)],
             ])
         }
         let visible = await visibleGroups()
@@ -61,6 +65,16 @@ extension APICall {
             "partitions": partitions, "configs": configs, "groups": groups,
             "history": Self.throughputChart(history) { $0.topics[name] },
         ])
+    }
+
+    /// Returns the status of a tiered topic's partitions, or nothing if `configs` do not enable tiered storage.
+    private func tieredPartitions(
+        of topic: Identifier, from leaders: [BrokerID], _ configs: [JSONValue]?
+    ) async -> [TopicPartition: TieredPartitionStatus] {
+        let tiering = configs?.first { $0["name"]?.string == "remote.storage.enable" }
+        guard tiering?["value"]?.string == "true" else { return [:] }
+        return await BrokerTieredPartitions.fetch([topic], from: leaders, using: view.reader)
+            .byPartition
     }
 
     /// Returns the groups that the user may describe. This list is more current than the groups of a usage sample.

@@ -18,7 +18,8 @@ internal import WireMessages
 /// - v4: returns the total and usable bytes of each directory (KIP-827).
 /// - v5: returns whether a directory is cordoned (KIP-1066).
 ///
-/// A request with a private tagged field receives the summary of the set-aside records instead (decision 0145).
+/// A request with a private tagged field receives the summary of the set-aside records (decision 0145), or the status
+/// of the tiered partitions (decision 0265), instead.
 enum DescribeLogDirsHandler {
     typealias Directory = DescribeLogDirsResponse.DescribeLogDirsResult
 
@@ -29,6 +30,9 @@ enum DescribeLogDirsHandler {
             var response = DescribeLogDirsResponse()
             response.unknownTaggedFields = [shard.context.node.setAside.summaryField]
             return context.respond(response)
+        }
+        if let field = request.unknownTaggedFields.first(where: { $0.tag == remoteLogsTag }) {
+            return describeRemoteLogs(of: field.data, scope)
         }
         let requested = request.topics.map { topics in
             Set(

@@ -1,4 +1,5 @@
 internal import ClientRuntime
+internal import Diagnostics
 internal import Model
 internal import TextFormats
 internal import ToolKit
@@ -68,9 +69,11 @@ struct TopicDescriber {
             case .failure(let error): throw .failed("\(name): \(error.description)")
             }
             let configs = needsConfigs ? try await configs(of: name, admin) : []
+            let tiered =
+                configs.enablesTieredStorage ? await tieredPartitions(of: topic, admin, host) : [:]
             if !arguments.isJSON {
-                print(topic, configs, moves, host.output)
-            } else if let selected = json(topic, configs, moves) {
+                print(topic, configs, moves, tiered, host.output)
+            } else if let selected = json(topic, configs, moves, tiered) {
                 topics.append(selected)
             }
         }
@@ -93,6 +96,24 @@ struct TopicDescriber {
             output.error("WARN: Reassignments could not be listed: \(error.description)")
             return [:]
         }
+    }
+
+    /// Returns the status of the partitions whose leaders respond. The result is empty if the user is not authorized.
+    private func tieredPartitions(of topic: TopicDescription, _ admin: Admin, _ host: ToolContext)
+        async -> [TopicPartition: TieredPartitionStatus]
+    {
+        let reports = await BrokerTieredPartitions.fetch(
+            [topic.name], from: topic.partitions.map(\.leader), using: admin)
+        for report in reports {
+            switch report.result {
+            case .success, .failure(.rejected(.clusterAuthorizationFailed, _)): break
+            case .failure(let error):
+                host.output.error(
+                    "WARN: Broker \(report.broker.rawValue) did not report the remote size of \(topic.name): "
+                        + error.description)
+            }
+        }
+        return reports.byPartition
     }
 
     private func names(_ admin: Admin) async throws(ToolFailure) -> [Identifier] {
@@ -124,7 +145,8 @@ struct TopicDescriber {
 
     private func print(
         _ topic: TopicDescription, _ configs: [ConfigEntry],
-        _ moves: [TopicPartition: OngoingReassignment], _ output: ToolOutput
+        _ moves: [TopicPartition: OngoingReassignment],
+        _ tiered: [TopicPartition: TieredPartitionStatus], _ output: ToolOutput
     ) {
         let own = configs.filter { $0.source != .defaultValue }
         if arguments.has("topics-with-overrides") {
@@ -133,8 +155,10 @@ struct TopicDescriber {
         }
         if showsTopics { output.line(Self.topicLine(topic, own, moves)) }
         for partition in selectedPartitions(of: topic, configs, moves) {
-            let move = moves[TopicPartition(topic.name, partition.partition)]
-            output.line(Self.partitionLine(partition, of: topic.name, move))
+            let name = TopicPartition(topic.name, partition.partition)
+            output.line(
+                Self.partitionLine(partition, of: topic.name, moves[name])
+                    + (tiered[name].map(Self.tieredColumns) ?? ""))
         }
     }
 
@@ -154,7 +178,8 @@ struct TopicDescriber {
     /// The topic as `--json` prints it, or nil if the filter flags exclude it.
     private func json(
         _ topic: TopicDescription, _ configs: [ConfigEntry],
-        _ moves: [TopicPartition: OngoingReassignment]
+        _ moves: [TopicPartition: OngoingReassignment],
+        _ tiered: [TopicPartition: TieredPartitionStatus]
     ) -> JSONValue? {
         let overrides = configs.filter { $0.source != .defaultValue }
         if arguments.has("topics-with-overrides"), overrides.isEmpty { return nil }
@@ -168,6 +193,7 @@ struct TopicDescriber {
                 "elr": partition.eligibleLeaders,
                 "lastKnownElr": partition.lastKnownEligibleLeaders,
                 "addingReplicas": move?.adding, "removingReplicas": move?.removing,
+                "remoteLog": tiered[TopicPartition(topic.name, partition.partition)],
             ]
         }
         guard showsTopics || !partitions.isEmpty else { return nil }
@@ -217,6 +243,15 @@ struct TopicDescriber {
         return "Topic: \(topic.name)\tTopicId: \(topic.id)"
             + "\tPartitionCount: \(topic.partitions.count)\tReplicationFactor: \(replicationFactor)"
             + "\tConfigs: \(settings)"
+    }
+
+    /// The columns that follow Kafka's columns in the line of a tiered partition.
+    private static func tieredColumns(_ status: TieredPartitionStatus) -> String {
+        func ifKnown(_ bytes: Int64) -> String { status.isMetadataLoaded ? String(bytes) : "N/A" }
+        let errors = status.failures.map { "\($0.operation.rawValue):\($0.cause)" }
+        return "\tLocalSize: \(status.localSize)\tRemoteSize: \(ifKnown(status.remoteSize))"
+            + "\tUploadLag: \(ifKnown(status.uploadLagBytes))"
+            + (errors.isEmpty ? "" : "\tRemoteErrors: \(errors.joined(separator: ","))")
     }
 
     static func partitionLine(

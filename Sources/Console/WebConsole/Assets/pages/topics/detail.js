@@ -34,6 +34,7 @@ import {
   openEditSetting,
 } from './actions.js';
 import { isInternal, partitionBadge, replicaList, topicBadge } from './replicas.js';
+import { isTiered, remoteColumns, remoteErrorNotices, remoteStatistics } from './tiered.js';
 
 export default function topicPage(name) {
   const resource = poll('topic', { name }, 2);
@@ -45,6 +46,7 @@ export default function topicPage(name) {
       badges: topic && [
         statusBadge(topic),
         isInternal(topic) && tag('Internal'),
+        isTiered(topic.partitions) && tag('Tiered'),
         isProtected(topic) && tag('Protected'),
       ],
       actions: topic && [
@@ -55,6 +57,7 @@ export default function topicPage(name) {
       ],
     }),
     topic && (recordLossBadge(name) || hasUnlistedRecordLoss()) && setAsideNotices(),
+    topic && remoteErrorNotices(topic.partitions),
     whenLoaded(resource, () =>
       tabs([
         { id: 'overview', label: 'Overview', view: () => overviewTab(topic) },
@@ -76,6 +79,8 @@ function statusBadge({ name, partitions }) {
   });
 }
 
+const sizeLabel = (partitions) => (isTiered(partitions) ? 'Local size' : 'Size');
+
 function overviewTab(topic) {
   const { times } = topic.history;
   const chart = (label, name, format) =>
@@ -88,7 +93,8 @@ function overviewTab(topic) {
       { label: 'Partitions', value: count(topic.partitions.length) },
       { label: 'Replication factor', value: topic.partitions[0]?.replicas.length },
       { label: 'Records', value: count(topic.records) },
-      { label: 'Size', value: bytes(topic.size), note: 'without replication' },
+      { label: sizeLabel(topic.partitions), value: bytes(topic.size), note: 'without replication' },
+      ...remoteStatistics(topic.partitions),
     ]),
     h(
       'div.columns',
@@ -118,7 +124,8 @@ function partitionTable({ name, partitions }) {
       numberColumn('Leader epoch', (row) => row.leaderEpoch),
       numberColumn('Start offset', (row) => row.startOffset),
       numberColumn('End offset', (row) => row.endOffset),
-      numberColumn('Size', (row) => row.size, bytes),
+      numberColumn(sizeLabel(partitions), (row) => row.size, bytes),
+      ...remoteColumns(partitions),
       {
         cell: (row) =>
           iconButton(

@@ -1,0 +1,128 @@
+internal import Bytes
+package import ClientRuntime
+package import Model
+package import TextFormats
+internal import Wire
+internal import WireMessages
+
+/// The sizes, the upload lag and the errors of a tiered partition, as its leader reports them. Sizes are in bytes.
+package struct TieredPartitionStatus: Hashable, Sendable {
+    package enum Operation: String, CaseIterable, Sendable {
+        case upload, read, delete
+    }
+
+    /// The latest failure of an operation that has not succeeded since.
+    package struct Failure: Hashable, Sendable {
+        package let operation: Operation
+        /// The kind of failure, such as `access-denied`. `docs/json-output.md` lists the values.
+        package let cause: String
+        package let message: String
+        package let age: Duration
+    }
+
+    package let partition: TopicPartition
+    /// False until the leader has read `__remote_log_metadata`. The remote size and the upload lag are unknown then.
+    package let isMetadataLoaded: Bool
+    package let localSize: Int64
+    package let remoteSize: Int64
+    package let remoteSegments: Int64
+    /// The size and the number of the closed segments that are not uploaded yet.
+    package let uploadLagBytes: Int64
+    package let uploadLagSegments: Int64
+    package let failures: [Failure]
+
+    /// Parses one element of a broker's response. Returns nil if the element names no partition.
+    init?(_ json: JSONValue) {
+        guard let topic = json["topic"]?.string,
+            let index = json["partition"]?.number?.int64.flatMap({ Int32(exactly: $0) })
+        else { return nil }
+        func number(_ name: String) -> Int64 { json[name]?.number?.int64 ?? 0 }
+        partition = TopicPartition(Identifier(topic), index)
+        isMetadataLoaded = json["isMetadataLoaded"]?.bool ?? false
+        (localSize, remoteSize) = (number("localSize"), number("remoteSize"))
+        remoteSegments = number("remoteSegments")
+        (uploadLagBytes, uploadLagSegments) = (
+            number("uploadLagBytes"), number("uploadLagSegments")
+        )
+        failures = (json["errors"]?.array ?? []).compactMap { error in
+            Operation(rawValue: error["operation"]?.string ?? "").map {
+                Failure(
+                    operation: $0, cause: error["cause"]?.string ?? "",
+                    message: error["message"]?.string ?? "",
+                    age: .milliseconds(error["ageMs"]?.number?.int64 ?? 0))
+            }
+        }
+    }
+
+    /// The sizes and the upload lag as part of a sentence.
+    var summary: String {
+        guard isMetadataLoaded else { return "\(localSize) bytes local, remote size unknown" }
+        return "\(localSize) bytes local, \(remoteSize) bytes remote, "
+            + "\(uploadLagBytes) bytes waiting for upload"
+    }
+}
+
+extension TieredPartitionStatus: JSONConvertible {
+    package var jsonValue: JSONValue {
+        func ifKnown(_ value: Int64) -> Int64? { isMetadataLoaded ? value : nil }
+        let errors = failures.map { failure -> JSONValue in
+            [
+                "operation": failure.operation.rawValue, "cause": failure.cause,
+                "message": failure.message, "ageMs": failure.age.inMilliseconds,
+            ]
+        }
+        return [
+            "localSize": localSize, "remoteSize": ifKnown(remoteSize),
+            "remoteSegments": ifKnown(remoteSegments), "uploadLagBytes": ifKnown(uploadLagBytes),
+            "uploadLagSegments": ifKnown(uploadLagSegments), "errors": errors,
+        ]
+    }
+}
+
+/// One broker's report of the tiered partitions that it leads.
+package struct BrokerTieredPartitions: Sendable {
+    /// The private tagged field of DescribeLogDirs that carries the report (decision 0265).
+    private static let tag: UInt32 = 0x4d4c + 21
+    private static let responseTimeout = Duration.seconds(3)
+
+    package let broker: BrokerID
+    /// The partitions. A broker that runs Apache Kafka reports no partitions.
+    package let result: Result<[TieredPartitionStatus], ClientError>
+
+    /// Queries the brokers concurrently, and returns their reports in the order of their IDs.
+    ///
+    /// - Parameter topics: The topics to report, or an empty array for all topics.
+    package static func fetch(
+        _ topics: [Identifier], from brokers: some Sequence<BrokerID>, using admin: Admin
+    ) async -> [BrokerTieredPartitions] {
+        let names = SharedBytes(utf8: topics.map(\.text).joined(separator: ","))
+        return await concurrently(Set(brokers).subtracting([.none]).sorted()) {
+            broker throws(ClientError) -> [TieredPartitionStatus] in
+            var request = DescribeLogDirsRequest()
+            request.topics = []
+            request.unknownTaggedFields = [RawTaggedField(tag: tag, data: names)]
+            let response = try await admin.send(request, to: .node(broker), within: responseTimeout)
+                .message
+            guard response.errorCode == .none else {
+                throw .rejected(response.errorCode, message: nil)
+            }
+            let field = response.unknownTaggedFields.first { $0.tag == tag }
+            return (field.flatMap { JSONValue(bytes: $0.data) }?.array ?? [])
+                .compactMap { TieredPartitionStatus($0) }
+        }.map { BrokerTieredPartitions(broker: $0, result: $1) }
+    }
+}
+
+extension [BrokerTieredPartitions] {
+    /// The status of each partition whose leader has responded.
+    package var byPartition: [TopicPartition: TieredPartitionStatus] {
+        Dictionary(flatMap { $0.result.value ?? [] }.map { ($0.partition, $0) }) { $1 }
+    }
+}
+
+extension [ConfigEntry] {
+    /// Whether these configs of a topic enable tiered storage.
+    package var enablesTieredStorage: Bool {
+        contains { $0.name == "remote.storage.enable" && $0.value?.lowercased() == "true" }
+    }
+}

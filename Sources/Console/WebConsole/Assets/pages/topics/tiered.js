@@ -1,0 +1,44 @@
+// The remote size, the upload lag and the errors of a tiered topic, for the topic's page.
+
+import { h } from '../../core/dom.js';
+import { bytes } from '../../core/format.js';
+import { notice } from '../../ui/status.js';
+import { numberColumn } from '../../ui/table.js';
+
+const FIGURES = [
+  ['Remote size', 'remoteSize'],
+  ['Upload lag', 'uploadLagBytes'],
+];
+
+const PROBLEMS = {
+  upload: 'Segments cannot be uploaded.',
+  read: 'The latest read of a remote segment failed.',
+  delete: 'Remote segments cannot be deleted.',
+};
+
+export const isTiered = (partitions) => partitions.some(({ remoteLog }) => remoteLog);
+
+/** Returns the sum of a figure, or null if the figure of any partition is unknown. */
+function total(partitions, name) {
+  const values = partitions.map(({ remoteLog }) => remoteLog?.[name]);
+  return values.every(Number.isFinite) ? values.reduce((sum, value) => sum + value, 0) : null;
+}
+
+export const remoteStatistics = (partitions) =>
+  isTiered(partitions) ? FIGURES.map(([label, name]) => ({ label, value: bytes(total(partitions, name)) })) : [];
+
+export const remoteColumns = (partitions) =>
+  isTiered(partitions)
+    ? FIGURES.map(([label, name]) => numberColumn(label, (row) => row.remoteLog?.[name], bytes))
+    : [];
+
+/** Returns one notice for each kind of operation that has failed, with the error of the first affected partition. */
+export function remoteErrorNotices(partitions) {
+  const errors = partitions.flatMap(({ partition, remoteLog }) =>
+    (remoteLog?.errors ?? []).map((error) => ({ ...error, partition })),
+  );
+  return Object.entries(PROBLEMS).map(([operation, problem]) => {
+    const error = errors.find((each) => each.operation === operation);
+    return error && notice('warning', h('strong', problem), ` Partition ${error.partition}: ${error.message}`);
+  });
+}
