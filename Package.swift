@@ -186,10 +186,12 @@ let sources: KeyValuePairs<String, [Target]> = [
     "Sources/Tools": [
         module("ToolKit", uses: "ClientSetup", "Diagnostics", "Metadata", "TimeFormats"),
         module("AdminTools", uses: "Balancing", "LogStorage", "ToolKit", for: .size),
-        module("ClientTools", uses: "RegistryClient", "ToolKit"),
+        module(
+            "ClientTools", uses: "ObjectStore", "RegistryClient", "RemoteLogMetadata",
+            "RemoteStorage", "ToolKit"),
         module("StorageTools", uses: "LogStorage", "RegistryServer", "ToolKit", for: .size),
         module("BackupTools", uses: "BackupRuntime", "ObjectStore", "StorageTools", for: .size),
-        module("NodeTools", uses: "BackupTools", "Balancing", for: .size),
+        module("NodeTools", uses: "BackupTools", "Balancing", "RemoteStorage", for: .size),
         module(
             "Tools", uses: "AdminTools", "ClientTools", "MartletConnect", "NodeTools", "WebConsole",
             for: .size),

@@ -52,7 +52,7 @@ enum Layer: String, Sendable {
         case .tools:
             ModuleSet(
                 layers: [.core, .formats, .io, .client, .schemas, .backup, .console, .tools],
-                modules: ["Metadata", "Balancing", "ProducerState"])
+                modules: ["Metadata", "Balancing", "ProducerState", "RemoteLogMetadata"])
         case .simulation:
             ModuleSet(
                 layers: [.core, .formats, .stateMachines, .io, .client, .adapters, .simulation],

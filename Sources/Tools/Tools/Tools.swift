@@ -75,7 +75,7 @@ public enum Tools {
             "Inspect stored data",
             [
                 DumpLogSegments.self, MetadataShell.self, SetAsideCommand.self,
-                ReplicaVerificationTool.self,
+                ReplicaVerificationTool.self, SweepCommand.self,
             ]
         ),
         (

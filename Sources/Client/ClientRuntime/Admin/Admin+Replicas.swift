@@ -18,11 +18,11 @@ extension Admin {
     /// The debugging replica ID, which lets a client query followers as well as the leader.
     private static var debuggingReplicaID: Int32 { -2 }
 
-    /// Returns the range from the log start offset to the high watermark, as this replica knows them.
+    /// Returns the range from the first offset on the replica's disk to the high watermark that the replica knows.
     public func offsetRange(
         of partition: TopicPartition, at broker: BrokerID, within limit: Duration
     ) async throws(ClientError) -> Range<Offset> {
-        let start = try await position(.earliest, of: partition, at: broker, within: limit)
+        let start = try await position(.earliestLocal, of: partition, at: broker, within: limit)
         let end = try await position(.latest, of: partition, at: broker, within: limit)
         return start..<max(start, end)
     }

@@ -43,6 +43,9 @@ public struct RemoteObjectKeys: Sendable {
 
     public init(prefix: String) { self.prefix = prefix }
 
+    /// The key of the object that contains the ID of the cluster that may write below the prefix.
+    public var ownerKey: String { prefix + "martlet-cluster-id" }
+
     public func key(_ kind: RemoteObjectKind, of name: RemoteSegmentName) -> String {
         "\(prefix)\(name.path).\(kind.rawValue)"
     }

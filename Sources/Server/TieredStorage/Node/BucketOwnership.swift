@@ -11,7 +11,6 @@ internal import Synchronization
 final class BucketOwnership: Sendable {
     typealias Completion = @Sendable (RemoteLogFailure?) -> Void
 
-    private static let objectName = "martlet-cluster-id"
     private static let objectBytesMax: Int64 = 256
 
     private let store: any ObjectStorage
@@ -21,7 +20,7 @@ final class BucketOwnership: Sendable {
 
     init(of storage: RemoteStorageManager, clusterID: String) {
         store = storage.store
-        key = storage.keys.prefix + Self.objectName
+        key = storage.keys.ownerKey
         self.clusterID = clusterID
     }
 

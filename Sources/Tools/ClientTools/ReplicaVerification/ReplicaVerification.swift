@@ -8,8 +8,10 @@ internal import ToolKit
 struct ReplicaVerification: Sendable {
     struct PartitionTarget: Sendable {
         let partition: TopicPartition
+        let topicID: TopicID
         let replicas: [BrokerID]
         let isCompacted: Bool
+        let isTiered: Bool
     }
 
     /// The verification result of one partition.
@@ -36,27 +38,28 @@ struct ReplicaVerification: Sendable {
     /// were not compared yet.
     private static let restartsMax = 5
 
-    /// Verifies the partitions. Returns exit code 0 if all replicas match, and 1 otherwise.
-    func run(_ plans: [PartitionTarget]) async -> Int32 {
+    /// Verifies the partitions, prints the results, and returns them in the order of `plans`.
+    func run(_ plans: [PartitionTarget]) async throws(ToolFailure) -> [Outcome] {
         var progress = ProgressIndicator(
             of: plans.count, "partitions", every: interval, on: output)
-        var wrong = 0
+        var outcomes: [Outcome] = []
         for plan in plans {
-            guard !InterruptHandler.isInterrupted else { return ExitCode.interrupted }
+            guard !InterruptHandler.isInterrupted else { throw .exit(ExitCode.interrupted) }
             let outcome = await verify(plan, &progress)
             progress.advance(by: 1)
-            if !outcome.findings.isEmpty { wrong += 1 }
+            outcomes.append(outcome)
             progress.clear()
             for line in Self.lines(outcome, of: plan.partition) { output.line(line) }
             output.flush()
         }
         progress.clear()
+        let wrong = outcomes.count { !$0.findings.isEmpty }
         output.line(
             wrong == 0
                 ? "The replicas of all \(plans.count) partitions agree."
                 : "Verification failed for \(wrong) of \(plans.count) partitions. The lines above give the causes."
         )
-        return wrong == 0 ? ExitCode.success : ExitCode.failure
+        return outcomes
     }
 
     static func lines(_ outcome: Outcome, of partition: TopicPartition) -> [String] {
@@ -97,7 +100,7 @@ struct ReplicaVerification: Sendable {
         return outcome
     }
 
-    /// Finds the range to compare, from the highest log start offset to the lowest high watermark. Followers learn the
+    /// Finds the range to compare, from the highest local log start offset to the lowest high watermark. Followers learn the
     /// high watermark with a delay, so this method retries for up to `followerCatchUpTimeout`.
     private func findRange(_ plan: PartitionTarget, _ outcome: inout Outcome) async {
         let begin = SystemClock.monotonic()

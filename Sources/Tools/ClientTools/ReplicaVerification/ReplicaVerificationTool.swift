@@ -1,9 +1,11 @@
 internal import ClientRuntime
+internal import Diagnostics
 internal import Model
 package import ToolKit
 
 /// The `martlet verify` tool, which checks that the replicas of each partition hold the same records. It replaces
-/// `kafka-replica-verification`, but makes a single pass and reports the result in its exit code.
+/// `kafka-replica-verification`, but makes a single pass and reports the result in its exit code. With
+/// `--config`, the tool also checks the remote segments of tiered topics.
 package enum ReplicaVerificationTool: Tool {
     package static let name = "verify"
     package static let summary = "Check that the replicas of each partition hold the same records."
@@ -17,6 +19,10 @@ package enum ReplicaVerificationTool: Tool {
         Flag(
             "topics-include", .value("regex"), "The topics to verify. Default: all.",
             aliases: ["topic-white-list"]),
+        Flag(
+            "config", .value("file"),
+            "A broker's server.properties. Also checks the remote segments of tiered topics.",
+            letter: "c"),
         Flag("max-wait-ms", .value("ms"), "Ignored. Accepted for compatibility."),
         Flag("fetch-size", .value("bytes"), "The maximum bytes per fetch from a replica."),
         Flag("report-interval-ms", .value("ms"), "The interval between progress reports."),
@@ -32,15 +38,32 @@ package enum ReplicaVerificationTool: Tool {
         }
         let fetchSize = try arguments.number("fetch-size", in: 1...1 << 30) ?? 1 << 20
         let interval = try arguments.number("report-interval-ms", in: 1...1 << 31)
+            .map { (milliseconds: Int64) in Duration.milliseconds(milliseconds) }
         let admin = try await host.admin(arguments)
         let targets = try await selectPartitions(
             arguments.identifiers("topic"), pattern, admin)
         let verification = ReplicaVerification(
-            admin: admin, output: host.output, fetchBytes: Int(fetchSize),
-            interval: interval.map { .milliseconds($0) })
-        let code = await verification.run(targets)
+            admin: admin, output: host.output, fetchBytes: Int(fetchSize), interval: interval)
+        let outcomes = try await verification.run(targets)
+        var isIntact = outcomes.allSatisfy(\.findings.isEmpty)
+        let tiered = zip(targets, outcomes).filter { $0.0.isTiered }.map { target, outcome in
+            RemoteLogVerification.Target(
+                partition: target.partition,
+                key: PartitionKey(target.topicID, target.partition.partition),
+                localStart: outcome.range.lowerBound)
+        }
+        if !tiered.isEmpty, let path = arguments.value("config") {
+            let remote = RemoteLogVerification(
+                bucket: try Bucket(configFile: path, on: host), admin: admin,
+                client: try host.clientConfiguration(arguments), host: host, interval: interval)
+            isIntact = try await remote.run(tiered) && isIntact
+        } else if !tiered.isEmpty {
+            host.output.line(
+                "The remote segments of \(counted(tiered.count, "tiered partition")) were not checked. "
+                    + "To check them, pass a broker's server.properties with --config.")
+        }
         await admin.close()
-        return code
+        return isIntact ? ExitCode.success : ExitCode.failure
     }
 
     /// Returns the partitions to verify, sorted by topic and partition.
@@ -73,7 +96,8 @@ package enum ReplicaVerificationTool: Tool {
             targets += topic.partitions.map { partition in
                 ReplicaVerification.PartitionTarget(
                     partition: TopicPartition(topic.name, partition.partition),
-                    replicas: partition.replicas, isCompacted: policy.contains("compact"))
+                    topicID: topic.id, replicas: partition.replicas,
+                    isCompacted: policy.contains("compact"), isTiered: entries.enablesTieredStorage)
             }
         }
         return targets

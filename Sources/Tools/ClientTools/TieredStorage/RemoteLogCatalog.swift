@@ -1,0 +1,49 @@
+internal import Bytes
+internal import ClientRuntime
+internal import Model
+internal import RemoteLogMetadata
+internal import ToolKit
+
+/// The remote segments of a cluster, according to the topic `__remote_log_metadata`.
+struct RemoteLogCatalog {
+    private(set) var cache = RemoteLogMetadataCache()
+    /// The segments whose deletion has finished. No transition leaves that state.
+    private(set) var deletedSegments: Set<UUID> = []
+
+    /// Reads all records that were committed before this call.
+    static func load(_ client: ClientConfiguration, on host: ToolContext) async throws(ToolFailure)
+        -> RemoteLogCatalog
+    {
+        let ranges = try await BoundedReader.offsetRanges(
+            of: RemoteLogMetadataTopic.name, client, on: host)
+        let reader = try await BoundedReader(ranges, client, on: host)
+        var catalog = RemoteLogCatalog()
+        while let batch = try await reader.next() {
+            guard !InterruptHandler.isInterrupted else { throw .exit(ExitCode.interrupted) }
+            for record in batch.records {
+                do {
+                    if let event = try RemoteLogEvent(decoding: record.value ?? .empty) {
+                        catalog.apply(event)
+                    }
+                } catch {
+                    throw .failed(
+                        "The record at offset \(record.offset.rawValue) of \(record.partition) is not remote log "
+                            + "metadata: \(error). Only brokers may write to that topic.")
+                }
+            }
+        }
+        await reader.close()
+        return catalog
+    }
+
+    mutating func apply(_ event: RemoteLogEvent) {
+        if cache.apply(event), case .updated(let id, .deleteFinished, _) = event.change {
+            deletedSegments.insert(id)
+        }
+    }
+
+    /// Returns the segments of a partition that are completely uploaded and not being deleted, by start offset.
+    func readableSegments(of partition: PartitionKey) -> [RemoteSegmentMetadata] {
+        cache[partition]?.segments.filter { $0.state == .copyFinished } ?? []
+    }
+}

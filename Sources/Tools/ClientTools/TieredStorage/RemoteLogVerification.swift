@@ -1,0 +1,176 @@
+internal import Bytes
+internal import ClientRuntime
+internal import Diagnostics
+internal import Model
+internal import Ports
+internal import RemoteLogMetadata
+internal import RemoteStorage
+internal import ToolKit
+
+/// The part of `martlet verify` that downloads the remote segments of tiered partitions and checks them.
+struct RemoteLogVerification {
+    struct Target: Sendable {
+        let partition: TopicPartition
+        let key: PartitionKey
+        /// The offset from which all replicas had their records on disk before the metadata was read. Remote segments
+        /// must cover the offsets from the log start up to this offset.
+        let localStart: Offset
+    }
+
+    private struct DamagedSegment {
+        let target: Target
+        let segment: RemoteSegmentMetadata
+        let problem: String
+    }
+
+    private static let readSize = 8 << 20
+
+    let bucket: Bucket
+    let admin: Admin
+    let client: ClientConfiguration
+    let host: ToolContext
+    /// The interval between progress reports, or nil for the default.
+    let interval: Duration?
+
+    /// Verifies the partitions, and returns true if their remote segments are complete and intact.
+    func run(_ targets: [Target]) async throws(ToolFailure) -> Bool {
+        // A leader raises the log start before it deletes a segment. The log start is read after the metadata, so a
+        // segment that retention has just deleted is not reported as a gap.
+        let catalog = try await RemoteLogCatalog.load(client, on: host)
+        let starts = try await requireSuccess(
+            await admin.listOffsets(targets.map { ($0.partition, .earliest) }))
+        var progress = ProgressIndicator(
+            of: targets.count, "tiered partitions", every: interval, on: host.output)
+        var failed: Set<TopicPartition> = []
+        var damaged: [DamagedSegment] = []
+        for (target, (_, start)) in zip(targets, starts) {
+            let logStart = try await mapClientError("\(target.partition): ") {
+                () throws(ClientError) in try start.get().offset
+            }
+            let segments = catalog.readableSegments(of: target.key).filter {
+                $0.endOffset >= logStart
+            }
+            let found = try await findDamage(in: segments, of: target, &progress)
+            let gaps = Self.gaps(between: segments, in: logStart..<max(logStart, target.localStart))
+            progress.advance(by: 1)
+            progress.clear()
+            for gap in gaps {
+                failed.insert(target.partition)
+                host.output.line(
+                    "\(target.partition): offsets \(gap.lowerBound.rawValue) to \(gap.upperBound.rawValue - 1) "
+                        + "are in no remote segment, and not on the disks of all replicas")
+            }
+            if found.isEmpty, gaps.isEmpty { host.output.line(Self.summary(segments, of: target)) }
+            host.output.flush()
+            damaged += found
+        }
+        failed.formUnion(try await report(damaged))
+        host.output.line(
+            failed.isEmpty
+                ? "The bucket has the remote segments of all \(targets.count) tiered partitions."
+                : "The remote segments of \(failed.count) of \(targets.count) tiered partitions failed the "
+                    + "verification. The lines above give the causes.")
+        return failed.isEmpty
+    }
+
+    /// Returns the parts of `range` that no segment covers. The segments are sorted by start offset, and may overlap.
+    static func gaps(between segments: [RemoteSegmentMetadata], in range: Range<Offset>)
+        -> [Range<Offset>]
+    {
+        var gaps: [Range<Offset>] = []
+        var next = range.lowerBound
+        for segment in segments
+        where segment.startOffset < range.upperBound && segment.endOffset >= next {
+            if segment.startOffset > next { gaps.append(next..<segment.startOffset) }
+            guard segment.endOffset < range.upperBound else { return gaps }
+            next = segment.endOffset.next
+        }
+        return next < range.upperBound ? gaps + [next..<range.upperBound] : gaps
+    }
+
+    private static func summary(_ segments: [RemoteSegmentMetadata], of target: Target) -> String {
+        guard let start = segments.first?.startOffset, let end = segments.map(\.endOffset).max()
+        else { return "\(target.partition): no remote segments" }
+        let subject =
+            segments.count == 1 ? "1 remote segment is" : "\(segments.count) remote segments are"
+        return
+            "\(target.partition): \(subject) intact, with offsets \(start.rawValue) to \(end.rawValue)"
+    }
+
+    /// Prints the damaged segments and returns their partitions. Skips the segments that a broker has begun to delete
+    /// during the verification.
+    private func report(_ damaged: [DamagedSegment]) async throws(ToolFailure) -> [TopicPartition] {
+        guard !damaged.isEmpty else { return [] }
+        let catalog = try await RemoteLogCatalog.load(client, on: host)
+        let readable = Set(
+            Set(damaged.map(\.target.key)).flatMap(catalog.readableSegments).map(\.id))
+        return damaged.filter { readable.contains($0.segment.id) }.map { entry in
+            host.output.line(
+                "\(entry.target.partition): remote segment with offsets \(entry.segment.startOffset.rawValue) to "
+                    + "\(entry.segment.endOffset.rawValue) (\(entry.segment.id)): \(entry.problem)")
+            return entry.target.partition
+        }
+    }
+
+    // MARK: Segments
+
+    private func findDamage(
+        in segments: [RemoteSegmentMetadata], of target: Target, _ progress: inout ProgressIndicator
+    ) async throws(ToolFailure) -> [DamagedSegment] {
+        var damaged: [DamagedSegment] = []
+        for segment in segments {
+            guard !InterruptHandler.isInterrupted else { throw .exit(ExitCode.interrupted) }
+            progress.report("\(target.partition) at offset \(segment.startOffset.rawValue)")
+            var problem: String?
+            do {
+                problem = try await findProblem(in: segment, of: target)
+            } catch {
+                // An outage or wrong credentials are no evidence of damage, and would affect every segment.
+                if case .store(let failure) = error, failure.kind != .noSuchKey {
+                    throw .failed("The bucket cannot be read: \(error.description)")
+                }
+                problem = error.description
+            }
+            if let problem {
+                damaged.append(DamagedSegment(target: target, segment: segment, problem: problem))
+            }
+        }
+        return damaged
+    }
+
+    /// Downloads the three objects of a segment, and returns the first difference from the metadata.
+    private func findProblem(in segment: RemoteSegmentMetadata, of target: Target)
+        async throws(RemoteStorageError) -> String?
+    {
+        let name = RemoteSegmentName(
+            topic: target.partition.topic.text, topicID: target.key.topicID.uuid,
+            partition: target.key.partition, startOffset: segment.startOffset, segmentID: segment.id
+        )
+        let remote = RemoteSegment(name: name, customMetadata: segment.customMetadata)
+        let manifest = try await bucket.perform { $0.readManifest(of: remote, completion: $1) }
+        guard manifest.segmentSize == Int(segment.size) else {
+            return
+                "the manifest has \(manifest.segmentSize) bytes, but the metadata has \(segment.size)"
+        }
+        var offsetIndex = SharedBytes.empty
+        for kind in RemoteIndexKind.allCases {
+            let index = try await bucket.perform {
+                $0.readIndex(kind, of: manifest, completion: $1)
+            }
+            if kind == .offset { offsetIndex = index }
+        }
+        var scanner = RemoteSegmentScanner(segment, offsetIndex: offsetIndex)
+        while !scanner.isFinished {
+            let range =
+                scanner.position..<scanner.position + max(Self.readSize, scanner.neededBytes)
+            let pieces = try await bucket.perform {
+                $0.readRange(range, of: manifest, completion: $1)
+            }
+            var writer = ByteWriter(capacity: pieces.reduce(0) { $0 + $1.count })
+            for piece in pieces { writer.bytes(piece) }
+            let bytes = writer.finish()
+            do { try scanner.scan(bytes) } catch { return error.description }
+        }
+        return nil
+    }
+}

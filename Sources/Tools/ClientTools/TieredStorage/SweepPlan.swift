@@ -1,0 +1,57 @@
+internal import Model
+internal import Ports
+internal import RemoteLogMetadata
+internal import RemoteStorage
+
+/// The classification of a bucket's objects by `martlet sweep` (decision 0266).
+///
+/// An object is an orphan only if this cluster's metadata has its segment. A broker commits a segment's first record
+/// before it uploads the segment's objects. If the metadata is read after the listing, an upload in progress therefore
+/// belongs to a segment that is known and not deleted. The objects of another cluster belong to no known segment.
+struct SweepPlan {
+    /// The objects of one topic's segments that the metadata does not mark as deleted.
+    struct TopicObjects {
+        let name: Identifier
+        let id: TopicID
+        var objects: [ObjectSummary] = []
+    }
+
+    /// The time without a new object after which no broker is assumed to upload segments of a deleted topic.
+    static let quietPeriod = Duration.minutes(60)
+
+    /// The objects of segments whose deletion has finished. A delayed upload creates such objects.
+    private(set) var objectsOfDeletedSegments: [ObjectSummary] = []
+    /// The topics that have received no object during `quietPeriod`, sorted by name. Their objects are orphans if the
+    /// topic no longer exists.
+    private(set) var quietTopics: [TopicObjects] = []
+    /// The number of objects that belong to no segment in the metadata.
+    private(set) var unknownCount = 0
+
+    /// - Parameter catalog: The metadata, which must have been read after `objects` were listed.
+    init(
+        _ objects: [ObjectSummary], keys: RemoteObjectKeys, catalog: RemoteLogCatalog,
+        now: Timestamp
+    ) {
+        let known = Set(
+            catalog.cache.partitions.flatMap { catalog.cache[$0]?.segments.map(\.id) ?? [] })
+        var topics: [TopicID: TopicObjects] = [:]
+        for object in objects {
+            guard let name = keys.parse(object.key)?.name else {
+                unknownCount += 1
+                continue
+            }
+            if known.contains(name.segmentID) {
+                let id = TopicID(name.topicID)
+                topics[id, default: TopicObjects(name: Identifier(name.topic), id: id)].objects
+                    .append(object)
+            } else if catalog.deletedSegments.contains(name.segmentID) {
+                objectsOfDeletedSegments.append(object)
+            } else {
+                unknownCount += 1
+            }
+        }
+        quietTopics = topics.values
+            .filter { $0.objects.allSatisfy { now - $0.modificationTime > Self.quietPeriod } }
+            .sorted { ($0.name, $0.id.description) < ($1.name, $1.id.description) }
+    }
+}

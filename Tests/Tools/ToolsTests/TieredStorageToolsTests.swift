@@ -1,0 +1,137 @@
+import Bytes
+import Model
+import Ports
+import Records
+import RemoteLogMetadata
+import RemoteStorage
+import TestSupport
+import Testing
+
+@testable import ClientTools
+
+private func segment(_ offsets: Range<Offset>, id: UInt64 = 1, size: Int = 0) throws
+    -> RemoteSegmentMetadata
+{
+    try #require(
+        RemoteSegmentMetadata(
+            id: UUID(high: 1, low: id), offsets: offsets, maxTimestamp: 0, size: Int32(size),
+            leaderEpochs: [EpochStart(3, at: offsets.lowerBound)], hasTransactionIndex: false))
+}
+
+@Suite("Verification of remote segments")
+struct RemoteLogVerificationTests {
+    /// Returns a batch of 69 bytes with one record.
+    private func batch(at offset: Offset, epoch: LeaderEpoch = 3) throws -> [UInt8] {
+        var options = RecordBatchBuilder.Options()
+        (options.baseOffset, options.partitionLeaderEpoch) = (offset, epoch)
+        var builder = RecordBatchBuilder(options)
+        builder.append(timestamp: 0, key: nil, value: [7])
+        return try builder.finish().array
+    }
+
+    /// Scans a segment with offsets 10 to 19 in reads of 100 bytes, and returns the problem.
+    private func problem(in log: [UInt8], index: SharedBytes = .empty) throws -> String? {
+        var scanner = RemoteSegmentScanner(
+            try segment(10..<20, size: log.count), offsetIndex: index)
+        while !scanner.isFinished {
+            let bytes = SharedBytes(log[scanner.position...].prefix(max(100, scanner.neededBytes)))
+            do { try scanner.scan(bytes) } catch { return error.description }
+        }
+        return nil
+    }
+
+    @Test func `a segment with gaps between its offsets is intact`() throws {
+        let log = try batch(at: 10) + batch(at: 14) + batch(at: 19)
+        #expect(try problem(in: log, index: [0, 0, 0, 4, 0, 0, 0, 69]) == nil)
+    }
+
+    @Test func `every flipped bit in a segment without offset gaps is detected`() throws {
+        let log = try (10..<20).flatMap { try batch(at: Offset($0)) }
+        #expect(try problem(in: log) == nil)
+        for position in 4 * 69..<5 * 69 {
+            for bit in 0..<8 {
+                var damaged = log
+                damaged[position] ^= 1 << bit
+                #expect(try problem(in: damaged) != nil, "bit \(bit) of byte \(position)")
+            }
+        }
+    }
+
+    @Test func `a segment that ends inside a batch is damaged`() throws {
+        for length in [70, 130, 137] {
+            let log = try (batch(at: 10) + batch(at: 11)).prefix(length)
+            #expect(try problem(in: Array(log))?.contains("position 69 is invalid") == true)
+        }
+    }
+
+    @Test func `an offset index that would make a lookup fail or skip records is damaged`() throws {
+        let log = try batch(at: 10) + batch(at: 11) + batch(at: 12)
+        #expect(
+            try problem(in: log, index: [0, 0, 0, 1, 0, 0, 0, 70])?.contains("no batch") == true)
+        #expect(try problem(in: log, index: [0, 0, 0, 1, 0, 0, 0, 138])?.contains("after") == true)
+    }
+
+    @Test func `offsets that no remote segment covers are gaps, also between overlapping segments`()
+        throws
+    {
+        let segments = try [segment(5..<20), segment(8..<12), segment(15..<30), segment(40..<50)]
+        func gaps(_ range: Range<Offset>) -> [Range<Offset>] {
+            RemoteLogVerification.gaps(between: segments, in: range)
+        }
+        #expect(gaps(0..<60) == [0..<5, 30..<40, 50..<60])
+        #expect(gaps(10..<30).isEmpty)
+        #expect(gaps(10..<31) == [30..<31])
+        #expect(gaps(35..<35).isEmpty)
+    }
+}
+
+@Suite("The plan of martlet sweep")
+struct SweepPlanTests {
+    private let keys = RemoteObjectKeys(prefix: "p/")
+    private let topicID = TopicID(UUID(high: 2, low: 2))
+
+    private func object(ofSegment id: UInt64, at time: Timestamp = 0) -> ObjectSummary {
+        let name = RemoteSegmentName(
+            topic: "t", topicID: topicID.uuid, partition: 0, startOffset: 0,
+            segmentID: UUID(high: 1, low: id))
+        return ObjectSummary(key: keys.key(.log, of: name), size: 1, modificationTime: time)
+    }
+
+    /// Plans a sweep two hours after time 0. Segment n has passed through the states in `histories[n]`.
+    private func plan(_ objects: [ObjectSummary], _ histories: [[RemoteSegmentState]]) throws
+        -> SweepPlan
+    {
+        var catalog = RemoteLogCatalog()
+        for (id, states) in zip(UInt64(0)..., histories) {
+            let added = try segment(0..<1, id: id)
+            let changes: [RemoteLogEvent.Change] =
+                [.added(added)]
+                + states.map { .updated(id: added.id, state: $0, customMetadata: nil) }
+            for change in changes {
+                catalog.apply(
+                    RemoteLogEvent(change, topic: "t", partition: PartitionKey(topicID, 0)))
+            }
+        }
+        return SweepPlan(objects, keys: keys, catalog: catalog, now: 7_200_000)
+    }
+
+    @Test func `only a finished deletion makes the objects of a segment orphans`() throws {
+        let objects = (0..<6).map { object(ofSegment: $0) }
+        let plan = try plan(
+            objects,
+            [
+                [], [.copyFinished], [.copyFinished, .deleteStarted],
+                [.copyFinished, .deleteStarted, .deleteFinished],
+                // Brokers ignore this invalid transition, and still serve the segment.
+                [.copyFinished, .deleteFinished],
+            ])
+        #expect(plan.objectsOfDeletedSegments == [objects[3]])
+        #expect(plan.unknownCount == 1)
+        #expect(plan.quietTopics.map(\.objects) == [[0, 1, 2, 4].map { objects[$0] }])
+    }
+
+    @Test func `one new object excludes all objects of its topic from the sweep`() throws {
+        let objects = [object(ofSegment: 0), object(ofSegment: 1, at: 7_000_000)]
+        #expect(try plan(objects, [[.copyFinished], []]).quietTopics.isEmpty)
+    }
+}
