@@ -179,10 +179,47 @@ struct LocalClusterLayout: Sendable {
             let text = try host.text(ofFile: node.configuration)
                 .replacing("=\(previous)/node-", with: "=\(directory)/node-")
                 .replacing(",\(previous)/node-", with: ",\(directory)/node-")
+                .replacing(Self.storageURL(in: previous), with: Self.storageURL(in: directory))
             try host.write(text, to: node.configuration, in: node.directory)
         }
         try host.write(markerContent, to: markerPath, in: directory)
     }
+
+    // MARK: Tiered storage
+
+    private static let remoteStorageFolder = "remote-storage"
+
+    private static func storageURL(in directory: String) -> String {
+        let path = directory.replacing("%", with: "%25").replacing("?", with: "%3F")
+        return "file://\(path)/\(remoteStorageFolder)"
+    }
+
+    /// Adds the settings of tiered storage to each configuration file that does not have them yet. The settings stay in
+    /// the files, so a later start without `--tiered` still serves the remote segments.
+    func enableTieredStorage(_ host: ToolContext) throws(ToolFailure) {
+        try host.makeDirectory("\(directory)/\(Self.remoteStorageFolder)")
+        let replicas = min(nodeCount, 3)
+        let settings = """
+
+            remote.log.storage.system.enable=true
+            remote.log.storage.url=\(Self.storageURL(in: directory))
+            rlmm.config.remote.log.metadata.topic.num.partitions=3
+            rlmm.config.remote.log.metadata.topic.replication.factor=\(replicas)
+            rlmm.config.remote.log.metadata.topic.min.isr=\(max(1, replicas - 1))
+            # Upload and delete segments within seconds. The defaults are 30 s, 30 s and 5 min.
+            remote.log.manager.task.interval.ms=1000
+            log.initial.task.delay.ms=1000
+            log.retention.check.interval.ms=1000
+
+            """
+        for node in nodes
+        where try host.properties(ofFile: node.configuration)["remote.log.storage.url"] == nil {
+            let text = try host.text(ofFile: node.configuration) + settings
+            try host.write(text, to: node.configuration, in: node.directory)
+        }
+    }
+
+    // MARK: Configuration
 
     func configuration(of node: Node) -> String {
         let controllers = nodes.map { "localhost:\($0.controllerPort)" }.joined(separator: ",")

@@ -22,6 +22,7 @@ package enum UpCommand: Tool {
         Flag("nodes", .value("number"), "The number of nodes, 1 to 9. Default: 3."),
         Flag("base-port", .value("port"), "The first node's client port. Default: 9092."),
         Flag("dir", .value("directory"), "The data directory. Default: ./martlet-data."),
+        Flag("tiered", "Enable tiered storage, with the directory remote-storage in --dir."),
         Flag("kill", .value("node"), "Kill a node of the cluster that runs in --dir (SIGKILL)."),
         Flag("start", .value("node"), "Restart a stopped node of the cluster that runs in --dir."),
         Flag("restore", .value("url"), "Create the cluster from this backup."),
@@ -64,6 +65,7 @@ package enum UpCommand: Tool {
             try await plan.restore(from: url, arguments, host, entropy: runtime.entropy)
         }
         try plan.prepare(host, entropy: runtime.entropy, now: SystemClock.wall())
+        if arguments.has("tiered") { try plan.enableTieredStorage(host) }
         var supervisor = LocalClusterSupervisor(
             plan: plan, program: program, host: host, runtime: runtime)
         return try await supervisor.run()
