@@ -75,6 +75,11 @@ FAULTS = [
     (None, {'martlet_set_aside_entries{impact="possibly-committed"}': "1x60"}),
     ("MetadataErrors", {CONTROLLER + "metadataerrorcount": "1x60"}),
     ("MetadataErrors", {"kafka_server_brokermetadatametrics_metadata_apply_error_count": "1x60"}),
+    ("RemoteUploadsFailing", {"kafka_server_brokertopicmetrics_remotecopyerrors_total": "0+1x60"}),
+    (None, {"kafka_server_brokertopicmetrics_remotecopyerrors_total": "0x25 1x35"}),
+    ("RemoteReadsFailing", {"kafka_server_brokertopicmetrics_remotefetcherrors_total": "0+1x60"}),
+    ("RemoteDeletionsFailing", {"kafka_server_brokertopicmetrics_remotedeleteerrors_total": "0+1x60"}),
+    ("RemoteUploadLag", {"kafka_server_brokertopicmetrics_remotecopylagbytes": "11e9x60"}),
     ("EventLoopsBusy", {"kafka_network_socketserver_networkprocessoravgidle_percent": "0.1x60"}),
     ("FileDescriptorsLow", {"process_open_fds": "80x60"}),
     ("ConsumerLag", {"martlet_consumergroup_lag_seconds": "0+60x60"}),
@@ -295,6 +300,8 @@ class WithPrometheus(PrometheusTestCase):
                 for name in re.findall(r"\b(?:kafka|martlet|process)_\w+", rule["expr"])
                 # A backup is a process of its own. test_backup.py checks that it exports these metrics.
                 if not name.startswith("martlet_backup_")
+                # test_tiered_tools checks the metrics that exist only for tiered topics.
+                if "_remote" not in name
             }
         )
         with open(os.path.join(ROOT, "docs", "operations", "monitoring.md")) as file:

@@ -122,6 +122,37 @@ groups:
           summary: "{{ $labels.instance }} failed to apply a metadata record."
           description: "The node's metadata may differ from the cluster's. Its log has the cause."
 
+  - name: martlet-tiered-storage
+    rules:
+      - alert: MartletRemoteUploadsFailing
+        expr: sum by (job, instance) (increase(kafka_server_brokertopicmetrics_remotecopyerrors_total[5m])) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot upload segments to tiered storage."
+          description: "The segments stay on its disk, which may fill up. `martlet doctor` names the cause."
+      - alert: MartletRemoteReadsFailing
+        expr: sum by (job, instance) (increase(kafka_server_brokertopicmetrics_remotefetcherrors_total[5m])) > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot read segments from tiered storage."
+          description: "Consumers of older records are waiting. `martlet doctor` names the cause."
+      - alert: MartletRemoteDeletionsFailing
+        expr: sum by (job, instance) (increase(kafka_server_brokertopicmetrics_remotedeleteerrors_total[5m])) > 0
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot delete segments from tiered storage."
+          description: "The bucket keeps expired records. `martlet doctor` names the cause."
+      - alert: MartletRemoteUploadLag
+        expr: sum by (job, instance) (kafka_server_brokertopicmetrics_remotecopylagbytes) > 10e9
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has more than 10 GB of segments that are not uploaded."
+          description: "Check the copy quota and the network. Raise this threshold if topics delay their uploads."
+
   - name: martlet-load
     rules:
       - alert: MartletEventLoopsBusy
