@@ -16,6 +16,7 @@ from databases import eventually
 INSTALLED = os.path.join(os.path.dirname(__file__), "..", "..", ".build", "seaweedfs", "bin")
 WEED = shutil.which("weed") or shutil.which("weed", path=INSTALLED)
 ACCESS_KEY, SECRET_KEY, BUCKET = "martlet", "s3cret/+key", "archive"
+CREDENTIALS = {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}
 needs_seaweedfs = unittest.skipUnless(
     WEED, "SeaweedFS is not installed. Put `weed` on the PATH, or run `make deps` with micromamba"
 )
@@ -95,6 +96,10 @@ class SeaweedFS:
         self.process.wait()
         shutil.rmtree(self.directory, ignore_errors=True)
 
+    def forward(self, request):
+        """Passes a request that an `Endpoint` has received to the S3 server, and returns the response."""
+        return exchange(self.port, request.command, request.path, request.body, dict(request.headers))
+
     def get(self, key, query=""):
         path = urllib.parse.quote(f"/buckets/{BUCKET}/{key}") + query
         status, _, body = exchange(self.filer_port, "GET", path, headers={"Accept": "application/json"})
@@ -127,7 +132,7 @@ class Endpoint:
                 if response := endpoint.respond(self):
                     status, headers, body = response
                     self.send_response(status)
-                    for name in {"ETag", "Etag", "Retry-After", "Location"} & headers.keys():
+                    for name in {"ETag", "Etag", "Retry-After", "Location", "Content-Range"} & headers.keys():
                         self.send_header(name, headers[name])
                     self.send_header("Content-Length", str(len(body)))
                     self.end_headers()

@@ -5,7 +5,7 @@ import json
 from confluent_kafka import Producer
 
 from databases import eventually
-from object_store import ACCESS_KEY, BUCKET, SECRET_KEY, Endpoint, SeaweedFS, exchange
+from object_store import ACCESS_KEY, BUCKET, SECRET_KEY, Endpoint, SeaweedFS
 from standalone_worker import StandaloneWorker, WorkerTestCase
 
 STRINGS = {"key.converter": "StringConverter", "value.converter": "StringConverter"}
@@ -96,7 +96,7 @@ class S3TestCase(SinkTestCase):
         self.proxy = self.endpoint(self.forward)
 
     def forward(self, request):
-        return exchange(self.store.port, request.command, request.path, request.body, dict(request.headers))
+        return self.store.forward(request)
 
     def config(self, name, **settings):
         return {

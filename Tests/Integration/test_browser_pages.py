@@ -4,6 +4,7 @@ import csv
 import glob
 import json
 import os
+import tempfile
 import time
 
 from confluent_kafka import Producer
@@ -11,6 +12,7 @@ from confluent_kafka import Producer
 from browser import LIMIT, BrowserTestCase
 from cluster import Cluster, run
 from console_data import SINGLE_NODE, Member, client_settings, commit, committed, produce
+from tiering import TieredCluster, objects_in
 
 
 class SingleNodeCase(BrowserTestCase):
@@ -36,6 +38,18 @@ class Smoke(SingleNodeCase):
         browser.click("Produce")
         browser.submit("Produce", {"Key": "k", "Value": "<b>hello</b>"})
         browser.row("records", {"Offset": "0", "Key": "k", "Value": "<b>hello</b>"})
+
+
+class TieredTopics(BrowserTestCase):
+    def test_the_page_of_a_tiered_topic_shows_its_remote_size_and_a_failed_read(self):
+        bucket = self.enterContext(tempfile.TemporaryDirectory(prefix="martlet-bucket-"))
+        cluster = self.start(TieredCluster(1, f"file://{bucket}"))
+        cluster.create_tiered_topic("orders")
+        self.open(cluster, "topics", "orders")
+        self.browser.row("partitions", {"Remote size": "3 MiB", "Upload lag": "0 B"})
+        os.remove(objects_in(bucket, "orders", "log")[0])
+        cluster.fetch("orders", 0)
+        self.browser.shows("The latest read of a remote segment failed.")
 
 
 class Topics(SingleNodeCase):

@@ -1,0 +1,140 @@
+"""The tools for tiered storage: verify, sweep, topics --describe, explain and the console."""
+
+import base64
+import os
+import re
+import shutil
+import time
+
+from cluster import ROOT, run
+from console_client import ConsoleClient
+from console_data import produce
+from databases import eventually
+from metrics_page import parse, select
+from test_tiered_storage import OneBrokerTestCase
+from tiering import finished_segment_records, objects_in
+
+
+class Verification(OneBrokerTestCase):
+    def verify(self, topic):
+        verified = self.cluster.bucket_tool("verify", "--topic", topic, check=False)
+        return verified.returncode, verified.stdout
+
+    def test_verify_checks_the_remote_segments_only_with_the_brokers_settings(self):
+        self.cluster.create_tiered_topic("intact")
+        status, output = self.verify("intact")
+        self.assertEqual(status, 0, output)
+        self.assertIn("intact-0: replicas 1 agree on offsets 78 to 99\n", output)
+        self.assertIn("intact-0: 3 remote segments are intact, with offsets 0 to 77\n", output)
+        without_settings = self.cluster.tool("verify", "--topic", "intact").stdout
+        self.assertIn("The remote segments of 1 tiered partition were not checked", without_settings)
+
+    def test_verify_detects_a_valid_segment_that_is_stored_under_the_key_of_another_segment(self):
+        self.cluster.create_tiered_topic("swapped")
+        first, second, _ = objects_in(self.bucket, "swapped", "log")
+        shutil.copyfile(first, second)
+        status, output = self.verify("swapped")
+        self.assertEqual(status, 1)
+        self.assertRegex(output, "remote segment with offsets 26 to 51.* has offsets 0 to 0")
+
+    def test_verify_detects_missing_indexes(self):
+        self.cluster.create_tiered_topic("unindexed")
+        os.remove(objects_in(self.bucket, "unindexed", "indexes")[2])
+        status, output = self.verify("unindexed")
+        self.assertEqual(status, 1)
+        self.assertRegex(output, r"remote segment with offsets 52 to 77.*\.indexes")
+
+
+class Sweep(OneBrokerTestCase):
+    def test_the_sweep_lists_orphans_and_deletes_them_only_on_request(self):
+        self.cluster.create_tiered_topic("orders")
+        orphan = objects_in(self.bucket, "orders", "log")[0]
+        self.cluster.alter_topic("orders", "retention.bytes=2500000")
+        eventually(lambda: len(objects_in(self.bucket, "orders")) == 6, "the deletion of the first segment")
+        # An upload that had timed out takes effect after the broker has deleted its segment.
+        unknown = orphan[: -len(".log") - 22] + "A" * 21 + "Q.log"
+        foreign = os.path.join(self.bucket, "notes.txt")
+        for path in orphan, unknown, foreign:
+            with open(path, "w") as file:
+                file.write("content")
+        before, key = objects_in(self.bucket, "orders"), os.path.relpath(orphan, self.bucket)
+
+        listed = eventually(lambda: key in (output := self.cluster.bucket_tool("sweep").stdout) and output, key)
+        self.assertIn("Deleted segments: 1 object with 7 bytes.", listed)
+        self.assertIn("Not in this cluster's metadata: 2 objects.", listed)
+        self.assertEqual(objects_in(self.bucket, "orders"), before)
+
+        deleted = self.cluster.bucket_tool("sweep", "--delete").stdout
+        self.assertLess(deleted.index(key), deleted.index("Deleted 1 object"))
+        self.assertEqual(objects_in(self.bucket, "orders"), [path for path in before if path != orphan])
+        self.assertTrue(os.path.exists(foreign))
+        self.assert_reads("orders", range(26, 100))
+
+    def make_old(self, topic):
+        for path in objects_in(self.bucket, topic):
+            os.utime(path, (time.time() - 7200,) * 2)
+
+    def assert_sweep_rejects(self, topic_id):
+        rejected = self.cluster.bucket_tool("sweep", "--delete", f"--delete-topic-id={topic_id}", check=False)
+        self.assertIn("Nothing was deleted", rejected.stderr)
+
+    def test_the_sweep_keeps_the_objects_of_a_topic_that_exists_or_can_be_undeleted(self):
+        self.cluster.create_tiered_topic("kept", 30)
+        self.make_old("kept")
+        topic_id = self.cluster.describe("kept")["topicId"]
+        self.assert_sweep_rejects(topic_id)
+        self.cluster.tool("topics", "--delete", "--topic", "kept")
+        self.assert_sweep_rejects(topic_id)
+        self.assertEqual(len(objects_in(self.bucket, "kept")), 3)
+
+    def test_the_sweep_deletes_the_objects_of_an_unknown_topic_only_by_id_and_not_while_they_are_new(self):
+        # Apache Kafka leaves such metadata and objects behind if a topic is deleted while its leader is down.
+        self.cluster.create_tiered_topic("leaked", 30)
+        topic_id, segment_id = (run("storage", "random-uuid").stdout.strip() for _ in range(2))
+        records = finished_segment_records("leaked", topic_id, 0, base64.urlsafe_b64decode(segment_id + "=="))
+        produce(self.cluster, "__remote_log_metadata", [{"value": each, "partition": 0} for each in records])
+        path = os.path.join(self.bucket, f"leaked-{topic_id}", "0", f"{0:020}-{segment_id}.log")
+        os.makedirs(os.path.dirname(path))
+        open(path, "w").close()
+        self.assert_sweep_rejects(topic_id)
+        self.make_old("leaked")
+        self.assertIn(f"--delete-topic-id={topic_id}", self.cluster.bucket_tool("sweep", "--delete").stdout)
+        self.assertTrue(os.path.exists(path))
+        self.cluster.bucket_tool("sweep", f"--delete-topic-id={topic_id}")
+        self.assertFalse(os.path.exists(path))
+        self.assert_reads("leaked", range(30))
+
+
+class Status(OneBrokerTestCase):
+    def test_topics_explain_and_the_console_show_the_local_and_the_remote_size(self):
+        self.cluster.create_tiered_topic("orders")
+        self.cluster.create_topic("plain")
+        size = sum(map(os.path.getsize, objects_in(self.bucket, "orders", "log")))
+        local = os.path.getsize(os.path.join(self.node.properties["log.dirs"], "orders-0", f"{78:020}.log"))
+        status = self.cluster.remote_log("orders")
+        self.assertEqual(
+            [status[key] for key in ("remoteSize", "remoteSegments", "uploadLagBytes", "uploadLagSegments", "errors")],
+            [size, 3, 0, 0, []],
+        )
+        self.assertTrue(22 * 40_000 < status["localSize"] <= local, status)
+        self.assertIsNone(self.cluster.remote_log("plain"))
+        described = self.cluster.tool("topics", "--describe", "--topic", "orders").stdout
+        self.assertIn(f"\tLocalSize: {status['localSize']}\tRemoteSize: {size}\tUploadLag: 0\n", described)
+        self.assertNotIn("RemoteSize", self.cluster.tool("topics", "--describe", "--topic", "plain").stdout)
+        self.assertIn(f"{size} bytes remote", self.cluster.tool("explain", "topic", "orders", check=False).stdout)
+        topic = ConsoleClient(self.cluster.http_port(1)).wait("topic", bool, name="orders")
+        self.assertEqual(topic["partitions"][0]["remoteLog"], status)
+
+    def test_every_metric_of_the_alerts_for_tiered_storage_rises_while_the_store_fails(self):
+        with open(os.path.join(ROOT, "docker", "monitoring", "alerts.yaml")) as file:
+            names = set(re.findall(r"kafka_\w+_remote\w+", file.read()))
+        self.assertEqual(len(names), 4)
+        self.cluster.create_tiered_topic("failing")
+        os.rename(self.bucket, self.bucket + "-unmounted")
+        self.addCleanup(os.rename, self.bucket + "-unmounted", self.bucket)
+        self.cluster.fill("failing", range(100, 110))
+        self.assert_fetch_fails_retriably("failing", 0)
+        self.cluster.alter_topic("failing", "retention.bytes=2500000")
+        for name in names:
+            eventually(lambda name=name: sum(select(parse(self.node.metrics()), name, topic="failing")) > 0, name)
+        self.assert_doctor_reports("remote-delete", "directory does not exist")
