@@ -8,6 +8,7 @@ import zlib
 
 from cluster import BINARY, Cluster, run
 from json_output import document
+from tiering import aiven_settings
 
 
 def migrate(cluster, *arguments):
@@ -140,6 +141,17 @@ class SingleNode(unittest.TestCase):
             checked = run("migrate", "check", "--json", "--config", self.config(check, **changes), check=False)
             self.assertEqual(checked.returncode, 3)
             self.assertEqual({found for severity, found in findings(checked) if severity == "error"}, {check})
+
+    def test_check_accepts_tiered_storage_only_with_a_supported_back_end(self):
+        for back_end, errors in ("filesystem.FileSystemStorage", set()), ("gcs.GcsStorage", {"tiered-storage"}):
+            settings = {
+                **aiven_settings(),
+                "remote.log.storage.system.enable": "true",
+                "rsm.config.storage.backend.class": f"io.aiven.kafka.tieredstorage.storage.{back_end}",
+                "rsm.config.storage.root": self.cluster.directory,
+            }
+            checked = run("migrate", "check", "--json", "--config", self.config("tiered", **settings), check=False)
+            self.assertEqual({found for severity, found in findings(checked) if severity == "error"}, errors)
 
     def test_check_finds_a_segment_in_an_old_message_format(self):
         directory = os.path.join(self.cluster.directory, "old-logs")

@@ -85,8 +85,14 @@ struct MigrationChecksTests {
 
     @Test(arguments: [
         ("zookeeper.connect", "zk:2181", "error zookeeper"),
-        ("remote.log.storage.system.enable", "true", "error tiered-storage"),
-        ("remote.log.storage.system.enable", "false", ""),
+        ("remote.log.storage.system.enable", "true", ""),
+        (
+            "remote.log.storage.manager.class.name",
+            "io.aiven.kafka.tieredstorage.RemoteStorageManager", ""
+        ),
+        ("remote.log.storage.manager.class.name", "com.example.Hdfs", "error tiered-storage"),
+        ("remote.log.metadata.manager.class.name", "com.example.Sql", "error tiered-storage"),
+        ("rsm.config.chunk.size", "4194304", ""),
         ("authorizer.class.name", "com.example.Ranger", "error java-plug-in"),
         ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", ""),
         (
@@ -130,13 +136,6 @@ struct MigrationChecksTests {
         let versions = NodeApiVersions(
             entries: [], supportedFeatures: [:], finalizedFeatures: [:], finalizedEpoch: -1)
         #expect(summary([MigrationChecks.mode(versions)]) == "error zookeeper")
-    }
-
-    @Test func `tiered topics block the migration`() {
-        #expect(
-            summary([MigrationChecks.tieredTopics(["a": "false", "b": "true"])])
-                == "error tiered-topics")
-        #expect(MigrationChecks.tieredTopics(["a": "false"]) == nil)
     }
 
     @Test

@@ -1,5 +1,6 @@
 internal import Configuration
 internal import Diagnostics
+internal import RemoteStorage
 internal import ToolKit
 
 extension MigrationChecks {
@@ -56,6 +57,29 @@ extension MigrationChecks {
         + ["group.consumer.assignors", "group.share.assignors", "group.streams.assignors"].map {
             PlugIn(name: $0, severity: .warning, remedy: "use the built-in assignors")
         }
+
+    /// The only plug-in of tiered storage that Martlet implements for each of these settings.
+    private static let tieredStorageClasses = [
+        "remote.log.storage.manager.class.name": RemoteStorageSettings.aivenClassName,
+        "remote.log.metadata.manager.class.name":
+            "org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager",
+    ]
+
+    /// The note for a cluster with tiered storage, whose brokers do not reveal the values of `rsm.config.*`.
+    static let hiddenTieredStorageSettings = HealthFinding(
+        .note, "tiered-storage",
+        "Only a check with --config covers the back end of tiered storage.",
+        evidence: "brokers hide the values of rsm.config.*",
+        remedy: "run the check with --config on each broker, and martlet verify with --config once")
+
+    static func unsupportedTieredStorage(evidence: String) -> HealthFinding {
+        HealthFinding(
+            .error, "tiered-storage", "Martlet cannot use this configuration of tiered storage.",
+            evidence: evidence,
+            remedy: "use Aiven's plug-in with its S3 or file system back end; otherwise set "
+                + "remote.log.copy.disable=true on the topics, wait until their remote segments expire, "
+                + "and disable tiered storage")
+    }
 
     private static let keyStoreTypes: Set<String> = ["JKS", "JCEKS", "PKCS12", "PEM"]
 
@@ -118,12 +142,9 @@ extension MigrationChecks {
     private static func unsupported(
         _ setting: String, as name: String, value: String, evidence: String
     ) -> HealthFinding? {
-        if setting == "remote.log.storage.system.enable", value.lowercased() == "true" {
-            return HealthFinding(
-                .error, "tiered-storage",
-                "Tiered storage is enabled, and Martlet does not have it.",
-                evidence: evidence,
-                remedy: "disable remote storage for every topic, then set \(name)=false")
+        if let supported = tieredStorageClasses[setting], value.trimmed != supported {
+            return unsupportedTieredStorage(
+                evidence: "\(evidence); Martlet implements only \(supported)")
         }
         if ["ssl.keystore.type", "ssl.truststore.type"].contains(setting),
             !keyStoreTypes.contains(value.uppercased())

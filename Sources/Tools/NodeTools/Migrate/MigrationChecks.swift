@@ -102,17 +102,6 @@ enum MigrationChecks {
         return findings
     }
 
-    /// Returns an error if any topic has `remote.storage.enable=true`.
-    static func tieredTopics(_ remoteStorage: [Identifier: String]) -> HealthFinding? {
-        let tiered = remoteStorage.filter { $0.value == "true" }.keys.sorted()
-        guard !tiered.isEmpty else { return nil }
-        return HealthFinding(
-            .error, "tiered-topics", "Martlet cannot read the remote segments of tiered topics.",
-            evidence: "remote.storage.enable=true for \(StopSafety.examples(tiered))",
-            remedy: "set remote.log.copy.disable=true and wait until the remote segments expire, "
-                + "then set remote.storage.enable=false and remote.log.delete.on.disable=true")
-    }
-
     /// Reports partitions that start with a message format from before Kafka 0.11, and those that could not be read.
     static func messageFormats(_ formats: Admin.MessageFormats) -> [HealthFinding] {
         var old: [TopicPartition] = []

@@ -32,9 +32,6 @@ struct MigrationInspector: Sendable {
         var findings = MigrationChecks.features(versions.finalizedFeatures)
         findings += MigrationChecks.nodes(status)
         findings += await settings(of: brokers.map(\.id))
-        if let source = brokers.first {
-            findings += await tieredTopics(snapshot, from: source.address)
-        }
         findings += await messageFormats(snapshot)
         let examined = [
             ("nodes", status.nodes.count), ("topics", snapshot.topics.count),
@@ -61,6 +58,9 @@ struct MigrationInspector: Sendable {
                         permission: "DescribeConfigs on the cluster"))
             }
         }
+        if holders[ConfigSetting("remote.log.storage.system.enable", "true")] != nil {
+            findings.append(MigrationChecks.hiddenTieredStorageSettings)
+        }
         let sorted = holders.sorted { ($0.key.name, $0.value[0]) < ($1.key.name, $1.value[0]) }
         return findings
             + sorted.compactMap { setting, brokers in
@@ -70,22 +70,6 @@ struct MigrationInspector: Sendable {
                         "broker\(brokers.count == 1 ? "" : "s") \(StopSafety.examples(brokers.map(\.rawValue)))"
                 )
             }
-    }
-
-    private func tieredTopics(
-        _ snapshot: ClusterSnapshot, from source: ServerAddress
-    ) async -> [HealthFinding] {
-        do {
-            let values = try await observer.topicSetting(
-                "remote.storage.enable", of: snapshot.topics.map(\.description.name), from: source)
-            return MigrationChecks.tieredTopics(values).map { [$0] } ?? []
-        } catch {
-            return [
-                MigrationChecks.notChecked(
-                    "configuration of the topics", error,
-                    permission: "DescribeConfigs on the topics")
-            ]
-        }
     }
 
     private func messageFormats(_ snapshot: ClusterSnapshot) async -> [HealthFinding] {

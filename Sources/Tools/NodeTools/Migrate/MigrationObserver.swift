@@ -84,7 +84,7 @@ struct MigrationObserver: Sendable {
     }
 
     /// Returns one setting of each topic. Topics whose configuration the client may not read are omitted.
-    func topicSetting(
+    private func topicSetting(
         _ name: String, of topics: [Identifier], from source: ServerAddress
     ) async throws(ClientError) -> [Identifier: String] {
         var values: [Identifier: String] = [:]

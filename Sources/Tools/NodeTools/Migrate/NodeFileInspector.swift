@@ -4,6 +4,7 @@ internal import LogStorage
 internal import Networking
 internal import Platform
 internal import Ports
+internal import RemoteStorage
 internal import TextFormats
 internal import ToolKit
 
@@ -30,6 +31,9 @@ struct NodeFileInspector: Sendable {
         }
         if let unresolved, !explained.contains(where: { $0.hasPrefix("config.providers.") }) {
             findings.append(unresolved)
+        }
+        if !findings.contains(where: { $0.check == "tiered-storage" }) {
+            findings += tieredStorageFindings(properties, ignoring: explained)
         }
         // A file for ZooKeeper mode lacks the KRaft settings, and listing those would only hide the cause.
         guard !explained.contains("zookeeper.connect") else { return findings }
@@ -71,6 +75,24 @@ struct NodeFileInspector: Sendable {
                     "correct the cause, and run the check with the node's user and environment variables"
             )
             return (unchanged, finding)
+        }
+    }
+
+    /// Checks the back end and the format of tiered storage, unless the problem is a setting in `explained`.
+    private func tieredStorageFindings(_ properties: Properties, ignoring explained: Set<String>)
+        -> [HealthFinding]
+    {
+        guard properties["remote.log.storage.system.enable"]?.trimmed.lowercased() == "true",
+            properties["process.roles"]?.contains("broker") == true
+        else { return [] }
+        do {
+            _ = try RemoteStorageSettings(properties: properties.values)
+            return []
+        } catch {
+            guard !explained.contains(error.key) else { return [] }
+            return [
+                MigrationChecks.unsupportedTieredStorage(evidence: "\(path): \(error.description)")
+            ]
         }
     }
 

@@ -1,0 +1,68 @@
+"""Replaces a Kafka cluster that has a tiered topic with Martlet, and rolls it back. This test needs Aiven's plug-in."""
+
+import json
+import os
+import tempfile
+
+import aiven
+from mixed_cluster import KAFKA, MARTLET, TIMEOUT, InteropTest, MixedCluster, progress, wait_until
+from tiering import TIERED_TOPIC, encryption_settings, has_only_active_segment, new_producer, read_numbers, send
+
+PARTITIONS = 3
+
+
+@aiven.required
+class TieredReplacement(InteropTest):
+    def test_each_implementation_reads_the_compressed_and_encrypted_segments_that_the_other_has_uploaded(self):
+        directory = self.enterContext(tempfile.TemporaryDirectory(prefix="martlet-bucket-"))
+        os.mkdir(bucket := os.path.join(directory, "bucket"))
+        settings = {**aiven.broker_settings(bucket, brokers=3), **encryption_settings(directory)}
+        self.cluster = cluster = self.own(MixedCluster(**settings)).start(KAFKA)
+        cluster.create_topic("orders", PARTITIONS, **TIERED_TOPIC)
+        self.count, self.committed = 0, []
+        self.write_and_tier()
+        self.assert_every_offset_is_readable()
+        for node in cluster.brokers:
+            report = json.loads(cluster.tool("migrate", "check", "--json", "--config", node.config, check=False).stdout)
+            self.assertEqual([each for each in report["findings"] if each["severity"] == "error"], [])
+        self.verify_bucket()
+
+        for implementation in MARTLET, KAFKA:
+            for node in cluster.brokers:
+                progress(f"Replacing {node} with {implementation}.")
+                node.terminate()
+                node.restart_as(implementation)
+                # Each broker leads one partition, so each broker uploads segments and reads remote segments.
+                cluster.wait_in_sync()
+                self.write_and_tier()
+                self.assert_every_offset_is_readable()
+            self.verify_bucket()
+        cluster.assert_kafka_read_all_records()
+
+    def verify_bucket(self):
+        verified = self.cluster.tool("verify", "--topic", "orders", "--config", self.cluster.brokers[0].config)
+        self.assertEqual(verified.stdout.count(" intact, "), PARTITIONS, verified.stdout)
+
+    def write_and_tier(self):
+        """Writes a committed and an aborted transaction, and waits until no broker has a closed segment left."""
+        producer = new_producer(self.cluster.client, **{"transactional.id": "orders"})
+        producer.init_transactions(TIMEOUT)
+        for is_committed in False, True:
+            numbers = range(self.count, self.count + 20)
+            producer.begin_transaction()
+            for partition in range(PARTITIONS):
+                send(producer, "orders", numbers, partition)
+            (producer.commit_transaction if is_committed else producer.abort_transaction)(TIMEOUT)
+            self.count += len(numbers)
+            self.committed += numbers if is_committed else []
+        for node in self.cluster.brokers:
+            wait_until(
+                f"{node} to delete its uploaded segments",
+                lambda node=node: all(has_only_active_segment(node, "orders", each) for each in range(PARTITIONS)),
+            )
+
+    def assert_every_offset_is_readable(self):
+        for partition in range(PARTITIONS):
+            for isolation, expected in ("read_uncommitted", range(self.count)), ("read_committed", self.committed):
+                numbers = read_numbers(self.cluster.client, "orders", partition, isolation)
+                self.assertEqual(list(numbers.values()), list(expected), f"orders-{partition}, {isolation}")
