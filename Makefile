@@ -270,9 +270,9 @@ format: python $(BIOME) ## format the Swift, Python and JavaScript code
 	$(BIOME) format --write
 	swift format --in-place --parallel --recursive Package.swift Sources Tests docs/examples/streams
 
-# The comparison with Apache Kafka (ONLY=kafka) needs no other executable than martlet.
+# The parts kafka and tiered need no other executable than martlet.
 bench: $(if $(BINARY),,build) python java ## measure speed and memory; QUICK=1 ONLY=parts CELL=word RUNS=n BINARY=… AGAINST=host:port,… KAFKA_HOME=… DEBEZIUM_HOME=…
-	@for product in $(if $(filter kafka,$(ONLY)),,ClientBench PlannerBench StreamsScenarios); do \
+	@for product in $(if $(filter kafka tiered,$(ONLY)),,ClientBench PlannerBench StreamsScenarios); do \
 	  $(SWIFT_BUILD) $(RELEASE_FLAGS) --product $$product; \
 	done
 	KAFKA_HOME='$(KAFKA_HOME)' Tests/Bench/run $(abspath $(or $(BINARY),$(BUILD)/release/martlet)) $(PYTHON) \

@@ -29,6 +29,7 @@ import lifecycle  # noqa: E402
 import planner  # noqa: E402
 import registry  # noqa: E402
 import streams  # noqa: E402
+import tiered_storage  # noqa: E402
 from cells import BASE, CELLS  # noqa: E402
 from curves import curves  # noqa: E402
 from loads import ComparisonCluster, MartletCluster, count, measure_on_new_topic  # noqa: E402
@@ -67,6 +68,7 @@ PARTS = {
     "console": (console_bench.measure, 80, 150),
     "streams": (streams.compare, 260, 25),
     "streams-recovery": (streams.recover, 40, 2),
+    "tiered": (tiered_storage.measure, 180, 90),
 }
 QUICK = ("loads", "start", "idle")
 WORKLOAD_SECONDS = (3, 4)
@@ -129,9 +131,13 @@ def plan(options):
         if "loads" in chosen and options.cell in cell.name
     ]
     if not options.against and not options.cell:
-        sizes = {"streams": [options.streams_scale], "streams-recovery": [options.state_mb]}
+        arguments = {
+            "streams": [options.streams_scale],
+            "streams-recovery": [options.state_mb],
+            "tiered": [options.programs],
+        }
         tasks += [
-            (name, first + more * runs, functools.partial(part, report, runs, *sizes.get(name, [])))
+            (name, first + more * runs, functools.partial(part, report, runs, *arguments.get(name, [])))
             for name, (part, first, more) in PARTS.items()
             if name in chosen
         ]

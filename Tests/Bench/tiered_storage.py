@@ -1,0 +1,235 @@
+"""Measures tiered storage: its effect on produce latency, and the rate, CPU time and memory of remote reads."""
+
+import contextlib
+import http.client
+import os
+import socket
+import sys
+import tempfile
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from unittest import mock
+
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "Interop"))
+
+from confluent_kafka import Producer  # noqa: E402
+
+import aiven  # noqa: E402
+import distribution  # noqa: E402
+from apache_kafka import JVM_OPTIONS  # noqa: E402
+from cells import Load  # noqa: E402
+from cluster import PORT_BASE  # noqa: E402
+from databases import eventually  # noqa: E402
+from loads import send  # noqa: E402
+from mixed_cluster import KAFKA, MARTLET, DefaultSettingsCluster  # noqa: E402
+from object_store import BUCKET, CREDENTIALS, WEED, SeaweedFS  # noqa: E402
+from tiering import METADATA_TOPIC, TieredCluster, finished_segment_records, local_segments  # noqa: E402
+from usage import cpu, reset_peak, resident, status  # noqa: E402
+
+# The time that is added to each request to the S3 server, which is typical of a cloud's object store.
+DELAY = 0.030
+# The plain download uses the defaults of the AWS command-line tool.
+DOWNLOAD_CONNECTIONS, DOWNLOAD_RANGE = 10, 8 << 20
+ARCHIVE = Load(client="librdkafka", records=1_000_000, partitions=1)
+STEADY = Load(client="librdkafka", records=200_000, partitions=1, rate=10_000, linger=0)
+CONSUMERS, REMOTE_SEGMENTS = 200, 1_000_000
+SEGMENT_BYTES = 64 << 20
+# The warm-up rounds after which the JIT compiler has optimized Kafka's read path.
+KAFKA_WARM_UP_READS = 5
+
+
+class DelayingRelay:
+    """A TCP relay that delays each GET request. The kernel copies the responses, so the relay limits no transfer."""
+
+    def __init__(self, target_port):
+        self.target_port, self.listener = target_port, socket.create_server(("127.0.0.1", 0), backlog=256)
+        self.port = self.listener.getsockname()[1]
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def close(self):
+        self.listener.shutdown(socket.SHUT_RDWR)
+        self.listener.close()
+
+    def accept(self):
+        # The loop ends when `close` has shut the listener down.
+        with contextlib.suppress(OSError):
+            while True:
+                threading.Thread(target=self.relay, args=self.listener.accept()[:1], daemon=True).start()
+
+    def relay(self, client):
+        with client, socket.create_connection(("127.0.0.1", self.target_port)) as server:
+            for each in client, server:
+                each.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            responses = threading.Thread(target=self.copy_responses, args=(server, client), daemon=True)
+            responses.start()
+            with contextlib.suppress(OSError):
+                while data := client.recv(1 << 20):
+                    if data.startswith(b"GET /"):
+                        time.sleep(DELAY)
+                    server.sendall(data)
+                server.shutdown(socket.SHUT_WR)
+            responses.join()
+
+    @staticmethod
+    def copy_responses(server, client):
+        output, input = os.pipe()
+        with contextlib.suppress(OSError), open(output), open(input, "w"):
+            while count := os.splice(server.fileno(), input, 1 << 20):
+                while count:
+                    count -= os.splice(output, client.fileno(), count)
+            client.shutdown(socket.SHUT_WR)
+
+
+def create_archive(cluster, load, programs):
+    """Creates the topic `archive`, and waits until all its records exist only in the bucket."""
+    cluster.create_topic("archive", remote_storage_enable="true", segment_bytes=SEGMENT_BYTES, local_retention_ms=1000)
+    send(load, cluster.bootstrap, "archive", programs)
+    segments = lambda: local_segments(cluster.nodes[1], "archive")  # noqa: E731
+    eventually(lambda: segments() == [load.records], "the upload of the archive", timeout=600)
+
+
+def read_archive(cluster, load, programs):
+    """Reads the archive with each of the load's clients, and returns the duration in seconds."""
+    return send(replace(load, way="fetch"), cluster.bootstrap, "archive", programs)["seconds"]
+
+
+def download(port, keys):
+    """Downloads the objects in parallel ranges, and returns the rate in MB/s. `keys` maps each key to its size."""
+    local = threading.local()
+
+    def read(key, start):
+        if not hasattr(local, "connection"):
+            local.connection, local.buffer = http.client.HTTPConnection("127.0.0.1", port), bytearray(DOWNLOAD_RANGE)
+        local.connection.request(
+            "GET", f"/{BUCKET}/{key}", headers={"Range": f"bytes={start}-{start + DOWNLOAD_RANGE - 1}"}
+        )
+        response = local.connection.getresponse()
+        assert response.status == 206, response.read()
+        return response.readinto(local.buffer)
+
+    ranges = [(key, start) for key, size in keys.items() for start in range(0, size, DOWNLOAD_RANGE)]
+    began = time.monotonic()
+    with ThreadPoolExecutor(DOWNLOAD_CONNECTIONS) as threads:
+        received = sum(threads.map(read, *zip(*ranges)))
+    assert received == sum(keys.values()), f"{received} of {sum(keys.values())} bytes were downloaded"
+    return received / 1e6 / (time.monotonic() - began)
+
+
+def produce_p99(cluster, load, programs, is_tiered=False):
+    topic = f"steady-{time.monotonic_ns()}"
+    cluster.create_topic(topic, remote_storage_enable=str(is_tiered).lower(), segment_bytes=SEGMENT_BYTES // 4)
+    p99 = send(load, cluster.bootstrap, topic, programs)["percentiles"]["99"]
+    cluster.tool("topics", "--delete", "--topic", topic)
+    return p99
+
+
+@contextlib.contextmanager
+def reading_repeatedly(cluster, archive, programs):
+    is_done = threading.Event()
+
+    def read():
+        while not is_done.is_set():
+            read_archive(cluster, archive, programs)
+
+    with ThreadPoolExecutor(1) as thread:
+        reader = thread.submit(read)
+        try:
+            yield
+        finally:
+            is_done.set()
+        reader.result()
+
+
+def measure_latency(table, runs, cluster, archive, steady, programs):
+    alone, uploading, reading = [], [], []
+    for _ in range(runs):
+        alone.append(produce_p99(cluster, steady, programs))
+        uploading.append(produce_p99(cluster, steady, programs, is_tiered=True) / alone[-1])
+        with reading_repeatedly(cluster, archive, programs):
+            reading.append(produce_p99(cluster, steady, programs) / alone[-1])
+    table.row("tiered: produce p99 without uploads or remote reads", alone, "ms")
+    table.row("tiered: produce p99 while uploading", uploading, "x")
+    table.row("tiered: produce p99 during remote reads", reading, "x")
+
+
+def measure_on_s3(table, runs, archive, steady, programs):
+    with contextlib.ExitStack() as stack:
+        store = SeaweedFS(PORT_BASE + 50, identities=[{"name": "anonymous", "actions": ["Read"]}])
+        stack.callback(store.stop)
+        store.wait_until_ready()
+        relay = stack.enter_context(contextlib.closing(DelayingRelay(store.port)))
+        stack.enter_context(mock.patch.dict(os.environ, CREDENTIALS))
+        url = f"s3://{BUCKET}/bench?endpoint=http://127.0.0.1:{relay.port}&path-style=true"
+        cluster = stack.enter_context(TieredCluster(1, url, deleted_topic_retention_ms=0, log_flush_before_ack="false"))
+        create_archive(cluster.start(), archive, programs)
+        logs = {key: len(store.get(key)) for key in store.keys("bench") if key.endswith(".log")}
+        plain, consumed = [], []
+        for _ in range(runs):
+            # A restart empties the broker's cache.
+            cluster.kill_and_restart()
+            plain.append(download(relay.port, logs))
+            consumed.append(sum(logs.values()) / 1e6 / read_archive(cluster, archive, programs))
+        table.row("tiered: parallel download, 30 ms per request", plain, "MB/s", digits=0)
+        table.row("tiered: one consumer, 30 ms per request", consumed, "MB/s", digits=0)
+        table.row("tiered: one consumer / parallel download", [a / b for a, b in zip(consumed, plain)], "x")
+        measure_latency(table, runs, cluster, archive, steady, programs)
+
+        reset_peak(pid := cluster.nodes[1].process.pid)
+        read_archive(cluster, replace(archive, clients=CONSUMERS, records=archive.records // 50), programs)
+        table.row(f"tiered: peak memory with {CONSUMERS} remote consumers", status(pid, "VmHWM"), "MB", digits=0)
+
+
+def cpu_per_gigabyte(implementation, runs, archive, programs):
+    """Returns the broker's CPU seconds per gigabyte that a consumer reads from a directory back end, for each run."""
+    with tempfile.TemporaryDirectory(prefix="martlet-bucket-") as bucket:
+        chunks = {"rsm.config.chunk.size": 4 << 20, "rsm.config.compression.enabled": "false"}
+        with DefaultSettingsCluster(implementation, 1, **{**aiven.broker_settings(bucket, 1), **chunks}) as cluster:
+            node = cluster.nodes[1]
+            node.jvm_options = JVM_OPTIONS
+            create_archive(cluster.start(), archive, programs)
+            figures = []
+            for _ in range(runs + (KAFKA_WARM_UP_READS if implementation == KAFKA else 0)):
+                before = cpu(node.process.pid)
+                read_archive(cluster, archive, programs)
+                figures.append((cpu(node.process.pid) - before) / archive.volume)
+            return figures[-runs:]
+
+
+def measure_cpu(table, runs, archive, programs):
+    if reason := distribution.missing_prerequisite() or (not aiven.HOME and "AIVEN_TIERED_STORAGE_HOME is not set"):
+        print(f"The CPU time of remote reads was not compared with Kafka's: {reason}.", flush=True)
+        return
+    ours, theirs = (cpu_per_gigabyte(each, runs, archive, programs) for each in (MARTLET, KAFKA))
+    table.row("tiered: broker CPU of remote reads", ours, "s/GB")
+    table.row("tiered: the same for Kafka with Aiven's plug-in", theirs, "s/GB")
+    table.row("tiered: ours / theirs", [a / b for a, b in zip(ours, theirs)], "x")
+
+
+def measure_metadata_memory(table, count):
+    """Writes the metadata of `count` remote segments, which have no objects, and measures a restarted broker."""
+    with tempfile.TemporaryDirectory(prefix="martlet-bucket-") as bucket:
+        with TieredCluster(1, f"file://{bucket}", **{METADATA_TOPIC + "num.partitions": 1}) as cluster:
+            cluster.start().create_tiered_topic("many", 30)
+            topic_id, producer = cluster.describe("many")["topicId"], Producer(cluster.client)
+            for number in range(count):
+                for record in finished_segment_records("many", topic_id, 1000 + number, os.urandom(16)):
+                    producer.produce("__remote_log_metadata", record)
+                if number % 10_000 == 0:
+                    producer.flush()
+            assert producer.flush(600) == 0
+            cluster.kill_and_restart()
+            eventually(lambda: (cluster.remote_log("many") or {}).get("remoteSegments"), "the metadata", 600)
+            table.row(f"tiered: memory with {count:,} remote segments", resident(cluster.nodes[1].process.pid), "MB")
+
+
+def measure(table, runs, programs, scale=1):
+    """`scale` multiplies the numbers of records and of remote segments."""
+    archive, steady = (replace(load, records=int(load.records * scale)) for load in (ARCHIVE, STEADY))
+    if WEED:
+        measure_on_s3(table, runs, archive, steady, programs)
+    else:
+        print("Tiered storage was not measured on S3, because SeaweedFS is not installed.", flush=True)
+    measure_cpu(table, runs, archive, programs)
+    measure_metadata_memory(table, int(REMOTE_SEGMENTS * scale))
