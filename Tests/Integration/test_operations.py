@@ -126,6 +126,11 @@ class Operations(Page):
         output = self.play("docs/operations/balance.md")
         self.assertIn("The drain is cancelled.", output["Drain a broker"])
 
+    def test_commands_in_the_tiered_storage_guide_work(self):
+        self.up(BASE, "--tiered", directory=os.path.join(self.directory, "martlet-data"))
+        output = self.play("docs/operations/tiered-storage.md")
+        self.assertRegex(output["Try it"], r"(?m)^10000$")
+
     def test_commands_in_the_upgrade_guide_work(self):
         self.nodes()
         output = self.play("docs/operations/upgrade.md")
