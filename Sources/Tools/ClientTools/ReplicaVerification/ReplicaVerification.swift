@@ -100,8 +100,8 @@ struct ReplicaVerification: Sendable {
         return outcome
     }
 
-    /// Finds the range to compare, from the highest local log start offset to the lowest high watermark. Followers learn the
-    /// high watermark with a delay, so this method retries for up to `followerCatchUpTimeout`.
+    /// Finds the range to compare, from the highest local log start offset to the lowest high watermark. Followers
+    /// learn the high watermark with a delay, so this method retries for up to `followerCatchUpTimeout`.
     private func findRange(_ plan: PartitionTarget, _ outcome: inout Outcome) async {
         let begin = SystemClock.monotonic()
         var wanted: Offset?
