@@ -11,6 +11,7 @@ from cluster import PORT_BASE, ROOT
 from databases import eventually
 from object_store import ACCESS_KEY, BUCKET, CREDENTIALS, SECRET_KEY, Endpoint, SeaweedFS, needs_seaweedfs
 from tiering import (
+    EARLIEST_LOCAL,
     TIERED_TOPIC,
     TIMEOUT,
     TieredCluster,
@@ -73,7 +74,10 @@ class OnSeaweedFS(TieredTestCase):
             # The new leader tiers records that the killed broker has never received.
             send(producer, "orders", range(count + 30, count + 90))
             count += 90
-            self.cluster.wait_until_tiered("orders", nodes=[each for each in self.nodes.values() if each is not killed])
+            eventually(
+                lambda end=count - 60: self.cluster.offset("orders", EARLIEST_LOCAL) > end,
+                "the new leader to delete the records that the killed broker needs",
+            )
             killed.start()
             killed.wait_ready(TIMEOUT)
             eventually(
