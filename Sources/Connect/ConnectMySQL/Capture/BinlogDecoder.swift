@@ -328,8 +328,9 @@ final class BinlogDecoder {
             !transaction.hasBegun || number > position.partial?.rows[Self.statementCounter] ?? 0
         if isNew, transaction.header?.isUncommittedAlter != true {
             var source = transaction.source
-            // As in Debezium, the events of a statement have no thread.
-            (source.position, source.row, source.thread) = (event.position, 0, nil)
+            (source.position, source.row) = (event.position, 0)
+            // As in Debezium, only a statement that follows BEGIN has a thread.
+            if !transaction.hasBegun { source.thread = nil }
 
             let place = StatementDecoder.Place(
                 source: source, end: end,
