@@ -1,6 +1,7 @@
 """Continuous backup and point-in-time restore, with real servers."""
 
 import base64
+import datetime
 import glob
 import json
 import os
@@ -133,10 +134,12 @@ class Contents(OneBroker):
         self.assertEqual([record[2] for record in read(self.source, "newest")], [b"recreated0", b"recreated1"])
         self.assertIn("already exists", self.refused(*topic, "--as", "newest"))
         # A topic that has the first four records is the state after an interrupted restore.
-        self.source.create_topic("resumed", 2)
+        milliseconds = round(datetime.datetime.fromisoformat(good).timestamp() * 1000)
+        self.source.create_topic("resumed", 2, max_message_bytes=64 * MIB + milliseconds % 1_000_000)
         self.fill("resumed", "a", 4)
         self.tool(*topic, "--as", "resumed", "--time", good, "--resume")
         self.assertEqual(read(self.source, "resumed"), expected)
+        self.assertIn("cannot be resumed", self.refused(*topic, "--as", "resumed", "--time", good, "--resume"))
         self.assertEqual(read(self.replace_source("--time", good), "orders"), expected)
 
     def test_a_repeated_restore_reads_only_the_new_objects(self):
@@ -157,6 +160,16 @@ class Contents(OneBroker):
         self.assertIn("holds the backup of cluster", self.back_up(target, check=False).stderr)
         self.assertEqual(target.nodes[1].terminate(), 0)
         self.assertIn("is not empty", self.refused("restore", "--from", self.url, "-c", target.nodes[1].config))
+
+    def test_a_repeated_restore_moves_the_logs_after_a_log_directory_was_added(self):
+        self.back_up(self.source)
+        target = self.cluster(1)
+        self.restore(target)
+        node = target.nodes[1]
+        node.write_config(log_dirs=f"{node.properties['log.dirs']},{node.directory}/more")
+        self.restore(target)
+        self.start_restored(target)
+        self.assertEqual(read(target, "orders"), read(self.source, "orders"))
 
     def test_the_backup_reports_what_it_could_not_copy(self):
         for topic in ("secret", "skipped"):

@@ -17,7 +17,8 @@ package struct BackupAccess: Sendable {
     )
     package static let timeFlag = Flag(
         "time", .value("time"),
-        "Restore the newest point up to this time, such as 2026-11-21T10:15:30Z. Default: the newest point."
+        "Restore the newest point up to this time, such as 2026-11-21T10:15:30Z (UTC unless it has "
+            + "a zone). A time after the newest point is rejected. Default: the newest point."
     )
 
     let runtime: ClientRuntime

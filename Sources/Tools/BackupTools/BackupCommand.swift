@@ -174,7 +174,11 @@ package enum BackupCommand: Tool {
 
 extension RestorePoint {
     var summary: String {
-        "\(topicCount) topics, \(partitions.count) partitions and the offsets of \(groupCount) groups"
+        func counted(_ count: Int, _ noun: String) -> String {
+            "\(count) \(noun)\(count == 1 ? "" : "s")"
+        }
+        return "\(counted(topicCount, "topic")), \(counted(partitions.count, "partition")) and the "
+            + "offsets of \(counted(groupCount, "group"))"
     }
 
     var warnings: [String] { state.omissions.map { "Warning: \($0)" } }
@@ -189,8 +193,10 @@ extension BackupSession.Notice {
         case .truncated(let partition):
             "The log of \(partition) was truncated, so it is copied again. Earlier restore points "
                 + "still contain the removed records."
+        case .topicRemoved(let topic):
+            "\(topic) is not in new restore points. It was deleted, or the backup may no longer copy it."
         case .compactedAhead(let partition):
-            "\(partition) is copied again, because the backup was behind by more than delete.retention.ms."
+            "\(partition) is copied again, because it was compacted while the backup was behind."
         }
     }
 }

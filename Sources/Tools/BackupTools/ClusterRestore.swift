@@ -71,7 +71,9 @@ package struct ClusterRestore: Sendable {
                 "The limit of open files cannot be raised, which slows the restore: \(error)")
         }
         let restore = try prepare(formatter, logDirectories)
-        let (total, partitionCount) = (source.size(of: restore.sequences), restore.partitions.count)
+        let (total, partitionCount) = (
+            source.size(of: restore.sequences), restore.partitions.count { $0.source != nil }
+        )
         let bound = LoopBound(restore, on: backup.runtime.loop)
         let records = plan.metadataRecords().filter {
             if case .config(let config) = $0 { config.isSupported } else { true }

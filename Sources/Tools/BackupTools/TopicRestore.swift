@@ -29,6 +29,7 @@ struct TopicRestore {
 
     /// The size limit of the producer's requests and buffer, which must hold the topic's largest record.
     private static let recordBytesMax = 64 << 20
+    private static let sizeLimitKey = "max.message.bytes"
 
     private let backup: BackupAccess
     private let source: LocatedPoint
@@ -76,9 +77,14 @@ struct TopicRestore {
                 "Each replica of the topic needs about \(TextFormatting.size(size)) in total. This was a "
                     + "dry run. Nothing was changed.")
         }
-        let count = try await produce(filters, skipping: try await prepareTarget(replicationFactor))
+        let admin = try await host.admin(arguments)
+        let written =
+            arguments.has("resume")
+            ? try await writtenCounts(admin) : try await createTarget(admin, replicationFactor)
+        let count = try await produce(filters, skipping: written)
+        try await applyConfigs(admin)
         host.output.line(
-            "Restored \(count) records to \(target). The topic has retention.ms=-1, so that the old records stay."
+            "Restored \(count) records to \(target). The topic has unlimited retention, so that the old records stay."
         )
     }
 
@@ -105,54 +111,77 @@ struct TopicRestore {
         }
     }
 
-    /// Creates the new topic. With `--resume`, returns the number of records that each partition already has.
-    private func prepareTarget(_ replicationFactor: Int?) async throws(ToolFailure) -> [Int32:
-        Int64]
+    /// The configs of the new topic while it is being filled. They accept and keep every record.
+    ///
+    /// The exact value of `max.message.bytes` identifies this restore, so that `--resume` writes to no other topic.
+    private var temporaryConfigs: KeyValuePairs<String, String> {
+        [
+            Self.sizeLimitKey: sizeLimit, "cleanup.policy": "delete", "retention.ms": "-1",
+            "retention.bytes": "-1", "message.timestamp.type": "CreateTime",
+        ]
+    }
+
+    private var sizeLimit: String {
+        let identity = source.point.time.rawValue + (partitions.keys.min()?.rawValue ?? 0)
+        return String(Int64(Self.recordBytesMax) + identity % 1_000_000)
+    }
+
+    /// Creates the new topic, and returns the number of records in each of its partitions, which is zero.
+    private func createTarget(_ admin: Admin, _ replicationFactor: Int?) async throws(ToolFailure)
+        -> [Int32: Int64]
     {
-        let admin = try await host.admin(arguments)
-        if arguments.has("resume") {
-            let existing = try await admin.requireTopic(target)
-            guard existing.count == partitions.count else {
-                throw .failed(
-                    "\(target) has \(existing.count) partitions, so this restore did not create it."
-                )
-            }
-            let ends = try await requireSuccess(
-                await admin.sendToLeaders(.endOffsets(of: existing)))
-            var counts: [Int32: Int64] = [:]
-            for (partition, end) in ends {
-                counts[partition.partition] = try end.mapError(ToolFailure.init).get().offset
-                    .rawValue
-            }
-            return counts
-        }
         let brokerCount = try await requireSuccess(await admin.describeCluster()).nodes.count
         let factor =
             replicationFactor
             ?? min(partitions.values.map(\.log.replicationFactor).max() ?? 1, brokerCount)
-        var configs = [
-            ConfigSetting("retention.ms", "-1"),
-            ConfigSetting("message.timestamp.type", "CreateTime"),
-        ]
-        for case .config(let config) in source.point.settings where config.resourceName == topic {
-            // Limits on timestamps and on the age of records would reject or delete the old records.
-            guard config.isSupported, !config.name.hasPrefix("message.timestamp."),
-                config.name != "retention.ms",
-                let adapted = config.adapted(toReplicationFactor: factor)
-            else { continue }
-            configs.append(ConfigSetting(adapted.name, adapted.value))
-        }
         let new = NewTopic(
             name: target, partitionCount: Int32(partitions.count),
             replicationFactor: Int16(clamping: factor),
-            configs: configs)
+            configs: temporaryConfigs.map { ConfigSetting($0.key, $0.value) })
         do { try await admin.createTopics([new]) } catch {
             guard case .rejected(.topicAlreadyExists, _) = error else { throw ToolFailure(error) }
             throw .failed(
-                "\(target) already exists. Choose another name, or pass --resume to continue a restore."
-            )
+                "\(target) already exists. Choose another name, or delete that topic. If an "
+                    + "interrupted restore has created it, pass --resume.")
         }
         return [:]
+    }
+
+    /// Returns the number of records that the interrupted restore has written to each partition.
+    private func writtenCounts(_ admin: Admin) async throws(ToolFailure) -> [Int32: Int64] {
+        let existing = try await admin.requireTopic(target)
+        let limits = try await requireSuccess(
+            await admin.topicConfig(Self.sizeLimitKey, of: [target]))
+        guard limits[target] == sizeLimit, existing.count == partitions.count else {
+            throw .failed(
+                "\(target) is not an unfinished restore of \(topic) with this --time, so it cannot "
+                    + "be resumed. Nothing was changed.")
+        }
+        let ends = try await requireSuccess(await admin.sendToLeaders(.endOffsets(of: existing)))
+        var counts: [Int32: Int64] = [:]
+        for (partition, end) in ends {
+            counts[partition.partition] = try end.mapError(ToolFailure.init).get().offset.rawValue
+        }
+        return counts
+    }
+
+    /// Replaces the temporary configs with the topic's own configs, except for its retention.
+    private func applyConfigs(_ admin: Admin) async throws(ToolFailure) {
+        let metadata = try await requireSuccess(await admin.describeTopics([target]))
+        let factor = metadata.first?.result.value?.partitions.first?.replicas.count ?? 1
+        var changes: [ConfigChange] = []
+        for case .config(let config) in source.point.settings where config.resourceName == topic {
+            guard config.isSupported, !config.name.hasPrefix("retention."),
+                let value = config.adapted(toReplicationFactor: factor)?.value
+            else { continue }
+            changes.append(.set(config.name, value))
+        }
+        for (key, _) in temporaryConfigs
+        where !key.hasPrefix("retention.") && !changes.contains(where: { $0.key == key }) {
+            changes.append(.delete(key))
+        }
+        try await requireSuccess(
+            await admin.alterConfigs(of: ConfigResource(.topic, target), changes))
     }
 
     /// Writes the committed records, and returns their number.

@@ -73,6 +73,19 @@ struct BackupSessionTests {
         #expect(fetchOffset == .zero)
     }
 
+    @Test
+    mutating func `a resumed backup copies a log again that was compacted while it was stopped`()
+        throws
+    {
+        try fetch(0)
+        session.state.cuts[LogID(0)] = LogCut(
+            offsets: .zero..<Offset(1), leaderEpoch: .zero, markers: [])
+        let head = session.takeObject().manifest
+        session = BackupSession(after: head, state: session.state)
+        try fetch(5)
+        #expect(session.takeNotices() == [.compactedAhead(partition)])
+    }
+
     @Test mutating func `a gap that is read during an attempt prevents its restore point`() throws {
         session.beginAttempt()
         session.receive(sweep: [partition: Offset(3)])

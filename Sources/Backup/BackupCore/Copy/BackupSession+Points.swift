@@ -98,6 +98,10 @@ extension BackupSession {
         state.offsetsPartitionCount = trackers.count - logIDs.count
         state.settings = settings.records
         state.omissions = settings.omissions
+        if logIDs.isEmpty {
+            state.omissions.append(
+                "The backup has no topic. Check --include, --exclude and the permissions.")
+        }
         let denied = deniedTopics.subtracting([TopicSelection.offsetsTopic]).sorted()
         if !denied.isEmpty {
             state.omissions.append(

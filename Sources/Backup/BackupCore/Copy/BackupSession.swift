@@ -29,12 +29,16 @@ package struct BackupSession {
         case truncated(TopicPartition)
         /// Compaction may have removed tombstones or markers before they were copied, so the partition is copied again.
         case compactedAhead(TopicPartition)
+        /// The topic was deleted, or the filter or the permissions no longer allow it.
+        case topicRemoved(Identifier)
     }
 
     /// The number of objects from one checkpoint to the next, which is the most that loading a state reads.
     static let checkpointInterval: Int64 = 64
     /// Kafka's default of `delete.retention.ms`.
     private static let defaultTombstoneRetention = Duration.hours(24)
+    /// The lag from which the session no longer trusts that it knows all past values of `delete.retention.ms`.
+    private static let unobservedTimeMax = Duration.minutes(5)
 
     /// The manifest of the last object, without its chunks. Before the first object, its sequence number is -1.
     package private(set) var head: ObjectManifest
@@ -50,6 +54,8 @@ package struct BackupSession {
     var attempt: Attempt?
     /// The time of the restore point that the next object holds.
     var pendingPointTime: Timestamp?
+    /// Whether this process has completed a copy pass.
+    private var hasCaughtUp = false
     private var storedState: BackupState
     private var pendingChunks: [LogChunk] = []
     private var notices: [Notice] = []
@@ -108,6 +114,9 @@ package struct BackupSession {
     /// Follows the topics that were created, grown, deleted or recreated. All brokers must agree on `topology`.
     package mutating func adopt(_ topology: ClusterTopology, now: Timestamp) {
         let wanted = wantedPartitions(in: topology)
+        notices += partitions.filter { $0.partition == 0 && wanted[$0] == nil }.map {
+            .topicRemoved($0.topic)
+        }
         trackers = trackers.filter { wanted[$0.key]?.topicID == $0.value.log.topicID }
         logIDs = logIDs.filter { trackers[$0.key] != nil }
         partitions = wanted.keys.sorted()
@@ -207,10 +216,9 @@ package struct BackupSession {
         if read.hasGaps {
             // A record may have been removed in favour of a record that lies beyond the cut.
             attempt?.isInvalid = true
-            let retention =
-                settings.tombstoneRetention[partition.topic] ?? Self.defaultTombstoneRetention
-            let lag = now - max(log.startTime, state.caughtUpTime)
-            if lag >= retention, from > tracker.logStartOffset, !tracker.isRepeatedCopy {
+            if mayHaveMissedTombstones(of: log, now: now), from > tracker.logStartOffset,
+                !tracker.isRepeatedCopy
+            {
                 copyAgain(log, because: .compactedAhead(partition), now: now)
                 trackers[partition]?.isRepeatedCopy = true
                 return false
@@ -225,9 +233,19 @@ package struct BackupSession {
         return true
     }
 
+    /// Returns true if a gap in a log may have held tombstones or markers that belong to copied records.
+    private func mayHaveMissedTombstones(of log: ArchivedLog, now: Timestamp) -> Bool {
+        let retention =
+            settings.tombstoneRetention[log.partition.topic] ?? Self.defaultTombstoneRetention
+        let lag = now - max(log.startTime, state.caughtUpTime)
+        // `delete.retention.ms` may have been lower at a time when the backup did not read the configs.
+        let hasPoint = logIDs[log.partition].flatMap { state.cuts[$0] } != nil
+        return lag >= retention || hasPoint && (!hasCaughtUp || lag >= Self.unobservedTimeMax)
+    }
+
     /// Records that a copy pass that began at `start` has reached its targets in all logs.
     package mutating func completePass(startedAt start: Timestamp) {
-        state.caughtUpTime = start
+        (state.caughtUpTime, hasCaughtUp) = (start, true)
         for partition in partitions { trackers[partition]?.isRepeatedCopy = false }
     }
 

@@ -51,10 +51,12 @@ extension BackupLocation {
         }
     }
 
-    /// - Parameter laterPoint: The time of the first point of the chains after `chains`.
+    /// - Parameters:
+    ///   - laterPoint: The time of the first point of the chains after `chains`.
+    ///   - laterDamage: The reason why one of those chains has no readable point.
     private func findPoint(
         at time: Timestamp?, in chains: ArraySlice<ChainListing>, laterPoint: Timestamp?,
-        then: @escaping Completion<LocatedPoint>
+        laterDamage: BackupError? = nil, then: @escaping Completion<LocatedPoint>
     ) {
         guard let chain = chains.last else {
             return then(.failure(noPoint(at: time, firstPoint: laterPoint)))
@@ -63,7 +65,7 @@ extension BackupLocation {
             let newest = head?.newestPointTime ?? .none
             let isBeyondNewest = time.map { $0 > newest } ?? true
             if let damage, damage.kind != .damagedObject { return then(.failure(damage)) }
-            // A later chain may have points before `time`, but only an intact chain can rule that out.
+            // The point for `time` may be in the damaged part of this chain.
             if let damage, isBeyondNewest,
                 head?.pointCount ?? 0 > 0 || time == nil || chains.count == 1
             {
@@ -72,10 +74,12 @@ extension BackupLocation {
             guard let head, head.pointCount > 0, time ?? newest >= head.firstPointTime else {
                 let first = head.flatMap { $0.pointCount > 0 ? $0.firstPointTime : nil }
                 return findPoint(
-                    at: time, in: chains.dropLast(), laterPoint: first ?? laterPoint, then: then)
+                    at: time, in: chains.dropLast(), laterPoint: first ?? laterPoint,
+                    laterDamage: first == nil ? damage ?? laterDamage : nil, then: then)
             }
-            if let time, isBeyondNewest, laterPoint == nil {
-                let error = BackupError("\(time.iso8601) is after the end of the backup.")
+            if let time, isBeyondNewest, laterPoint == nil || laterDamage != nil {
+                let error =
+                    laterDamage ?? BackupError("\(time.iso8601) is after the end of the backup.")
                 return then(.failure(error.naming(nearestPoint: newest)))
             }
             search(chain, for: time ?? newest, in: 0...head.newestPointSequence, then: then)

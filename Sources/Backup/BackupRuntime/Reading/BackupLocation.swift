@@ -82,7 +82,8 @@ package struct BackupLocation: Sendable {
             case .unavailable, .tooManyRequests: "Check that the store is reachable and not full."
             case .noSuchKey, .alreadyExists, .unreadableContent, .rejected: "Check the URL."
             }
-        return BackupError("A request to \(url) failed: \(error). \(remedy)")
+        let cause = error.description.hasSuffix(".") ? error.description : "\(error)."
+        return BackupError("A request to \(url) failed: \(cause) \(remedy)")
     }
 
     /// Lists the chains in ascending order.

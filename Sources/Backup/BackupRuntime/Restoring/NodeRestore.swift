@@ -163,7 +163,6 @@ package final class NodeRestore {
     ) throws -> Replica {
         let directory = plan.directory(of: partition.name, among: directories.logDirectories)
         let path = PathName.join(directory, partition.name.description)
-        if durableEnd == .zero, fileSystem.exists(path) { try fileSystem.removeTree(path) }
         var configuration = LogConfiguration()
         configuration.reservesAhead = false
         if let segmentBytes, segmentBytes > 0 { configuration.segmentBytes = segmentBytes }

@@ -36,7 +36,9 @@ package struct RestoreDirectories: Sendable {
                 !["lost+found", ".lock", RestoreProgress.fileName + AtomicFile.temporarySuffix]
                     .contains($0)
             }
-            guard try names.isEmpty || names.contains(RestoreProgress.fileName) && !hasStarted()
+            guard
+                try names.isEmpty
+                    || names.contains(RestoreProgress.fileName) && !hasStarted(in: directory)
             else {
                 throw BackupError(
                     "\(directory) is not empty, and a restore never replaces a node's data. Move the "
@@ -52,10 +54,11 @@ package struct RestoreDirectories: Sendable {
         }
     }
 
-    /// Returns true if a node has run on these directories. Formatting writes only a snapshot to the metadata log.
-    private func hasStarted() throws(FileError) -> Bool {
-        guard fileSystem.exists(metadataLog) else { return false }
-        return try fileSystem.list(metadataLog).contains {
+    /// Returns true if a directory has a metadata log that a node has used. Formatting writes only a snapshot.
+    private func hasStarted(in directory: String) throws(FileError) -> Bool {
+        let path = PathName.join(directory, SnapshotStore.directoryName)
+        guard fileSystem.exists(path) else { return false }
+        return try fileSystem.list(path).contains {
             !$0.name.contains(".checkpoint") && $0.name != QuorumMarkerName.restored
         }
     }
@@ -66,7 +69,7 @@ package struct RestoreDirectories: Sendable {
         try fileSystem.createMarkerFile(QuorumMarkerName.restored, in: metadataLog)
     }
 
-    /// Locks the directories and makes them unusable for a node. Deletes all logs except `progress.logs`.
+    /// Locks the directories and makes them unusable for a node. Deletes the logs for which `progress` has no batches.
     func begin(_ progress: RestoreProgress) throws -> [any DirectoryLock] {
         var locks: [any DirectoryLock] = []
         for directory in all {
@@ -82,7 +85,7 @@ package struct RestoreDirectories: Sendable {
         for directory in all {
             for entry in try fileSystem.list(directory)
             where entry.isDirectory && entry.name != "lost+found"
-                && progress.logs[entry.name] == nil
+                && progress.logs[entry.name]?.end ?? .zero == .zero
             {
                 try fileSystem.removeTree(PathName.join(directory, entry.name))
             }
