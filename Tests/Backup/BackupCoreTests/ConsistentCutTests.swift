@@ -4,7 +4,8 @@ import Testing
 @testable import BackupCore
 
 struct ConsistentCutTests {
-    private let (a, b) = (TopicPartition("t", 0), TopicPartition("t", 1))
+    private let a = TopicPartition("t", 0)
+    private let b = TopicPartition("t", 1)
 
     private func run(
         _ offsets: Range<Int64>, marker: Int64?, producer: Int64 = 1, epoch: Int16 = 0,
