@@ -41,6 +41,7 @@ final class MetadataTopicSession {
     private static let requestTimeout = Duration.seconds(20)
     /// The interval at which waiting requests are retried and checked.
     private static let checkInterval = Duration.milliseconds(100)
+    private static let shutdownCause = "The broker is shutting down."
     private static let topic = RemoteLogMetadataTopic.name
 
     private let node: Node
@@ -83,7 +84,7 @@ final class MetadataTopicSession {
         values: [SharedBytes], key: SharedBytes,
         completion: @escaping RemoteLogMetadataClient.Completion
     ) {
-        guard listener != nil else { return completion("The broker is shutting down.") }
+        guard listener != nil else { return completion(Self.shutdownCause) }
         let request = Request(
             values: values, key: key, deadline: loop.now + Self.requestTimeout,
             completion: completion)
@@ -99,6 +100,7 @@ final class MetadataTopicSession {
     func close() {
         listener = nil
         disconnect()
+        for request in requests { request.completion(Self.shutdownCause) }
         requests = []
     }
 
@@ -170,11 +172,16 @@ final class MetadataTopicSession {
         }
     }
 
-    private func createTopic(with admin: LoopAdmin) {
-        let topic = settings.newTopic(brokerCount: brokers.count)
+    /// Creates the topic with deletion protection, or without it if the controller is Apache Kafka and rejects it.
+    private func createTopic(with admin: LoopAdmin, isProtected: Bool = true) {
+        var topic = settings.newTopic(brokerCount: brokers.count)
+        if isProtected { topic.configs.append(ConfigSetting("deletion.protection.enable", "true")) }
         admin.createTopic(topic, within: Self.requestTimeout) {
             [self, started = generation] result in
             guard generation == started else { return }
+            if isProtected, case .failure(.rejected(.invalidConfig, _)) = result {
+                return createTopic(with: admin, isProtected: false)
+            }
             (isOpening, lastFailure) = (false, result.error?.description)
             guard result.value == true, topic.replicationFactor == 1 else { return }
             node.log.warn(

@@ -31,8 +31,8 @@ public struct LogConfiguration: Hashable, Sendable {
     public var isOnlyCopy = false
     /// Whether disk blocks are preallocated ahead of appends. This uses extra disk space but halves the sync time.
     public var reservesAhead = true
-    /// True if a log that Apache Kafka has used may have remote segments. The setting matters only while the log is
-    /// opened, because Kafka leaves no sign of tiered storage in the log's directory.
+    /// True if a log may have remote segments although it lacks the marker file, because Apache Kafka has written the
+    /// log or the file was lost. The setting matters only while the log is opened.
     public var adoptsRemoteSegments = false
 
     public init() {}

@@ -18,7 +18,7 @@ package final class TieredStorageInvariants {
     private struct Segment {
         var objects: Set<RemoteObjectKind> = []
         var offsets: Range<Offset>?
-        /// True after the first deletion of an object. A write that arrives later leaves an orphan that no broker knows.
+        /// True after the first deletion of an object. A later write leaves an orphan that no broker knows.
         var wasDeleted = false
     }
 
@@ -33,6 +33,7 @@ package final class TieredStorageInvariants {
     package init(_ store: SimulatedObjectStore, report: @escaping (Invariant, String) -> Void) {
         self.report = report
         store.onChange = { [weak self] in self?.objectChanged($0, content: $1) }
+        store.onEmptyDeletion = { [weak self] in self?.objectChanged($0, content: nil) }
     }
 
     /// Starts to check a tiered topic.
@@ -62,7 +63,11 @@ package final class TieredStorageInvariants {
         if status.earliestOffset > max(state.start, state.requestedStart) {
             // Retention counts the overlap between the segments of different leaders twice, as Kafka does.
             let left = committed?.byteCount(from: status.earliestOffset) ?? 0
-            if left < retentionBytes.map({ $0 / 2 }) ?? .max {
+            // The retention of a log without remote segments also counts the uncommitted records.
+            let countsUncommitted =
+                retentionBytes != nil && status.earliestOffset == status.logStartOffset
+                && status.logEndOffset > committed?.end ?? .zero
+            if left < retentionBytes.map({ $0 / 2 }) ?? .max, !countsUncommitted {
                 report(
                     .logStartRespectsRetention,
                     "\(status.partition) begins at \(status.earliestOffset.rawValue), which leaves only "

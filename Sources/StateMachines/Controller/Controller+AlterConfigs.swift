@@ -102,6 +102,18 @@ extension Controller {
         if touched.contains(Self.remoteStorageConfig) {
             try checkRemoteStorageDisabling(of: alteration.resource, checked, draft.image)
         }
+        if alteration.resource == ConfigResource(.topic, "__remote_log_metadata"),
+            draft.image.isProtectedFromDeletion(alteration.resource.name),
+            let name = ["cleanup.policy", "retention.bytes", "retention.ms"].first(where: {
+                checked[$0] != present[$0]
+            })
+        {
+            throw ControllerError(
+                .policyViolation,
+                "Changing \(name) could delete the metadata of remote segments, and make their "
+                    + "records unreadable. To change it, first set deletion.protection.enable=false."
+            )
+        }
         let kind = alteration.resource.kind
         // Write broker configs even if unchanged: that makes brokers reload keys and certificates (KIP-226).
         let isAlwaysWritten = kind == .broker

@@ -62,7 +62,7 @@ struct TieredLogTests {
 
     @Test
     func
-        `a log that Kafka has tiered keeps its checkpointed start only if the broker has tiered storage`()
+        `a log without its marker file keeps its checkpointed start only if the broker has tiered storage`()
         throws
     {
         for adopts in [false, true] {
@@ -73,7 +73,7 @@ struct TieredLogTests {
             var (history, configuration) = (
                 LogCheckpointState(logStartOffset: 1), LogConfiguration()
             )
-            (history.wasUsedByKafka, configuration.adoptsRemoteSegments) = (true, adopts)
+            (history.wasCleanShutdown, configuration.adoptsRemoteSegments) = (true, adopts)
             let log = try TestLog.open(test.system, configuration, history)
             #expect(log.earliestOffset == (adopts ? 1 : 4))
         }
@@ -100,6 +100,24 @@ struct TieredLogTests {
         #expect((follower.log.earliestOffset, follower.log.logEndOffset) == (1, 2))
         #expect(follower.log.epoch(at: 1) == 0)
         #expect(follower.log.producers?.count == 1)
+    }
+
+    @Test
+    func `a copy in another log directory indexes an aborted transaction that began remotely`()
+        throws
+    {
+        let source = try TestLog()
+        try source.send(7, 0)
+        try source.log.roll(now: 1000)
+        try source.endTransaction(7, commit: false)
+        _ = try source.log.deleteUploadedSegments(
+            below: 1, age: nil, bytes: 0, highWatermark: 1, now: 1000)
+        let copy = try TestLog()
+        try copy.log.truncateFully(andStartAt: 1, now: 1000)
+        try copy.log.inheritRemoteSegments(of: source.log)
+        let tail = try source.log.read(from: 1, upTo: 2, maxBytes: 1000, minOneBatch: true)
+        _ = try copy.log.append(replicated: try tail.load(), now: 1000)
+        #expect(try copy.log.abortedTransactions(from: 0, to: 1).map(\.firstOffset) == [0])
     }
 
     @Test func `a copy in another log directory begins at the same remote offset`() throws {

@@ -148,7 +148,7 @@ extension PartitionLog {
 
     /// Gives up the records that are only in tiered storage, because the topic no longer uses tiered storage.
     public func forgetRemoteSegments() throws(LogError) {
-        guard hasTieredMarker else { return }
+        guard hasTieredMarker || remoteStartOffset != nil else { return }
         try advanceLogStart(to: logStartOffset)
         try removeIfPresent(PathName.join(directory, Self.tieredMarker))
         hasTieredMarker = false
@@ -157,11 +157,15 @@ extension PartitionLog {
 
     /// Sets `remoteStartOffset` while the log is opened.
     func restoreRemoteStart(_ history: LogCheckpointState) throws(LogError) {
-        let isTiered =
-            hasTieredMarker || history.wasUsedByKafka && configuration.adoptsRemoteSegments
+        let isTiered = hasTieredMarker || configuration.adoptsRemoteSegments
         guard isTiered, history.logStartOffset < logStartOffset else { return }
         remoteStartOffset = history.logStartOffset
-        try writeTieredMarker()
+        do throws(LogError) {
+            try writeTieredMarker()
+        } catch {
+            // A log must open on a full disk. Local retention creates the marker before it deletes a segment.
+            guard error.isNoSpace else { throw error }
+        }
     }
 
     /// Adds the leader epochs of remote segments, after the leader epoch checkpoint was lost.
@@ -200,7 +204,8 @@ extension PartitionLog {
         _ = try writeEpochs(isDurable: true)
     }
 
-    /// Makes this copy of `source` begin at the same offset in tiered storage. Blocks briefly on disk I/O.
+    /// Makes this copy of `source` begin at the same offset in tiered storage. Call this while the copy is
+    /// empty, and again when it is complete. Blocks briefly on disk I/O.
     public func inheritRemoteSegments(of source: PartitionLog) throws(LogError) {
         guard let start = source.remoteStartOffset, start < logStartOffset else { return }
         try removeLogStartMarker(above: start)
@@ -208,6 +213,12 @@ extension PartitionLog {
         try writeTieredMarker()
         try persistLogStart(after: start)
         epochs = source.epochs
+        epochs.truncateEnd(at: logEndOffset)
         flushState.epochsChanged += 1
+        guard size == 0, logEndOffset == source.segments[0].baseOffset else { return }
+        // A transaction that a local marker aborts may have begun in a remote segment.
+        producers = try source.producerState(before: source.segments[0], now: active.createdAt)
+        producers?.moveEndOffset(at: logEndOffset)
+        try takeProducerSnapshot(at: logEndOffset)
     }
 }

@@ -92,6 +92,7 @@ package final class FutureReplica {
             if log.logEndOffset < source.logStartOffset {
                 try log.truncateFully(andStartAt: source.logStartOffset, now: loop.wallTime)
             }
+            if log.size == 0, source.size > 0 { try log.inheritRemoteSegments(of: source) }
             if partition.context.node.world.fileSystem.descriptorPressure > .ample {
                 // The copy holds four open files per segment until its next checkpoint, and each chunk may roll a
                 // segment.

@@ -167,10 +167,8 @@ extension Partition {
             }
             return result
         } catch .offsetOutOfRange where isOnlyRemote(target.fetchOffset) {
-            readRemote(
-                target, for: reader, limit: limit, allowsOversizedBatch: allowsOversizedBatch,
-                into: &result)
-            return result
+            return readRemote(
+                target, for: reader, limit: limit, minOneBatch: allowsOversizedBatch, into: result)
         } catch {
             return failure(error, readingAt: target.fetchOffset, for: reader)
         }

@@ -21,19 +21,20 @@ extension Partition {
         replicaManager.remoteLogs?.read(request, from: self) ?? .failed
     }
 
-    /// Completes `result` for a fetch whose offset is only in tiered storage.
+    /// Completes the result of a fetch whose offset is only in tiered storage. `partial` has the partition's offsets.
     func readRemote(
-        _ target: FetchPartitionParams, for reader: FetchClient, limit: Int,
-        allowsOversizedBatch: Bool, into result: inout FetchPartitionResult
-    ) {
+        _ target: FetchPartitionParams, for reader: FetchClient, limit: Int, minOneBatch: Bool,
+        into partial: FetchPartitionResult
+    ) -> FetchPartitionResult {
+        var result = partial
         guard case .consumer(let isReadCommitted, _) = reader else {
             result.error = .offsetMovedToTieredStorage
-            return
+            return result
         }
-        guard target.fetchOffset < result.readableEnd else { return }
+        guard target.fetchOffset < result.readableEnd else { return result }
         var request = RemoteReadRequest(
             target.fetchOffset..<result.readableEnd, maxBytes: min(limit, target.maxBytes))
-        (request.minOneBatch, request.isReadCommitted) = (allowsOversizedBatch, isReadCommitted)
+        (request.minOneBatch, request.isReadCommitted) = (minOneBatch, isReadCommitted)
         switch readRemote(request) {
         case .failed: result = .failure(.kafkaStorageError)
         case .pending: (result.readableEnd, result.hasMore) = (.none, true)
@@ -41,11 +42,12 @@ extension Partition {
             result.records = records.bytes.isEmpty ? [] : [.bytes(records.bytes)]
             result.hasMore = records.end < result.readableEnd
             result.isResponseFull = limit < target.maxBytes && result.hasMore
-            guard isReadCommitted else { return }
+            guard isReadCommitted else { break }
             result.abortedTransactions = records.abortedTransactions.map {
                 .init(producerID: $0.producerID, firstOffset: $0.firstOffset)
             }
         }
+        return result
     }
 
     /// Returns true if `result` lacks records from tiered storage that are still being downloaded.
@@ -72,7 +74,8 @@ extension Partition {
     package func restartLog(from state: LogContinuation, at offset: Offset, leaderStart: Offset)
         throws(LogError)
     {
-        guard !areAppendsBlocked, !isTruncationPending, offset > log.logEndOffset else { return }
+        guard follower != nil, !areAppendsBlocked, !isTruncationPending, offset > log.logEndOffset
+        else { return }
         let removal = Removal(
             reason: .logReset, impact: impact(ofRestartingAt: offset), offset: nil)
         try setAside(removal) { [self] destination throws(LogError) in
@@ -85,13 +88,16 @@ extension Partition {
                 from: state, remoteStart: leaderStart, now: context.loop.wallTime,
                 movingSegmentsTo: destination)
         }
-        replicaManager.followerListener?.followerOffsetsChanged(self)
+        // Following again ends the fetcher's backoff, during which the leader could delete the next segment too.
+        replicaManager.followerListener?.followingEnded(self)
+        replicaManager.followerListener?.followingBegan(self)
     }
 
     /// Advances the log start offset to the local log if the topic exists and no longer uses tiered storage (KIP-950).
     func forgetRemoteSegmentsIfDisabled() {
-        guard log.hasTieredMarker, settings.tiering == nil, !isOffline,
-            context.image.topic(key.topicID) != nil
+        guard log.hasTieredMarker || log.remoteStartOffset != nil, !isOffline,
+            let topic = context.image.topic(key.topicID),
+            replicaManager.topicSettings.settings(of: topic.name).tiering == nil
         else { return }
         do throws(LogError) {
             try advanceLogStartDurably(to: log.logStartOffset)

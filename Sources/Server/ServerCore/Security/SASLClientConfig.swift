@@ -1,7 +1,7 @@
 internal import Configuration
-public import Model
+internal import Model
 internal import Ports
-public import SASL
+internal import SASL
 internal import Telemetry
 
 /// The SASL client configuration with which this node authenticates to other nodes on one listener.
@@ -95,20 +95,5 @@ final class SASLClientConfig: Sendable {
                 "peer": address, "mechanism": mechanism.name,
                 "user": options["username"] ?? options["principal"] ?? "", "cause": failure,
             ])
-    }
-}
-
-extension Node {
-    /// Returns the TLS settings and the SASL credentials with which this node connects to `listener`, for a Kafka
-    /// client inside the broker process. A value is nil if the listener does not need it or the node has none for it.
-    public func clientSecurity(on listener: String) throws -> (
-        tls: TLSSettings?, credentials: ClientCredentials?
-    ) {
-        let current = boundConfiguration
-        let isEncrypted = current.securityProtocols[listener]?.isEncrypted == true
-        return (
-            isEncrypted ? try current.tlsSettings(of: listener) : nil,
-            try authConfig.clientConfig(on: listener)?.credentials()
-        )
     }
 }

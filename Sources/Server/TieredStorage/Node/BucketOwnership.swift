@@ -1,37 +1,38 @@
 internal import Bytes
 internal import ObjectAccess
 internal import Ports
+internal import RemoteLogMetadata
 internal import RemoteStorage
 internal import Replicas
-internal import Synchronization
 
-/// The check that no other cluster writes under the same key prefix. The first cluster stores its ID in an object.
+/// The check that the store is this cluster's store. The first cluster that uploads stores its ID in an object.
 ///
 /// Two clusters do not overwrite each other's segments, but each cluster would take the other's objects for orphans.
+/// The object is read before every change, because an empty store may have taken the place of the real store, as
+/// happens when a file system is unmounted.
 final class BucketOwnership: Sendable {
     typealias Completion = @Sendable (RemoteLogFailure?) -> Void
 
     private static let objectBytesMax: Int64 = 256
+    /// The number of uploaded segments that are looked for in a store that has no owner.
+    private static let probesMax = 8
 
+    private let storage: RemoteStorageManager
+    private let metadata: RemoteMetadataStore
     private let store: any ObjectStorage
     private let key: String
     private let clusterID: String
-    private let isConfirmed = Atomic(false)
 
-    init(of storage: RemoteStorageManager, clusterID: String) {
+    init(of storage: RemoteStorageManager, metadata: RemoteMetadataStore, clusterID: String) {
+        (self.storage, self.metadata, self.clusterID) = (storage, metadata, clusterID)
         store = storage.store
         key = storage.keys.ownerKey
-        self.clusterID = clusterID
     }
 
-    /// Claims the bucket if it has no owner. `completion` runs on any thread, and receives nil if this cluster owns the
-    /// bucket. Only that result is cached.
-    func confirm(_ completion: @escaping Completion) {
-        guard !isConfirmed.load(ordering: .acquiring) else { return completion(nil) }
-        readOwner(mayClaim: true, completion)
-    }
-
-    private func readOwner(mayClaim: Bool, _ completion: @escaping Completion) {
+    /// Passes nil to `completion`, on any thread, if this cluster owns the store.
+    ///
+    /// - Parameter mayClaim: True to claim a store that has no owner, unless it lacks the cluster's segments.
+    func confirm(mayClaim: Bool = true, _ completion: @escaping Completion) {
         store.read(key, range: 0..<Self.objectBytesMax) { [self] result in
             switch result {
             case .success(let bytes):
@@ -39,8 +40,40 @@ final class BucketOwnership: Sendable {
             // S3 reports a missing object as forbidden if the credentials may not list the bucket.
             case .failure(let error)
             where mayClaim && (error.kind == .noSuchKey || error.kind == .accessDenied):
-                claim(completion)
+                let segments = uploadedSegments()
+                if segments.isEmpty { claim(completion) } else { probe(segments[...], completion) }
             case .failure(let error): completion(RemoteLogFailure(RemoteStorageError.store(error)))
+            }
+        }
+    }
+
+    /// Returns the newest finished segments of some partitions.
+    private func uploadedSegments() -> [RemoteSegment] {
+        var found: [RemoteSegment] = []
+        for key in metadata.partitions where found.count < Self.probesMax {
+            guard let list = metadata[key],
+                let segment = list.segments.last(where: { $0.state == .copyFinished })
+            else { continue }
+            found.append(RemotePartitionName(topic: list.topic, key: key).objects(of: segment))
+        }
+        return found
+    }
+
+    /// Claims the store if it has one of `segments`, as the store of a cluster that has run Apache Kafka does.
+    private func probe(_ segments: ArraySlice<RemoteSegment>, _ completion: @escaping Completion) {
+        guard let segment = segments.first else {
+            let message =
+                "\(store.url) has neither the object \(key) nor the segments that this cluster has "
+                + "uploaded, so nothing is uploaded there. Check the URL and the mount. To use this "
+                + "store anyway, create that object with the contents \(clusterID)."
+            return completion(RemoteLogFailure(.store(.noSuchBucket), message))
+        }
+        storage.readManifest(of: segment) { [self] result in
+            switch result {
+            case .success: claim(completion)
+            case .failure(.store(let error)) where error.kind == .noSuchKey:
+                probe(segments.dropFirst(), completion)
+            case .failure(let error): completion(RemoteLogFailure(error))
             }
         }
     }
@@ -48,9 +81,9 @@ final class BucketOwnership: Sendable {
     private func claim(_ completion: @escaping Completion) {
         store.write(key, bytes: SharedBytes(utf8: clusterID), mode: .createOnly) { [self] result in
             switch result {
-            case .success: compare(clusterID, completion)
+            case .success: completion(nil)
             case .failure(let error) where error.kind == .alreadyExists:
-                readOwner(mayClaim: false, completion)
+                confirm(mayClaim: false, completion)
             case .failure(let error): completion(RemoteLogFailure(RemoteStorageError.store(error)))
             }
         }
@@ -64,7 +97,6 @@ final class BucketOwnership: Sendable {
                 + "longer exists, delete the object \(key)."
             return completion(RemoteLogFailure(.foreignBucket, message))
         }
-        isConfirmed.store(true, ordering: .releasing)
         completion(nil)
     }
 }

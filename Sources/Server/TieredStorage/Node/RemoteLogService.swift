@@ -22,7 +22,8 @@ package final class RemoteLogService: Sendable {
     package init(_ backend: TieredStorageBackend, node: Node) {
         storage = backend.storage
         metadata = RemoteMetadataStore(backend.makeMetadataClient(node), log: node.log)
-        ownership = BucketOwnership(of: backend.storage, clusterID: node.clusterID)
+        ownership = BucketOwnership(
+            of: backend.storage, metadata: metadata, clusterID: node.clusterID)
         let settings = node.configuration.settings
         readCache = RemoteReadCache(
             bytesMax: min(

@@ -10,6 +10,9 @@ internal import Telemetry
 
 /// The work of a partition's leader: uploads, remote retention and deletions.
 extension TieredPartition {
+    /// The number of task intervals for which the deletion of an unfinished copy is delayed.
+    private static let unfinishedCopyIntervals = 10
+
     private var sealedSegments: [LocalSegment] {
         partition.log.sealedSegments.map { LocalSegment($0.offsets, size: Int64($0.size)) }
     }
@@ -24,7 +27,7 @@ extension TieredPartition {
         partition.log.size(ofSegmentsEndingAbove: offset)
     }
 
-    /// Runs `operation` when `queue` has room and the bucket is known to belong to this cluster.
+    /// Runs `operation` when `queue` has a free slot and the bucket is known to belong to this cluster.
     private func enqueue(
         in queue: OperationQueue, completion: @escaping (RemoteLogFailure?) -> Void,
         _ operation: @escaping (@escaping (RemoteLogFailure?) -> Void) -> Void
@@ -117,9 +120,11 @@ extension TieredPartition {
     func expireSegments() {
         guard mayLead, partition.settings.tiering != nil else { return }
         let remote = remoteLog()
+        // Uncommitted records may still be truncated, so they must not displace committed records.
+        let committed =
+            localBytes(above: remote.uploadedEnd) - localBytes(above: partition.highWatermark)
         let start = remote.retainedStart(
-            retention, unuploadedBytes: localBytes(above: remote.uploadedEnd),
-            now: context.loop.wallTime)
+            retention, unuploadedBytes: max(committed, 0), now: context.loop.wallTime)
         if start > remote.startOffset { partition.expireRecords(below: start) }
     }
 
@@ -130,9 +135,24 @@ extension TieredPartition {
             let isLocal = log.durableLogStartOffset == log.logStartOffset
             return isLocal ? remote.list.segments.filter { $0.lastEpoch <= leaderEpoch } : []
         }
-        return remote.segmentsToDelete(
-            retention, durableStart: log.durableLogStartOffset, leaderEpoch: leaderEpoch,
-            now: context.loop.wallTime)
+        return omittingRecentCopies(
+            remote.segmentsToDelete(
+                retention, durableStart: log.durableLogStartOffset, leaderEpoch: leaderEpoch,
+                now: context.loop.wallTime))
+    }
+
+    /// Delays the deletion of unfinished copies. A request of such a copy may still be on its way to the store, and
+    /// would leave an orphaned object if it arrived after the deletion.
+    private func omittingRecentCopies(_ due: [RemoteSegmentMetadata]) -> [RemoteSegmentMetadata] {
+        let now = context.loop.now
+        let interval = context.brokerSettings.duration("remote.log.manager.task.interval.ms")
+        let delay = min(interval, .minutes(1)) * Self.unfinishedCopyIntervals
+        var times: [UUID: Instant] = [:]
+        for segment in due where segment.state == .copyStarted {
+            times[segment.id] = unfinishedCopyTimes[segment.id] ?? now
+        }
+        unfinishedCopyTimes = times
+        return due.filter { segment in times[segment.id].map { now - $0 >= delay } ?? true }
     }
 
     func scheduleDeletion() {

@@ -38,6 +38,8 @@ final class TieredPartition {
     var deleting = Activity()
     var startingFollower = Activity()
     private var hasTriedToSkip = false
+    /// The time at which each unfinished copy first became due for deletion.
+    var unfinishedCopyTimes: [UUID: Instant] = [:]
     /// The values of the gauges at the last pass.
     var gaugeSamples: [(metric: MetricDefinition, value: Int64)] = []
 
@@ -98,9 +100,29 @@ final class TieredPartition {
         loading.isRunning = true
         service.metadata.catchUp(partition.key, in: context) { [self] failure in
             isLoaded = failure == nil
+            if isLoaded { reportLostRecords() }
             finish(\.loading, "load", failure) { [self] in runTasks() }
             wakeReaders()
         }
+    }
+
+    /// Reports a leader whose log ends before the uploaded records. The leader has lost committed records, and will
+    /// reuse their offsets.
+    private func reportLostRecords() {
+        let end = partition.log.logEndOffset
+        guard isCurrent, role == .leader, isTiered,
+            let last = remoteLog().list.segments.last(where: { $0.state == .copyFinished }),
+            last.endOffset >= end
+        else { return }
+        let cause =
+            "The leader has lost records, or was elected uncleanly. The remote records from the log "
+            + "end on are not served. Copy their objects if you need them, because retention deletes them."
+        context.node.log.error(
+            "logEndsBeforeRemoteSegments",
+            [
+                "partition": partition.name, "logEnd": end.rawValue,
+                "remoteEnd": last.endOffset.rawValue, "cause": cause,
+            ])
     }
 
     func runTasks() {
@@ -158,6 +180,8 @@ final class TieredPartition {
             !tiering.isCopyDisabled, !partition.areAppendsBlocked
         else { return }
         do throws(LogError) {
+            // With the marker, the log also persists each start offset that its total retention chooses.
+            if partition.log.isOnDisk { try partition.log.writeTieredMarker() }
             let removal = try partition.log.deleteUploadedSegments(
                 below: remoteLog().uploadedEnd, age: tiering.localRetention,
                 bytes: tiering.localRetentionBytes, highWatermark: partition.highWatermark,

@@ -144,7 +144,7 @@ struct CachedSegment {
         return Self.joined(pieces)
     }
 
-    /// Starts the downloads for at most `count` bytes from `position` on. Returns false if the cache has no room.
+    /// Starts the downloads for at most `count` bytes from `position` on. Returns false if the cache is full.
     ///
     /// A failure is not reported here, because the reader encounters it when it reaches the data.
     func readAhead(from position: Int, count: Int) -> Bool {

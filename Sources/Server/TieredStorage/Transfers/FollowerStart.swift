@@ -14,7 +14,7 @@ internal import WireMessages
 /// One attempt to restart a follower behind a remote segment (Kafka's `TierStateMachine`). Confined to the
 /// partition's loop.
 ///
-/// The follower asks its leader where the leader's local log starts. It chooses a segment that ends there or later,
+/// The follower requests the start of its leader's local log. It chooses a segment that ends there or later,
 /// confirms that the leader's log contains the segment, and takes the leader epochs and the producers from the segment.
 struct FollowerStart {
     private static let requestTimeout = Duration.seconds(30)

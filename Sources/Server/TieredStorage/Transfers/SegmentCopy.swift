@@ -141,7 +141,12 @@ final class SegmentCopy {
                     "The custom metadata has \(size) bytes. Raise \(Self.customMetadataSetting)."
                 return abandon(RemoteLogFailure(.metadata, message))
             }
-            recordEnd(customMetadata: uploaded.customMetadata)
+            // The store may have been replaced during the upload.
+            let resume: BucketOwnership.Completion = context.callback { [self] failure in
+                guard failure == nil, isWanted() else { return abandon(failure) }
+                recordEnd(customMetadata: uploaded.customMetadata)
+            }
+            service.ownership.confirm(mayClaim: false, resume)
         }
     }
 

@@ -32,6 +32,8 @@ public final class SimulatedObjectStore: @unchecked Sendable {
     public var outage: ObjectStorageError.Kind?
     /// Called after an upload or a deletion has taken effect. The content is nil for a deletion.
     public var onChange: ((_ key: String, _ newContent: SharedBytes?) -> Void)?
+    /// Called when a deletion finds no object.
+    public var onEmptyDeletion: ((_ key: String) -> Void)?
     /// The number of requests that have reached the store.
     public private(set) var requestCount = 0
     /// The number of failed uploads and deletions that will still take effect.
@@ -114,7 +116,7 @@ public final class SimulatedObjectStore: @unchecked Sendable {
             return .failure(ObjectStorageError(.alreadyExists, "The object \(key) already exists."))
         }
         self[key] = content
-        if exists || content != nil { onChange?(key, content) }
+        if exists || content != nil { onChange?(key, content) } else { onEmptyDeletion?(key) }
         return .success(())
     }
 

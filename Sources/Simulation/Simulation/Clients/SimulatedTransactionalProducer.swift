@@ -37,6 +37,8 @@ public final class SimulatedTransactionalProducer: @unchecked Sendable {
     private var isFinishing = false
     /// True once the producer has committed its final transaction, which spans all partitions.
     public private(set) var isDone = false
+    /// The time for which each transaction stays open, or nil to end each transaction as soon as possible.
+    var transactionLength: Duration?
 
     public init(
         on host: SimulatedClientHost, id: Identifier, incarnation: Int, _ workload: Workload,
@@ -105,6 +107,9 @@ public final class SimulatedTransactionalProducer: @unchecked Sendable {
         } catch {
             preconditionFailure(
                 "a producer without an open transaction rejected a record: \(error)")
+        }
+        if let transactionLength {
+            return schedule(after: transactionLength) { $0.end(next, commit: next.isCommit) }
         }
         guard !next.isCommit else { return end(next, commit: true) }
         // Most aborts follow the acknowledgement of all records. The others race with the Produce requests.

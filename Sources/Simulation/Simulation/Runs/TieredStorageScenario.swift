@@ -12,7 +12,7 @@ internal import SimulatedIO
 public final class TieredStorageScenario {
     private static let faultTime = Duration.seconds(12)
     private static let settlingTime = Duration.seconds(90)
-    private static let retentionBytes = 16 << 10
+    private static let retentionBytes = 8 << 10
     static let ownerKey = "martlet-cluster-id"
 
     public let cluster: SimulatedCluster
@@ -55,9 +55,9 @@ public final class TieredStorageScenario {
         cluster.checker.tiering = invariants
         transactions = TransactionHistory(report: report)
         let tiered = [
-            ("remote.storage.enable", "true"), ("internal.segment.bytes", "2048"),
+            ("remote.storage.enable", "true"), ("internal.segment.bytes", "1024"),
             ("index.interval.bytes", "256"),
-            ("local.retention.bytes", seed % 2 == 0 ? "0" : "4096"),
+            ("local.retention.bytes", seed % 2 == 0 ? "0" : "2048"),
         ]
         orders = Workload(
             on: cluster, topic: "orders", partitionCount: 2, settings: tiered,
@@ -106,14 +106,17 @@ public final class TieredStorageScenario {
                 cluster.checker.allowDeletion(partition, upTo: Offset(.max))
             }
         }
-        orders.start(1, every: .milliseconds(30))
-        events.start(1, every: .milliseconds(40), burstMax: 3)
+        orders.start(1, every: .milliseconds(80))
+        events.start(1, every: .milliseconds(150), burstMax: 3)
         producers = (0..<2).map { number in
             SimulatedTransactionalProducer(
                 on: cluster.makeClient(), id: "t\(number)", incarnation: number, payments,
                 usesTransactionV2: number == 0, history: transactions, timeline: cluster.timeline)
         }
-        for producer in producers { producer.start() }
+        for (producer, length) in zip(producers, [150, 400]) {
+            producer.transactionLength = .milliseconds(length)
+            producer.start()
+        }
         cluster.time.advance(.seconds(2))
     }
 
@@ -185,7 +188,7 @@ public final class TieredStorageScenario {
         expect(.clusterRecovers, cluster.checker.unhealthyReason ?? "a node does not serve") {
             [cluster] in
             // A node may still lose its power in a later disk operation.
-            cluster.healAllFaults()
+            if cluster.nodes.contains(where: { !$0.isRunning }) { cluster.healAllFaults() }
             return cluster.nodes.allSatisfy(\.isServing) && cluster.checker.unhealthyReason == nil
         }
     }

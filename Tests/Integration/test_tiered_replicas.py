@@ -1,0 +1,152 @@
+"""Tiered storage together with other features: unclean elections, compaction, share groups and authentication."""
+
+import concurrent.futures
+
+from confluent_kafka import Producer
+
+from databases import eventually
+from logins import NODE, LoginCluster
+from tiering import (
+    EARLIEST,
+    TIERED_TOPIC,
+    TIMEOUT,
+    TieredCluster,
+    TieredTestCase,
+    has_only_active_segment,
+    local_segments,
+    objects_in,
+    read_numbers,
+    tiering_settings,
+    value,
+)
+
+CACHE_BYTES = 2 << 20
+
+
+class OneBroker(TieredTestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.bucket = cls.new_bucket()
+        cls.cluster = TieredCluster(
+            1,
+            f"file://{cls.bucket}",
+            remote_log_reader_cache_bytes=CACHE_BYTES,
+            log_cleaner_backoff_ms=100,
+            log_flush_offset_checkpoint_interval_ms=100,
+            share_coordinator_state_topic_num_partitions=1,
+            share_coordinator_state_topic_replication_factor=1,
+            share_coordinator_state_topic_min_isr=1,
+        )
+        cls.addClassCleanup(cls.cluster.stop)
+        cls.node = cls.cluster.start(TIMEOUT).nodes[1]
+
+    def test_a_share_group_receives_the_remote_records(self):
+        self.cluster.create_tiered_topic("queue")
+        group = ["--entity-type", "groups", "--entity-name", "workers"]
+        self.cluster.tool("configs", "--alter", *group, "--add-config", "share.auto.offset.reset=earliest")
+        options = ["--group", "workers", "--max-messages", "100", "--timeout-ms", str(TIMEOUT * 500)]
+        printing = ["--property", "print.offset=true", "--property", "print.value=false"]
+        output = self.cluster.tool("console-share-consumer", "--topic", "queue", *options, *printing).stdout
+        self.assertEqual(sorted(int(line.removeprefix("Offset:")) for line in output.split()), list(range(100)))
+
+    def test_a_formerly_compacted_topic_is_read_across_its_offset_gaps(self):
+        self.cluster.create_topic("gaps", cleanup_policy="compact", segment_bytes=1 << 20, min_cleanable_dirty_ratio=0)
+        producer = Producer({**self.cluster.client, "batch.num.messages": 1})
+        for number in range(130):
+            # Only every tenth record has a key of its own.
+            producer.produce("gaps", value(number), str(number if number % 10 == 1 else "shared"), partition=0)
+        self.assertEqual(producer.flush(TIMEOUT), 0)
+        eventually(lambda: 100 not in read_numbers(self.cluster.client, "gaps"), "the compaction")
+        self.cluster.alter_topic("gaps", "cleanup.policy=delete")
+        before = read_numbers(self.cluster.client, "gaps")
+        self.cluster.alter_topic("gaps", "remote.storage.enable=true,local.retention.bytes=1")
+        self.cluster.wait_until_tiered("gaps")
+        self.assertEqual(read_numbers(self.cluster.client, "gaps"), before)
+
+    def test_consumers_whose_records_exceed_the_cache_all_finish(self):
+        topics = [f"crowded-{index}" for index in range(4)]
+        for topic in topics:
+            self.cluster.create_tiered_topic(topic)
+        with concurrent.futures.ThreadPoolExecutor(12) as pool:
+            list(pool.map(lambda topic: self.assert_reads(topic, range(100)), topics * 3))
+        (line,) = (line for line in self.node.metrics().splitlines() if line.startswith("martlet_remote_read_cache"))
+        self.assertLessEqual(float(line.split()[-1]), CACHE_BYTES)
+
+    def restart(self):
+        self.node.terminate(TIMEOUT)
+        self.node.write_config()
+        self.node.start()
+        self.node.wait_ready(TIMEOUT)
+
+    def test_a_start_without_tiered_storage_keeps_the_remote_records(self):
+        self.cluster.create_tiered_topic("forgotten")
+        names = ["remote.log.storage.url", "remote.log.storage.system.enable"]
+        removed = {name: self.node.properties.pop(name) for name in names}
+        try:
+            self.restart()
+            self.assertEqual(self.cluster.offset("forgotten", EARLIEST), 0)
+            self.assert_fetch_fails_retriably("forgotten", 0)
+        finally:
+            self.node.properties.update(removed)
+            self.restart()
+        self.assert_reads("forgotten", range(100))
+
+    def test_the_metadata_topic_is_protected_from_deletion(self):
+        self.cluster.create_tiered_topic("protected", 30)
+        rejected = self.cluster.tool("topics", "--delete", "--topic", "__remote_log_metadata", check=False)
+        self.assertIn("deletion.protection.enable", rejected.stdout + rejected.stderr)
+        rejected = self.cluster.alter_topic("__remote_log_metadata", "retention.ms=1", check=False)
+        self.assertIn("deletion.protection.enable", rejected.stdout + rejected.stderr)
+
+    def test_a_tiered_topic_cannot_be_undeleted_under_another_name(self):
+        self.cluster.create_tiered_topic("renamed", 30)
+        self.cluster.tool("topics", "--delete", "--topic", "renamed")
+        rejected = self.cluster.tool("topics", "--undelete", "--topic", "renamed", "--as", "other", check=False)
+        self.assertIn("under its own name", rejected.stdout + rejected.stderr)
+
+
+class UncleanElection(TieredTestCase):
+    def test_the_discarded_records_are_not_read_and_the_former_leader_rejoins_from_the_bucket(self):
+        self.cluster = self.enterContext(TieredCluster(3, f"file://{self.new_bucket()}"))
+        nodes = self.cluster.start(TIMEOUT).nodes
+        configs = {**TIERED_TOPIC, "min_insync_replicas": 1, "unclean_leader_election_enable": "true"}
+        options = [f"--config={key.replace('_', '.')}={each}" for key, each in configs.items()]
+        self.cluster.tool("topics", "--create", "--topic", "orders", "--replica-assignment", "1:2", *options)
+        self.cluster.fill("orders", range(40))
+        self.cluster.wait_until_tiered("orders", nodes=[nodes[1], nodes[2]])
+
+        # Only node 1 has these records. They fill the rest of the second segment and two more segments.
+        nodes[2].terminate(TIMEOUT)
+        self.cluster.fill("orders", range(1040, 1120))
+        self.cluster.wait_until_tiered("orders", nodes=[nodes[1]])
+        nodes[1].kill()
+        nodes[2].start()
+        eventually(lambda: nodes[2].is_ready() and self.cluster.leader("orders", 0) == 2, "the unclean election")
+        self.cluster.fill("orders", range(40, 100))
+        self.cluster.wait_until_tiered("orders", nodes=[nodes[2]])
+        self.assert_reads("orders", range(100))
+
+        nodes[1].start()
+        eventually(lambda: local_segments(nodes[1], "orders") == [78], "the restart of the former leader's log")
+        in_sync = ["topics", "--describe", "--topic", "orders", "--under-replicated-partitions"]
+        eventually(lambda: not self.cluster.tool(*in_sync).stdout.strip(), "the former leader to be in sync")
+        nodes[2].terminate(TIMEOUT)
+        self.assert_reads("orders", range(100))
+
+
+class Authentication(TieredTestCase):
+    def test_the_metadata_client_uses_the_credentials_of_the_broker(self):
+        bucket = self.new_bucket()
+        settings = {
+            **tiering_settings(1),
+            "remote.log.storage.url": f"file://{bucket}",
+            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            "super.users": f"User:{NODE[0]};User:ann",
+        }
+        cluster = self.enterContext(LoginCluster(1, "SCRAM-SHA-256", encrypted=True, **settings))
+        node = cluster.start(TIMEOUT).nodes[1]
+        configs = ["--config=remote.storage.enable=true", "--config=local.retention.ms=100"]
+        cluster.tool("topics", "--create", "--topic", "secret", *configs)
+        cluster.tool("console-producer", "--topic", "secret", input="first\n")
+        eventually(lambda: has_only_active_segment(node, "secret"), node.tail)
+        self.assertEqual(len(objects_in(bucket, "secret", "log")), 1)
