@@ -81,9 +81,9 @@ public struct ObjectListing: Hashable, Sendable {
 
 /// A store of immutable objects, such as an S3 bucket or a directory.
 ///
-/// Every method is thread-safe, never blocks and makes one attempt. `completion` runs exactly once, after the method has
-/// returned or on another thread, and never on an event loop. It may do bounded CPU work, such as decompressing the
-/// bytes that it receives, and posts its result to the caller's loop.
+/// Every method is thread-safe, never blocks and makes one attempt. `completion` runs exactly once, after the method
+/// has returned or on another thread, and never on an event loop. `completion` may do bounded CPU work, such as
+/// decompressing the bytes that it receives, and posts its result to the caller's loop.
 public protocol ObjectStorage: AnyObject, Sendable {
     typealias Completion<Value> = @Sendable (Result<Value, ObjectStorageError>) -> Void
 
