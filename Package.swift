@@ -8,8 +8,7 @@
 //   IO              the log on disk, the operating system, sockets and HTTP
 //   StateMachines   Raft, the controller, replication and the coordinators, without I/O
 //   Formats         the wire protocol, record batches, settings and metrics
-//   Core            bytes, identifiers and the interfaces to I/O
-//   System          C libraries
+//   Core, System    bytes, identifiers and the interfaces to I/O; C libraries
 //
 // The tables below list the targets by folder, from the bottom up. `uses` omits a dependency that follows from another
 // dependency. docs/ARCHITECTURE.md explains the layers, and Tests/ArchitectureTests enforces them from the imports.

@@ -30,6 +30,7 @@ SEEDS = (
     "3-6 --registry",
     "1-6 --connect",
     "1-4 --backup",
+    "1-3 --tiered",
 )
 # Further samples of the same kinds of seed. A time budget may defer them.
 DEFERRABLE_SEEDS = ("regressions", "11-20", "21-30")
