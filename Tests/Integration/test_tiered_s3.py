@@ -11,7 +11,6 @@ from cluster import PORT_BASE, ROOT
 from databases import eventually
 from object_store import ACCESS_KEY, BUCKET, CREDENTIALS, SECRET_KEY, Endpoint, SeaweedFS, needs_seaweedfs
 from tiering import (
-    EARLIEST_LOCAL,
     TIERED_TOPIC,
     TIMEOUT,
     TieredCluster,
@@ -74,10 +73,7 @@ class OnSeaweedFS(TieredTestCase):
             # The new leader tiers records that the killed broker has never received.
             send(producer, "orders", range(count + 30, count + 90))
             count += 90
-            eventually(
-                lambda end=count - 60: self.cluster.offset("orders", EARLIEST_LOCAL) > end,
-                "the new leader to delete the records that the killed broker needs",
-            )
+            self.cluster.wait_until_tiered("orders", nodes=[each for each in self.nodes.values() if each is not killed])
             killed.start()
             killed.wait_ready(TIMEOUT)
             eventually(
