@@ -481,6 +481,8 @@ class BadInput(TwoClusters):
         producer.flush(60)
         mirror = self.start_mirror()
         mirror.wait_for_log("Check producer.override.max.request.size")
+        # A failed flush can log the remedy before the task logs its failure.
+        mirror.wait_for_log("rejected batch starts at the offset")
         self.assertRegex(mirror.log(), r"rejected batch starts at the offset \S*offset\D+0\b.* of .*images")
         self.assertEqual(mirror.terminate(), 0)
         mirror = self.start_mirror({"A->B.producer.override.max.request.size": 3000000})

@@ -680,9 +680,12 @@ CLUSTER_TOOLS = {
     "explain": ["topic", "t"],
     "status": [],
     "migrate": ["status"],
+    "sweep": ["--config", os.path.join(ROOT, "Tests", "Integration", "tiered-broker.properties")],
 }
 # The tools that need no cluster connection, and the commands that start a server.
 OFFLINE_TOOLS = {
+    "backup",
+    "restore",
     "dump-log",
     "jmx",
     "metadata-shell",
@@ -706,6 +709,9 @@ OFFLINE_TOOLS = {
 }
 # Contradictory or invalid arguments for each tool.
 WRONG = {
+    "backup": ["list", "--from", "ftp://host/path"],
+    "restore": ["--from", "file:///backup"],
+    "sweep": [],
     "topics": ["--list", "--create"],
     "configs": ["--describe", "--alter", "--topic", "t"],
     "console": ["--allow-writes", "--read-only"],
