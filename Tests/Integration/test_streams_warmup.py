@@ -49,6 +49,7 @@ class WarmupTasks(GroupToolCase):
         old.wait_response("get counts x", "ok 2")
         new = self.start("source-table", processing_guarantee="exactly_once_v2")
         new.wait_line("0_1 (warmup)")
+        new.wait_line("restored 0_1 rows")
         new.wait_tasks(2)
         self.assertIn("restored 0_1 rows 0", new.lines)
         self.send("y", key="1", partition=1)
