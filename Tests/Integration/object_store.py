@@ -1,5 +1,6 @@
 """A real S3 server (SeaweedFS), and a programmable HTTP endpoint that can also inject faults in front of it."""
 
+import fcntl
 import http.client
 import http.server
 import json
@@ -33,6 +34,22 @@ def exchange(port, method, path, body=None, headers=None):
         connection.close()
 
 
+def reserve_grpc_ports():
+    """Returns a lock file, and the first of four ports that are reserved until that file is closed.
+
+    SeaweedFS creates Unix sockets in /tmp and names them after its gRPC ports. Two servers with the same gRPC ports
+    would therefore receive each other's requests, even if they run in separate network namespaces.
+    """
+    for port in range(31000, 32000, 4):
+        lock = open(f"/tmp/martlet-seaweedfs-{port}.lock", "w")
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            return lock, port
+        except BlockingIOError:
+            lock.close()
+    raise RuntimeError("All gRPC ports for SeaweedFS are reserved by other tests.")
+
+
 class SeaweedFS:
     """An S3 server that verifies signatures. Tests read its objects through its file API, which needs none."""
 
@@ -48,11 +65,10 @@ class SeaweedFS:
         }
         with open(os.path.join(self.directory, "s3.json"), "w") as file:
             json.dump({"identities": [identity, *identities]}, file)
-        ports = [
-            f"-{name}.port{suffix}={port + 2 * index + bool(suffix)}"
-            for index, name in enumerate(["s3", "filer", "master", "volume"])
-            for suffix in ("", ".grpc")
-        ]
+        self.port_lock, grpc_port = reserve_grpc_ports()
+        ports = []
+        for index, name in enumerate(["s3", "filer", "master", "volume"]):
+            ports += [f"-{name}.port={port + 2 * index}", f"-{name}.port.grpc={grpc_port + index}"]
         with open(os.path.join(self.directory, "log"), "w") as log:
             self.process = subprocess.Popen(
                 [
@@ -94,6 +110,7 @@ class SeaweedFS:
     def stop(self):
         self.process.kill()
         self.process.wait()
+        self.port_lock.close()
         shutil.rmtree(self.directory, ignore_errors=True)
 
     def forward(self, request):
