@@ -30,7 +30,7 @@ public struct SharedBytes: Sendable {
     /// Copies `bytes` into a new buffer.
     public init(_ bytes: some Collection<UInt8>) {
         let storage = ByteStorage(capacity: bytes.count)
-        // SAFETY: the storage has room for all bytes. Iterating a generic collection is far slower than a block copy.
+        // SAFETY: the storage's capacity covers all bytes. A block copy is far faster than iterating a collection.
         let copied: Void? = bytes.withContiguousStorageIfAvailable {
             unsafe storage.unsafeMutableBytes.copyMemory(from: UnsafeRawBufferPointer($0))
         }

@@ -8,7 +8,7 @@ package struct ChainListing: Sendable {
     package let number: Int64
     /// The size in bytes of each object before the first missing object.
     package fileprivate(set) var sizes: [Int64] = []
-    /// The sequence number of the last object. It is beyond `sizes` if an object is missing.
+    /// The sequence number of the last object. If an earlier object is missing, `sizes` has no entry for this number.
     package fileprivate(set) var lastSequence: Int64 = -1
 
     /// The first object that is missing although later objects exist.

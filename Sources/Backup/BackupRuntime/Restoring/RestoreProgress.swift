@@ -27,7 +27,7 @@ struct RestoreProgress {
     var nextSequence: Int64 = 0
     /// The logs with this ID or a higher ID started after the restore point.
     var nextLogID = LogID(0)
-    /// The logs by the name of their directory.
+    /// The restore progress of each partition's log, keyed by the name of the log's directory.
     var logs: [String: Log] = [:]
 
     /// Returns nil if there is no progress file.

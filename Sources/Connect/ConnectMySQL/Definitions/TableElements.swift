@@ -87,7 +87,7 @@ extension TableDefinition {
 }
 
 extension ColumnDefinition {
-    /// The default that stands for CURRENT_TIMESTAMP, as in Debezium.
+    /// The schema's default value for a column with DEFAULT CURRENT_TIMESTAMP. Debezium uses the same value.
     private static let epoch = "1970-01-01 00:00:00"
 
     /// Reads a type with its length, scale or labels.

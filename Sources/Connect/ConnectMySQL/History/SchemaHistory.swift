@@ -173,7 +173,7 @@ final class SchemaHistory {
         }
     }
 
-    /// Returns true if the stream that starts at `position` does not contain the record's statement.
+    /// Returns true if the DDL statement of a schema history record precedes `position` in the binlog.
     private func applies(_ recorded: JSONValue, at position: BinlogPosition) throws -> Bool {
         let recordedGTIDs = recorded["gtids"]?.string.flatMap { GTIDSet($0) }
         if let gtids = try position.gtids?.filter(settings.gtidSources.accepts) {

@@ -1,7 +1,7 @@
 /// A limit on the number of operations that run at the same time. The other operations wait in order. Each partition
 /// has at most one operation in a queue. Confined to one event loop.
 final class OperationQueue {
-    /// An operation, which must call its argument exactly once when it has ended.
+    /// An asynchronous operation. The operation must call `done` exactly once, when it has finished.
     typealias Operation = (_ done: @escaping () -> Void) -> Void
 
     var limit = 1

@@ -17,7 +17,7 @@ final class TieredPartition {
         /// The failure of the last operation, or nil if it succeeded.
         var failure: RemoteLogFailure?
         var failureCount = 0
-        /// The end of the backoff after the last failure.
+        /// The earliest time at which a failed operation may be retried.
         var retryTime = Instant.zero
 
         func mayStart(at now: Instant) -> Bool { !isRunning && now >= retryTime }
