@@ -6,7 +6,7 @@ import subprocess
 
 from confluent_kafka.admin import AdminClient
 
-from binlog_capture import BinlogTestCase, insert
+from binlog_capture import SIGNALS, BinlogTestCase, insert
 from change_capture import ITEMS
 from databases import PASSWORD, MariaDB, MySQL, eventually, needs_mysql
 
@@ -333,6 +333,19 @@ class BadInput:
             with self.subTest(statement):
                 self.sql(statement)
                 self.wait_for_warning(f"silent.{table}")
+
+    def test_a_warning_about_lost_rows_survives_restarts_until_a_signal_clears_it(self):
+        self.prepare("lasting", ITEMS + SIGNALS, rows=1, signal_data_collection="lasting.signals")
+        self.start_streaming()
+        self.sql("TRUNCATE items")
+        self.wait_until_committed()
+        self.restart_worker()
+        self.start()
+        self.wait_for_warning("lasting.items was truncated")
+        self.sql("INSERT INTO signals VALUES ('1', 'clear-warnings', NULL)")
+        self.wait_until_committed()
+        self.assertEqual(self.worker.warnings(self.name), "")
+        self.assertNotIn("warnings", self.worker.offset(self.name))
 
     def test_the_status_warns_of_tables_and_filters_that_make_the_events_incomplete(self):
         tables = """CREATE TABLE children (id int, FOREIGN KEY (id) REFERENCES items (id) ON DELETE CASCADE);

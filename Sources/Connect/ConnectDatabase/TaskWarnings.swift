@@ -5,12 +5,21 @@ package final class TaskWarnings {
     private struct WarningGroup {
         let event: String
         var entries: [(subject: String, text: String)] = []
+
+        /// The text that the status shows, or nil if the group has no warnings.
+        var summary: String? {
+            let others = entries.count - 1
+            let suffix = others > 0 ? " The log has \(others) more under \(event)." : ""
+            return entries.last.map { $0.text + suffix }
+        }
     }
 
     /// The maximum number of stored warnings of one kind. At the limit, a new warning replaces the oldest warning.
     private static let subjectsMax = 1_000
 
     package let log: PluginLog
+    /// The number of calls of `removeAll`. A caller that sets a warning only once must set it again after each call.
+    package private(set) var removalCount = 0
     private let report: ([String]) -> Void
     private var kinds: [WarningGroup] = []
 
@@ -47,11 +56,17 @@ package final class TaskWarnings {
             .first { isSubject($0.subject) }?.text
     }
 
-    package var texts: [String] {
-        kinds.compactMap { kind in
-            let others = kind.entries.count - 1
-            let suffix = others > 0 ? " The log has \(others) more under \(kind.event)." : ""
-            return kind.entries.last.map { $0.text + suffix }
-        }
+    /// Removes all warnings of the given kinds.
+    package func removeAll(of events: [String]) {
+        kinds.removeAll { events.contains($0.event) }
+        removalCount += 1
+        report(texts)
     }
+
+    /// Returns the text that the status shows for a kind, or nil if the kind has no warnings.
+    package func summary(of event: String) -> String? {
+        kinds.first { $0.event == event }?.summary
+    }
+
+    package var texts: [String] { kinds.compactMap(\.summary) }
 }

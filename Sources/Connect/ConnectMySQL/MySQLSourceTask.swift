@@ -28,6 +28,7 @@ final class MySQLSourceTask: SourceTask {
         position =
             try context.offset(for: writer.events.partition).map(BinlogPosition.init)
             ?? BinlogPosition()
+        position.lossWarnings.restore(to: warnings, settings: settings)
         let mode = settings[MySQLKeys.snapshotMode]
         let isUnfinished = position.snapshots.contains { $0.kind == .initial }
         if !mode.readsRows, !mode.recoversHistory {
@@ -43,6 +44,7 @@ final class MySQLSourceTask: SourceTask {
             session?.snapshots.recordProgress(in: &position)
             session = nil
         }
+        position.lossWarnings = LossWarnings(in: warnings)
         let isDue =
             position.snapshots != reported.position?.snapshots
             || context.uptime - reported.time >= Self.idleInterval

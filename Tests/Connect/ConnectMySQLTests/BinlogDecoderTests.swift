@@ -105,6 +105,19 @@ import Testing
         }
     }
 
+    @Test func `a warning about lost rows is restored from the offset until it is cleared`() throws
+    {
+        let (first, second) = (try DecoderFixture(), try DecoderFixture())
+        try first.decode([.gtid(1), .query("ALTER TABLE items DROP PARTITION p0")])
+        first.position.lossWarnings = LossWarnings(in: first.warnings)
+        let stored = try BinlogPosition(first.position.offset).lossWarnings
+        stored.restore(to: second.warnings, settings: second.writer.settings)
+        #expect(second.warnings.texts.joined().contains("shop.items"))
+        #expect(LossWarnings(in: second.warnings) == stored)
+        LossWarnings.clear(in: second.warnings)
+        #expect(second.warnings.texts.isEmpty)
+    }
+
     @Test func `rows have the columns that the DDL before them has defined`() throws {
         let fixture = try DecoderFixture()
         try fixture.decode(

@@ -14,8 +14,8 @@ package final class EventTable {
     private let sourceSchema: Schema
     private let settings: CaptureSettings
     private let warnings: TaskWarnings
-    /// The columns for which an unrepresentable value has been logged.
-    private var reportedColumns: Set<Int> = []
+    /// The columns for which an unrepresentable value has been reported, with the warnings' `removalCount` then.
+    private var reportedColumns: [Int: Int] = [:]
 
     /// Applies the filters, masks and other settings of columns to `fields`.
     ///
@@ -44,7 +44,8 @@ package final class EventTable {
             throw ConnectError(.fatal, "\(cause) in \(name).\(field.name).", remedy: remedy)
         case .skip: return
         case .warn:
-            guard reportedColumns.insert(field.index).inserted else { return }
+            guard reportedColumns[field.index] != warnings.removalCount else { return }
+            reportedColumns[field.index] = warnings.removalCount
             warnings.set(
                 "valueReplacedByNull", about: "\(name).\(field.name)",
                 "\(cause) in \(name).\(field.name), so the event contains null for that column. \(remedy)"

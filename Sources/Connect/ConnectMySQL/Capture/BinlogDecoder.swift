@@ -388,8 +388,14 @@ final class BinlogDecoder {
         if count > returned || transaction.debeziumProgress != nil {
             position.partial?.rows[table.qualifiedName] = count
         }
-        for cells in signals {
-            let texts = cells.map { $0.string ?? $0.integer.map { String($0) } ?? "" }
+        for cells in signals { execute(signal: cells, position: &position) }
+    }
+
+    private func execute(signal cells: [Value], position: inout BinlogPosition) {
+        let texts = cells.map { $0.string ?? $0.integer.map { String($0) } ?? "" }
+        if texts.count == 3, texts[1] == LossWarnings.clearSignal {
+            LossWarnings.clear(in: warnings)
+        } else {
             position.snapshots.execute(signal: texts, settings: settings.common, warnings: warnings)
         }
     }

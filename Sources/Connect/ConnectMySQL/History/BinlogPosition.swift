@@ -40,6 +40,7 @@ struct BinlogPosition: Equatable {
     /// The snapshots that are running or waiting, in order.
     var snapshots: [SnapshotRequest] = []
     var scope = CaptureScope()
+    var lossWarnings = LossWarnings()
     /// The progress in an offset of Debezium. It applies only to the first transaction, and is not stored again.
     var debeziumProgress: DebeziumProgress?
 
@@ -69,6 +70,8 @@ struct BinlogPosition: Equatable {
         )
         historyID = offset["history_id"]?.integer
         scope = CaptureScope(stored: try offset.json(of: "capture_scope", named: "capture_scope"))
+        lossWarnings = LossWarnings(
+            stored: try offset.json(of: "warnings", named: "list of warnings"))
         if let id = offset["transaction"]?.string {
             let members =
                 try offset.json(of: "transaction_rows", named: "transaction_rows")?.members ?? []
@@ -97,6 +100,7 @@ struct BinlogPosition: Equatable {
         offset["file_created"] = .int64(fileCreated)
         offset["history_id"] = historyID.map(Value.int64)
         offset["capture_scope"] = .string(scope.stored)
+        offset["warnings"] = lossWarnings.stored.map(Value.string)
         if let partial {
             let rows = partial.rows.sorted(by: <).map {
                 JSONValue.Member(name: $0.key, value: .integer($0.value))
