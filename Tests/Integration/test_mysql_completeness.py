@@ -227,6 +227,21 @@ class BadInput:
                 self.sql(insert([2]))
                 self.assert_converges()
 
+    def test_the_rows_of_a_table_that_was_hidden_from_the_snapshot_arrive_after_a_grant(self):
+        for user, objects in ("blind", "blind.*"), ("unaware", "*.*"):
+            with self.subTest(objects):
+                self.prepare(user, rows=2, database_user=user, database_password="pw")
+                self.sql(f"""CREATE USER {user} IDENTIFIED BY 'pw';
+                    GRANT RELOAD, REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO {user}""")
+                self.start_streaming()
+                self.wait_for_warning("captures no table")
+                self.sql(f"GRANT SELECT ON {objects} TO {user}")
+                self.assert_changes([("r", 1), ("r", 2)])
+                self.sql(insert([3]))
+                self.assert_changes([("r", 1), ("r", 2), ("c", 3)])
+                self.assertEqual(self.worker.warnings(self.name), "")
+            self.doCleanups()
+
     def test_the_task_fails_if_a_session_logs_a_change_of_a_captured_table_as_a_statement(self):
         self.prepare("statements", ITEMS + "CREATE TABLE other (id int);", 1, table_include_list="statements.items")
         self.start_streaming()

@@ -1,5 +1,6 @@
 import ConnectAPI
 import ConnectCapture
+import ConnectDatabase
 import Testing
 
 @testable import ConnectMySQL
@@ -86,6 +87,16 @@ import Testing
         #expect(scope.addedTables == ["shop.items"])
         try scope.snapshotCompleted(SnapshotRequest(.initial), settings: makeSettings())
         #expect(scope.warning == nil)
+    }
+
+    @Test func `a snapshot after a grant reads only the tables that the history lacks`() throws {
+        let (settings, hidden) = (try makeSettings(), TableName(schema: "shop", table: "a+b"))
+        let revealed = try CaptureScope().revealedTables(
+            among: [hidden, itemsName], known: makeSchema("CREATE TABLE items (id int)"),
+            settings: settings)
+        let filter = try CaptureScope.snapshot(of: revealed).tables(settings.common)
+        #expect(try filter.accepts("shop.a+b"))
+        #expect(try !filter.accepts("shop.items"))
     }
 
     @Test

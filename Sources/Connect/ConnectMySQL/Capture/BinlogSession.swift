@@ -25,6 +25,8 @@ final class BinlogSession {
     private let context: any TaskContext
     private let decoder: BinlogDecoder
     private let streams: Bool
+    /// The digest of the user's privileges when the session connected.
+    private let grants: String
     /// The binlog stream, which is opened when the session first needs an event.
     private var stream: BinlogReader?
     private var nextChecks = (settings: Duration.zero, catalog: Duration.zero)
@@ -45,6 +47,7 @@ final class BinlogSession {
         )
         streams = writer.settings[MySQLKeys.snapshotMode] != .initialOnly
         catalog = try MySQLCatalog(writer.settings, cancellation: cancellation)
+        grants = try catalog.grantsDigest()
         let environment = TableEnvironment(
             settings: writer.settings, characterSets: catalog.characterSets,
             sourceSchema: writer.sourceSchema, warnings: warnings)
@@ -76,6 +79,10 @@ final class BinlogSession {
         if catalog.isMariaDB, position.gtids == nil, let coordinates = position.coordinates {
             position.gtids = try catalog.mariaDBGTIDs(at: coordinates)
         }
+        if position.scope.grants ?? grants != grants, settings[MySQLKeys.snapshotMode].readsRows {
+            try readRevealedTables(position: &position)
+        }
+        position.scope.grants = grants
     }
 
     /// Processes one snapshot row or one binlog event, and waits at most `limit` for the server.
@@ -123,6 +130,12 @@ final class BinlogSession {
                     "The server's binlog now ends at \(end), which is before the connector's position."
                 )
             }
+            // A connection keeps the global privileges that the user had when the connection was opened.
+            if position.snapshots.isEmpty, try catalog.grantsDigest() != grants {
+                throw ConnectError(
+                    .retriable,
+                    "The privileges of the database user have changed, so the task connects again.")
+            }
             nextChecks.settings = context.uptime + Self.checkIntervals.settings
         }
         guard context.uptime >= nextChecks.catalog else { return }
@@ -133,6 +146,37 @@ final class BinlogSession {
         warnings.set("tablesAdded", position.scope.warning)
         checkedHistoryID = position.historyID
         nextChecks.catalog = context.uptime + Self.checkIntervals.catalog
+    }
+
+    /// Requests a snapshot of the tables that were hidden from the first snapshot, and that a grant has revealed.
+    private func readRevealedTables(position: inout BinlogPosition) throws {
+        let captured = try catalog.tables(where: settings.captures).map(\.name)
+        try position.scope.update(to: settings) { captured }
+        let revealed = try position.scope.revealedTables(
+            among: captured, known: history.schema, settings: settings)
+        guard !revealed.isEmpty, let coordinates = position.coordinates else { return }
+        guard streams, position.scope.hasCompleteHistory else {
+            return warnings.set(
+                "grantsChanged",
+                "The privileges of the database user have changed since the snapshot. If the user "
+                    + "could not see a captured table before, the table's earlier rows have no "
+                    + "events. Run martlet connect verify.")
+        }
+        if !position.snapshots.contains(SnapshotRequest(.initial)) {
+            position.snapshots.append(CaptureScope.snapshot(of: revealed))
+        }
+        position.scope.grants = grants
+        // The history must have the tables, or the next change of the privileges would reveal the tables again.
+        let lookup = CatalogLookup(catalog)
+        for name in revealed {
+            guard let definition = try lookup.currentDefinition(of: name),
+                try lookup.isUnaltered(name, since: coordinates)
+            else { continue }
+            let change = TableChange(kind: .alter, name: name, definition: definition)
+            let entry = SchemaHistory.Entry(
+                database: name.schema, effects: StatementEffects(tables: [change]))
+            try history.append(entry, endingAt: nil, position: &position)
+        }
     }
 
     /// Fails the task because of a gap, unless `snapshot.mode` allows a new snapshot.
@@ -165,6 +209,7 @@ final class BinlogSession {
         }
         var start = position
         start.serverIdentity = catalog.identity
+        (start.scope.grants, start.scope.hasCompleteHistory) = (grants, mode != .never)
         if mode == .never, let oldest = inventory.files.first {
             (start.coordinates, start.gtids) = (
                 BinlogCoordinates(file: oldest.file),
@@ -218,6 +263,7 @@ final class BinlogSession {
         }
         // A recovery starts without tables, so that `TableResolver` verifies each definition before its first use.
         var recovered = schema ?? DatabaseSchema()
+        if schema == nil { position.scope.hasCompleteHistory = false }
         recovered.characterSets.merge(try catalog.databases()) { recorded, _ in recorded }
         try history.restart(with: recovered.entries(), position: &position)
     }

@@ -12,16 +12,46 @@ struct CaptureScope: Equatable {
     /// The include and exclude lists of databases and of tables, or an empty array if the lists are unknown.
     private var lists: [[String]] = []
     private(set) var addedTables: [String] = []
+    /// A digest of the user's privileges, which determine the tables that a snapshot can see, or nil if it is unknown.
+    var grants: String?
+    /// True if the schema history began with all tables that the first snapshot could see.
+    var hasCompleteHistory = false
 
     init() {}
 
     init(stored json: JSONValue?) {
         func strings(_ list: JSONValue?) -> [String] { list?.array?.compactMap(\.string) ?? [] }
         (lists, addedTables) = (json?["lists"]?.array?.map(strings) ?? [], strings(json?["added"]))
+        grants = json?["grants"]?.string
+        hasCompleteHistory = json?["complete_history"]?.bool ?? false
     }
 
     var stored: String {
-        JSONValue(fields: ["lists": lists.jsonValue, "added": addedTables.jsonValue]).text()
+        JSONValue(fields: [
+            "lists": lists.jsonValue, "added": addedTables.jsonValue,
+            "grants": grants.map(JSONValue.string), "complete_history": .bool(hasCompleteHistory),
+        ]).text()
+    }
+
+    /// Returns the tables that the first snapshot would have read if the user had been able to see them.
+    func revealedTables(among captured: [TableName], known: DatabaseSchema, settings: MySQLSettings)
+        throws -> [TableName]
+    {
+        let filter = try SnapshotRequest(.initial).tables(settings.common)
+        return try captured.filter { name in
+            guard known.tables[name] == nil, !addedTables.contains(name.description) else {
+                return false
+            }
+            return try filter.accepts(name.description)
+        }
+    }
+
+    /// Returns a snapshot of the tables. If they are too many to list in an offset, the snapshot reads all tables.
+    static func snapshot(of tables: [TableName]) -> SnapshotRequest {
+        let patterns: [String] =
+            tables.count > addedTablesMax ? [".*"] : tables.map { "\\Q\($0)\\E" }
+        return SnapshotRequest(
+            .blocking, signal: JSONValue(fields: ["data-collections": patterns.jsonValue]))
     }
 
     /// Adopts the current filters. `captured` returns the tables that these filters select.

@@ -25,6 +25,8 @@ final class MySQLCatalog {
         .failed, "The database has returned an unexpected result.")
     /// The error numbers for a table or a database that does not exist.
     static let missingTableErrors: [Int?] = [1146, 1049]
+    /// The error numbers of SHOW GRANTS for a user without an entry, and for a server without grant tables.
+    private static let missingGrantsErrors: [Int?] = [1141, 1290]
     /// A timeout of one week, in seconds. The server must keep its connections open while the task is paused.
     private static let idleSeconds = 604_800
 
@@ -121,6 +123,25 @@ final class MySQLCatalog {
     func requiringSelect<Result>(on table: TableName, _ body: () throws -> Result) throws -> Result
     {
         try requiring("SELECT ON \(table.sql)", body)
+    }
+
+    /// Returns a text that changes whenever the user's privileges change. The text does not depend on the password.
+    func grantsDigest() throws -> String {
+        let rows: [[String]]
+        do {
+            rows = try connection.texts("SHOW GRANTS", count: 1)
+        } catch let error as SQLError where Self.missingGrantsErrors.contains(error.number) {
+            return ""
+        }
+        // This is the FNV-1a hash function.
+        var hash: UInt64 = 0xCBF2_9CE4_8422_2325
+        for grant in rows.map({ $0[0] }).sorted() {
+            for word in grant.split(separator: " ") {
+                if word == "IDENTIFIED" { break }
+                for byte in word.utf8 { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01B3 }
+            }
+        }
+        return String(hash, radix: 16)
     }
 
     // MARK: Tables

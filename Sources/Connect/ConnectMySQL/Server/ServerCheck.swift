@@ -98,8 +98,7 @@ struct ServerCheck {
         warnings.set(
             "noTableCaptured",
             captured.isEmpty
-                ? "The connector captures no table. Check its include lists, and the user's SELECT privileges. "
-                    + "After a grant, reset the connector's offsets, so that a new snapshot reads the existing rows."
+                ? "The connector captures no table. Check its include lists, and the user's SELECT privileges."
                 : nil)
         let unmatched = try settings[CaptureKeys.tablesIncluded].expressions(
             matchingNoneOf: tables.map(\.name.description))
