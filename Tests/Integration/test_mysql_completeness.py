@@ -3,6 +3,7 @@
 import os
 import signal
 import subprocess
+import threading
 
 from confluent_kafka.admin import AdminClient
 
@@ -407,6 +408,24 @@ class WithMySQL(Failover, BadInput, BinlogTestCase):
         self.start_streaming()
         self.sql("SET binlog_row_value_options = PARTIAL_JSON; UPDATE items SET doc = json_set(doc, '$.a', 2)")
         self.assert_fails_until_the_event_may_be_skipped("binlog_row_value_options")
+
+    def test_a_snapshot_without_a_lock_waits_for_a_commit_that_is_logged_but_not_yet_visible(self):
+        for number, mode in enumerate(("OFF", "ON"), start=1):
+            with self.subTest(gtid_mode=mode):
+                self.server = self.start_server(number, f"--gtid-mode={mode}")
+                self.prepare(f"slow{number}", rows=1, snapshot_locking_mode="none", snapshot_lock_timeout_ms=120_000)
+                # No replica acknowledges the next transaction, so the server delays its commit until the timeout.
+                self.sql("""INSTALL PLUGIN rpl_semi_sync_source SONAME 'semisync_source.so';
+                    SET GLOBAL rpl_semi_sync_source_timeout = 15000, GLOBAL rpl_semi_sync_source_enabled = ON""")
+                before = self.server.binlog_position()
+                writer = threading.Thread(target=self.sql, args=(insert([2]),))
+                writer.start()
+                eventually(lambda: self.server.binlog_position() > before, "the transaction in the binlog")
+                self.start_streaming()
+                writer.join()
+                self.assert_converges()
+                self.assertEqual(self.changes()[:2], [("r", 1), ("r", 2)])
+            self.doCleanups()
 
     def test_without_gtids_the_connector_resumes_on_the_same_server_and_fails_on_another_server(self):
         self.server, other = (self.start_server(number, "--gtid-mode=OFF") for number in (1, 2))

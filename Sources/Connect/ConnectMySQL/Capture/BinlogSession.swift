@@ -222,7 +222,8 @@ final class BinlogSession {
         }
         // If the definitions are the same before and after the transaction begins, they are those of its position.
         let (schema, statements) = try catalog.readSchema()
-        let transaction = try SnapshotTransaction(catalog: catalog, context: context)
+        let transaction = try SnapshotTransaction(
+            catalog: catalog, context: context, warnings: warnings)
         if let request = start.snapshots.first { try snapshots.begin(request, in: transaction) }
         guard try catalog.readSchema().schema == schema else {
             throw ConnectError(

@@ -107,7 +107,8 @@ final class SnapshotRunner {
 
     /// Begins a transaction. Returns nil if the transaction misses a streamed transaction whose commit is not finished.
     private func beginTransaction() throws -> SnapshotTransaction? {
-        let transaction = try SnapshotTransaction(catalog: catalog, context: context)
+        let transaction = try SnapshotTransaction(
+            catalog: catalog, context: context, warnings: warnings)
         guard decoder.lastCommit ?? transaction.coordinates > transaction.coordinates else {
             return transaction
         }

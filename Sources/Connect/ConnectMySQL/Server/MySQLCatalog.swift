@@ -231,6 +231,19 @@ final class MySQLCatalog {
             gtids: !isMariaDB && variables["gtid_mode"] == "ON" ? GTIDSet(row[4]) : nil)
     }
 
+    /// Returns a name for each MySQL transaction that may be in the binlog but is not yet visible. A transaction owns
+    /// its GTID during that time. The server only counts the transactions without a GTID, so they share one name.
+    func unfinishedCommits() throws -> Set<String> {
+        // The text has the form `uuid:number#thread:number#thread,uuid:number#thread`.
+        let owned = try connection.texts("SELECT @@global.gtid_owned", count: 1).first?[0] ?? ""
+        let parts = owned.split(whereSeparator: { $0 == ":" || $0 == "," })
+        var names = Set(parts.map { String($0) }.filter { $0.utf8.contains(UInt8(ascii: "#")) })
+        let anonymous = try connection.texts(
+            "SHOW GLOBAL STATUS LIKE 'Ongoing_anonymous_transaction_count'", count: 2)
+        if anonymous.contains(where: { $0[1] != "0" }) { names.insert("anonymous") }
+        return names
+    }
+
     /// Returns the end of each binlog file, from the oldest file to the newest.
     func binlogFiles() throws -> [BinlogCoordinates] {
         try requiring("REPLICATION CLIENT, REPLICATION SLAVE ON *.*") {

@@ -5,8 +5,8 @@ internal import SQLClient
 
 /// A read-only transaction, and the position in the binlog whose state the transaction sees (decision 0278).
 final class SnapshotTransaction {
-    /// Without a lock, how long MySQL is given to finish the commits that are already in its binlog.
-    private static let commitGracePeriod = Duration.seconds(1)
+    /// The interval at which a snapshot without a lock checks whether MySQL has finished its commits.
+    private static let commitCheckInterval = Duration.milliseconds(10)
 
     let connection: MariaDBConnection
     let coordinates: BinlogCoordinates
@@ -15,7 +15,7 @@ final class SnapshotTransaction {
     /// The connection that blocks writes until the snapshot ends, with `snapshot.locking.mode=extended`.
     private let lock: MariaDBConnection?
 
-    init(catalog: MySQLCatalog, context: any PluginContext) throws {
+    init(catalog: MySQLCatalog, context: any PluginContext, warnings: TaskWarnings) throws {
         let mode = catalog.settings[MySQLKeys.lockingMode]
         connection = try catalog.connect()
         let lock =
@@ -25,12 +25,32 @@ final class SnapshotTransaction {
             (coordinates, gtids) = (try Self.beginInMariaDB(on: connection), nil)
         } else {
             let status = try catalog.binlogStatus()
-            if lock == nil { try context.sleep(for: Self.commitGracePeriod) }
+            if lock == nil, try !Self.waitForCommits(catalog, context: context) {
+                warnings.set(
+                    "commitsUnconfirmed",
+                    "A snapshot began while the server was still committing transactions, so the "
+                        + "topics may lack their changes. Run martlet connect verify. To prevent "
+                        + "this problem, set gtid_mode=ON or snapshot.locking.mode=minimal.")
+            }
             try Self.begin(on: connection)
             (coordinates, gtids) = (status.end, status.gtids)
         }
         if mode != .extended { try lock?.execute("UNLOCK TABLES") }
         self.lock = mode == .extended ? lock : nil
+    }
+
+    /// Waits until the transactions that are in MySQL's binlog are visible. Returns false after the lock timeout.
+    private static func waitForCommits(_ catalog: MySQLCatalog, context: any PluginContext) throws
+        -> Bool
+    {
+        let deadline = context.uptime + catalog.settings[MySQLKeys.lockTimeout]
+        var unfinished = try catalog.unfinishedCommits()
+        while !unfinished.isEmpty {
+            guard context.uptime < deadline else { return false }
+            try context.sleep(for: commitCheckInterval)
+            unfinished.formIntersection(try catalog.unfinishedCommits())
+        }
+        return true
     }
 
     /// Begins a transaction, and returns its position. MariaDB reports this position without a lock.
