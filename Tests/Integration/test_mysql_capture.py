@@ -421,3 +421,15 @@ class WithMariaDB(Snapshots, Streaming, BinlogTestCase):
         self.sql("".join(f"SET gtid_domain_id = {domain}; {insert([10 + domain])}" for domain in (8, 0, 7)))
         self.resume_connector()
         self.assert_changes([("c", key) for key in (1, 2, 18, 10, 17)])
+
+    def test_a_connector_resumes_before_and_after_gtids_that_are_out_of_order(self):
+        self.server = self.start_server(1)
+        self.prepare("unordered")
+        self.start_streaming()
+        self.sql(insert([0]))
+        for key, variables in enumerate(("gtid_seq_no = 2", "server_id = 77, gtid_seq_no = 1", "@unused = 0"), start=1):
+            self.wait_until_committed()
+            self.stop_connector()
+            self.sql(f"SET {variables}; {insert([key])}")
+            self.resume_connector()
+        self.assert_changes([("c", key) for key in range(4)])

@@ -38,7 +38,8 @@ import Testing
     private func gap(
         gtids: String? = nil, partial: String? = nil, server: String,
         files: [(Int, Int64)] = [(2, 900)],
-        executed: String? = nil, purged: String = "", fileCreated: Int64 = 100
+        executed: String? = nil, purged: String = "", fileCreated: Int64 = 100,
+        isMariaDB: Bool = false
     ) throws -> String? {
         var position = BinlogPosition()
         position.coordinates = BinlogCoordinates(file: "binlog.000002", position: 500)
@@ -49,7 +50,8 @@ import Testing
         let inventory = BinlogInventory(
             serverIdentity: server,
             files: files.map { BinlogCoordinates(file: "binlog.00000\($0)", position: $1) },
-            executed: executed.flatMap { GTIDSet($0) }, purged: GTIDSet(purged) ?? GTIDSet())
+            executed: executed.flatMap { GTIDSet($0) }, purged: GTIDSet(purged) ?? GTIDSet(),
+            isMariaDB: isMariaDB)
         return try inventory.gap(at: position, sources: makeSettings().gtidSources) { _ in
             fileCreated
         }?.cause
@@ -68,6 +70,12 @@ import Testing
         #expect(
             try gap(gtids: "0-1-5", server: "a", executed: "0-1-9", fileCreated: 101)?.contains(
                 "reset") == true)
+    }
+
+    @Test func `a MariaDB GTID that is out of order is no gap while its file is intact`() throws {
+        let cause = try gap(
+            gtids: "0-7-2", server: "a", executed: "0-1-9,0-7-2", purged: "0-1-5", isMariaDB: true)
+        #expect(cause == nil)
     }
 
     @Test func `a missing file whose transactions are not purged shows a reset`() throws {

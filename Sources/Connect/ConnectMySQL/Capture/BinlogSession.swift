@@ -92,10 +92,7 @@ final class BinlogSession {
             try context.sleep(for: limit)
             return .idle
         }
-        let stream =
-            try stream
-            ?? catalog.openStream(
-                at: coordinates, after: position.gtids?.isEmpty == false ? position.gtids : nil)
+        let stream = try stream ?? catalog.openStream(at: coordinates, after: position.gtids)
         self.stream = stream
         let step = try decoder.decodeNextEvent(of: stream, position: &position, waiting: limit)
         if case .handled = step {

@@ -18,6 +18,7 @@ struct BinlogInventory {
     var executed: GTIDSet?
     /// The transactions that the server has applied but that are not in its files.
     var purged = GTIDSet()
+    var isMariaDB = false
 
     /// Returns the reason why the stream would lack changes, or nil if the server can continue at `position`.
     ///
@@ -73,6 +74,8 @@ struct BinlogInventory {
                     + "server has \(executed)",
                 mayClose: true)
         }
+        // MariaDB's purged transactions all precede an intact file, even if their sequence numbers are higher.
+        if isMariaDB, isFileIntact { return nil }
         guard try !gtids.contains(purged.filter(sources.accepts)) else { return nil }
         return Gap(
             cause:

@@ -11,10 +11,15 @@ extension MySQLCatalog {
     private static let dumpCommand: UInt8 = 0x12
     private static let gtidDumpCommand: UInt8 = 0x1E
 
-    /// Opens the endless stream that starts after `gtids`, or at `coordinates` if `gtids` is nil.
+    /// Opens the endless stream that starts after `gtids`, or at `coordinates` if `gtids` is nil or empty.
+    ///
+    /// MariaDB cannot find a GTID once a session has written lower sequence numbers. The stream therefore also starts
+    /// at `coordinates` if exactly the transactions in `gtids` precede the coordinates.
     func openStream(at coordinates: BinlogCoordinates, after gtids: GTIDSet?) throws -> BinlogReader
     {
-        try openDump(at: coordinates, after: gtids, serverID: settings.serverID)
+        var start = gtids?.isEmpty == false ? gtids : nil
+        if isMariaDB, start != nil, try reportedGTIDs(at: coordinates) == start { start = nil }
+        return try openDump(at: coordinates, after: start, serverID: settings.serverID)
     }
 
     /// Opens a dump that ends at the current end of the binlog. Its `next` method may return nil before that end.
@@ -86,13 +91,15 @@ extension MySQLCatalog {
                 argument: argument + Array((gtids == nil ? start.file : "").utf8))
         }
         var silence = Duration.zero
+        let needsOrderedGTIDs = isMariaDB && gtids != nil
         return BinlogReader(hasChecksums: checksum != "NONE") { packet, limit in
             do throws(SQLError) {
                 silence =
                     try connection.readPacket(into: &packet, waiting: limit)
                     ? .zero : silence + limit + .nanoseconds(1)
             } catch {
-                throw Self.explain(dumpError: error, user: user)
+                throw Self.explain(
+                    dumpError: error, user: user, needsOrderedGTIDs: needsOrderedGTIDs)
             }
             guard silence < silenceMax else {
                 throw ConnectError(
@@ -103,11 +110,21 @@ extension MySQLCatalog {
         }
     }
 
-    private static func explain(dumpError error: SQLError, user: String) -> any Error {
+    private static func explain(dumpError error: SQLError, user: String, needsOrderedGTIDs: Bool)
+        -> any Error
+    {
         if error.kind == .permission || error.kind == .authentication {
             return MissingPrivilege(error, remedy: "Run GRANT REPLICATION SLAVE ON *.* TO \(user).")
         }
         guard error.kind == .statement || error.kind == .data else { return error }
+        if needsOrderedGTIDs, error.message.split(separator: " ").contains("GTID") {
+            return ConnectError(
+                .failed, "The server cannot find the connector's position: \(error)",
+                remedy:
+                    "The server lacks transactions, or a session has written GTIDs out of order, which "
+                    + "gtid_strict_mode=ON prevents. Connect to the server that the connector has last read, or "
+                    + "reset the connector's offsets for a new snapshot.")
+        }
         return ConnectError(
             .failed, "The server cannot send its binlog: \(error)",
             remedy:

@@ -253,16 +253,16 @@ final class MySQLCatalog {
         }
     }
 
+    /// Returns the GTID position that MariaDB reports for a position in its binlog, or nil if it reports none.
+    func reportedGTIDs(at coordinates: BinlogCoordinates) throws -> GTIDSet? {
+        try gtids("SELECT BINLOG_GTID_POS(\(coordinates.file), \(coordinates.position))")
+    }
+
     /// Returns MariaDB's GTID position at a position in its binlog.
     func mariaDBGTIDs(at coordinates: BinlogCoordinates) throws -> GTIDSet? {
-        if let known = try gtids(
-            "SELECT BINLOG_GTID_POS(\(coordinates.file), \(coordinates.position))")
-        {
-            return known
-        }
+        if let known = try reportedGTIDs(at: coordinates) { return known }
         // The function fails if the file has an event that exceeds max_allowed_packet, but a dump does not fail.
-        var result = try gtids(
-            "SELECT BINLOG_GTID_POS(\(coordinates.file), \(BinlogCoordinates.firstPosition))")
+        var result = try reportedGTIDs(at: BinlogCoordinates(file: coordinates.file))
         var sources: (uuid: [UInt8], text: String) = ([], "")
         try scan(from: BinlogCoordinates(file: coordinates.file)) { event, reader in
             guard reader.coordinates <= coordinates else { return false }
@@ -277,7 +277,7 @@ final class MySQLCatalog {
     func inventory() throws -> BinlogInventory {
         let files = try binlogFiles()
         guard let oldest = files.first else { throw Self.unexpectedResult }
-        var inventory = BinlogInventory(serverIdentity: identity, files: files)
+        var inventory = BinlogInventory(serverIdentity: identity, files: files, isMariaDB: isMariaDB)
         if isMariaDB {
             inventory.executed = try gtids("SELECT @@global.gtid_binlog_state")
             inventory.purged =
