@@ -271,6 +271,13 @@ class BadInput:
         self.sql("SET binlog_row_image = MINIMAL; UPDATE items SET version = 1")
         self.assert_fails_until_the_event_may_be_skipped("binlog_row_image")
 
+    def test_connect_verify_reports_the_error_of_a_failed_task_instead_of_waiting(self):
+        self.prepare("halted", rows=1)
+        self.start_streaming()
+        self.sql("SET binlog_row_image = MINIMAL; UPDATE items SET version = 1")
+        self.assert_fails("binlog_row_image")
+        self.assert_verify_fails("binlog_row_image")
+
     def corrupt_next_row(self, name, distance):
         """Inserts a row while the connector is stopped, and inverts a byte near the row's text in the binlog."""
         self.prepare(name, ITEMS + "ALTER TABLE items ADD note varchar(50);")

@@ -8,11 +8,21 @@ extension RESTAPI {
     func startVerification(_ call: Call) throws -> HTTPResponse {
         let options = try Self.parseVerificationOptions(in: call.jsonBody())
         let config = try leaderSnapshot().config
+        let name = call.name
+        let connector = VerifiedConnectorState(
+            isStarted: config.targetState(of: name) == .started,
+            readFailure: { [self] in try failure(ofConnector: name) })
         try verifications.start(
             worker.makeConnectorSetup(config.requireConnector(call.name).settings),
-            options: options,
-            isConnectorStarted: config.targetState(of: call.name) == .started, worker: worker)
+            options: options, connector: connector, worker: worker)
         return .json(try verifications.json(of: call.name), status: 202)
+    }
+
+    /// Returns the error of a connector or of its first failed task, or nil if nothing has failed.
+    private func failure(ofConnector name: String) throws -> String? {
+        let current = try herderSnapshot()
+        let statuses = current.config.jobs(of: name).compactMap { current.statuses.jobs[$0] }
+        return statuses.first { $0.state == .failed }?.trace
     }
 
     func describeVerification(_ call: Call) throws -> HTTPResponse {

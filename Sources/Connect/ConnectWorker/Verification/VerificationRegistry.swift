@@ -32,7 +32,7 @@ final class VerificationRegistry: Sendable {
 
     /// Starts the verification of a connector, unless a verification with the same options is already running.
     func start(
-        _ setup: ConnectorSetup, options: VerificationOptions, isConnectorStarted: Bool,
+        _ setup: ConnectorSetup, options: VerificationOptions, connector: VerifiedConnectorState,
         worker: Worker
     ) throws {
         try Self.checkIsSupported(setup.plugin, options: options)
@@ -44,7 +44,7 @@ final class VerificationRegistry: Sendable {
                 let services = PluginServices(
                     Job(setup.name), setup, worker: worker, interruption: added.interruption)
                 setState(
-                    run(services, options: options, isConnectorStarted: isConnectorStarted),
+                    run(services, options: options, connector: connector),
                     of: setup.name)
             }.detach()
         } catch {
@@ -146,11 +146,11 @@ final class VerificationRegistry: Sendable {
     }
 
     private func run(
-        _ services: PluginServices, options: VerificationOptions, isConnectorStarted: Bool
+        _ services: PluginServices, options: VerificationOptions, connector: VerifiedConnectorState
     ) -> State {
         do {
             let session = try VerificationSession(
-                services, options: options, isConnectorStarted: isConnectorStarted
+                services, options: options, connector: connector
             ) {
                 self.setState(.running($0), of: services.connectorName)
             }

@@ -15,6 +15,14 @@ struct VerificationOptions: Equatable {
     func selects(_ table: String) -> Bool { tables.isEmpty || tables.contains(table) }
 }
 
+/// The state of the connector that a verification waits for.
+struct VerifiedConnectorState: Sendable {
+    /// False if the connector is paused or stopped, so that its offsets do not advance.
+    let isStarted: Bool
+    /// Returns the current error of the connector or of its first failed task, or nil if nothing has failed.
+    let readFailure: @Sendable () throws -> String?
+}
+
 /// The clients, converters and methods that source and sink verifications share. A session is not thread-safe.
 final class VerificationSession {
     private static let warningsMax = 20
@@ -26,16 +34,15 @@ final class VerificationSession {
     let scanner: TopicScanner
     let comparison: TableComparison
     private(set) var warnings: [String] = []
-    /// False if the connector is paused or stopped, so that its offsets do not advance.
-    private let isConnectorStarted: Bool
+    private let connector: VerifiedConnectorState
     private let onProgress: (TaskProgress) -> Void
 
     init(
-        _ services: PluginServices, options: VerificationOptions, isConnectorStarted: Bool,
+        _ services: PluginServices, options: VerificationOptions, connector: VerifiedConnectorState,
         onProgress: @escaping (TaskProgress) -> Void
     ) throws(ConnectError) {
         (self.services, self.options) = (services, options)
-        (self.isConnectorStarted, self.onProgress) = (isConnectorStarted, onProgress)
+        (self.connector, self.onProgress) = (connector, onProgress)
         let (setup, worker) = (services.setup, services.worker)
         let isSink = setup.plugin.kind == .sink
         pipeline = try RecordPipeline(setup.config, worker: worker.config, plugins: worker.plugins)
@@ -88,7 +95,7 @@ final class VerificationSession {
             because: "\(subject) cannot be compared. \(error)".masking(services.secrets))
     }
 
-    /// Waits until the connector has caught up. Throws if the connector's offsets stop advancing before that.
+    /// Waits until the connector has caught up. Throws if a task fails or the offsets stop advancing before that.
     ///
     /// - Parameter check: Reads the connector's offsets, and decides whether they are recent enough.
     func waitForConnector<Offsets: Equatable>(
@@ -97,13 +104,19 @@ final class VerificationSession {
         let stallTimeout = services.worker.config[WorkerSetting.flushInterval] * 2 + .seconds(60)
         var latest: (offsets: Offsets, time: Duration)?
         while case (let offsets, false) = try check() {
+            if let failure = try connector.readFailure() {
+                throw ConnectError(
+                    .failed,
+                    "The connector has not copied the latest changes, because it has failed: \(failure)",
+                    remedy: "Repeat the verification when the connector's tasks are running.")
+            }
             if offsets != latest?.offsets { latest = (offsets, services.uptime) }
-            guard isConnectorStarted, services.uptime - (latest?.time ?? .zero) < stallTimeout
+            guard connector.isStarted, services.uptime - (latest?.time ?? .zero) < stallTimeout
             else {
                 throw ConnectError(
                     .failed,
                     "The connector has not copied the latest changes, and "
-                        + (isConnectorStarted
+                        + (connector.isStarted
                             ? "its offsets do not advance." : "it is paused or stopped."),
                     remedy:
                         "Check the connector's status, and repeat the verification when its tasks are running."
