@@ -340,6 +340,13 @@ class BadInput:
         self.wait_for_recovery()
         self.assert_changes([("r", 1), ("c", 2)])
 
+    def test_the_status_names_the_setting_while_the_task_waits_for_an_unreachable_schema_history(self):
+        setting = "schema.history.internal.kafka.bootstrap.servers"
+        self.prepare("isolated")
+        self.config[setting] = "127.0.0.1:1"
+        self.start()
+        self.wait_for_status("retrying", setting)
+
     def test_the_status_warns_of_each_statement_that_changes_rows_without_row_events(self):
         setup = """CREATE TABLE items (id int PRIMARY KEY); CREATE TABLE dropped (id int PRIMARY KEY);
             CREATE TABLE parted (id int PRIMARY KEY) PARTITION BY HASH (id) PARTITIONS 2;

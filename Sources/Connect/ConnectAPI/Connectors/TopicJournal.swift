@@ -14,8 +14,10 @@ package protocol JournalContext: PluginContext {
     ///
     /// The journal's clients connect as the connector's producer does. `readerSettings` and `writerSettings` replace
     /// settings of that producer, as far as the worker's `connector.client.config.override.policy` allows.
+    /// `serversSetting` is the name of the connector's setting for the journal's brokers, which errors mention.
     func openJournal(
-        topic: String, readerSettings: [String: String], writerSettings: [String: String]
+        topic: String, readerSettings: [String: String], writerSettings: [String: String],
+        serversSetting: String
     )
         throws(ConnectError) -> any TopicJournal
 }

@@ -39,7 +39,8 @@ final class SchemaHistory {
             journal: try context.openJournal(
                 topic: settings.historyTopic,
                 readerSettings: settings.historyClientSettings(prefix: prefixes.reader),
-                writerSettings: settings.historyClientSettings(prefix: prefixes.writer)),
+                writerSettings: settings.historyClientSettings(prefix: prefixes.writer),
+                serversSetting: MySQLKeys.historyServers.name),
             settings: settings)
     }
 
