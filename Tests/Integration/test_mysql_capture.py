@@ -170,6 +170,22 @@ class Snapshots:
         self.wait(lambda: "snapshot_requests" not in self.worker.offset(self.name), "the end of the snapshot")
         self.assertEqual(sorted(self.changes()), [("r", key) for key in range(len(rows))])
 
+    def test_an_incremental_snapshot_reads_each_row_once_if_different_keys_have_the_same_text(self):
+        keys = {
+            "twins": ("varchar(3) CHARSET cp932 COLLATE cp932_bin", "0x81E0 0x8790 0x8791 0xED40 0xED41 0xFA5C"),
+            "faces": ("enum('😀','😁','😂','😃','😄','😅') CHARSET utf8mb4", "1 2 3 4 5 6"),
+        }
+        for name, (column, values) in keys.items():
+            with self.subTest(column):
+                settings = {"signal_data_collection": f"{name}.signals", "incremental_snapshot_chunk_size": 1}
+                table = f"SET NAMES utf8mb4; CREATE TABLE items (id int, k {column} PRIMARY KEY);"
+                self.prepare(name, table + SIGNALS, snapshot_mode="no_data", **settings)
+                self.sql("INSERT INTO items VALUES " + ", ".join(f"({n}, {k})" for n, k in enumerate(values.split())))
+                self.start_streaming()
+                self.sql(self.snapshot_signal())
+                self.assert_changes([("r", key) for key in range(6)])
+            self.doCleanups()
+
     def test_connect_verify_reports_and_repairs_the_rows_that_changed_without_a_binlog_event(self):
         self.prepare("gaps", ITEMS + SIGNALS, rows=100, signal_data_collection="gaps.signals")
         self.start_streaming()

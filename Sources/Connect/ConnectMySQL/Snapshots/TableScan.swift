@@ -22,6 +22,10 @@ final class TableScan {
     private let hasBinaryJSON: Bool
     /// The indexes of the columns by which the query sorts the rows.
     private let keyIndexes: [Int]
+    /// The name and the type of each of these columns.
+    private let keyColumns: [String]
+    /// The indexes of the key's columns whose exact values follow the table's columns in each row of the result.
+    private let exactIndexes: [Int]
     private var current = RawRow()
     private var spare = RawRow()
 
@@ -41,14 +45,24 @@ final class TableScan {
             provided = try connection.start("SELECT * FROM \(sql: source) LIMIT 0").map(\.name)
         }
         let isProvided = columns.map { provided.contains(where: $0.isNamed) }
-        keyIndexes =
+        let keyIndexes =
             table.orderingIndexes.allSatisfy { isProvided[$0] } ? table.orderingIndexes : []
+        let exactIndexes = keyIndexes.filter { Self.hasAmbiguousText(columns[$0]) }
+        let keyColumns = keyIndexes.map { Self.description(ofKeyColumn: columns[$0]) }
+        (self.keyIndexes, self.exactIndexes) = (keyIndexes, exactIndexes)
+        self.keyColumns = keyColumns
         let names = columns.map { SQLProduct.mariaDB.quoted($0.name) }
-        let list = columns.indices.map { index in
+        var list = columns.indices.map { index -> String in
             guard table.converters[index] != nil, isProvided[index] else { return "NULL" }
             // The server rounds the text of a FLOAT to six digits, unless an expression makes the value a DOUBLE.
             return columns[index].kind == .float || columns[index].kind == .double
                 ? "\(names[index]) * 1e0" : names[index]
+        }
+        for index in exactIndexes {
+            // The server sorts an ENUM by the indexes of its labels, but compares it with a text alphabetically.
+            list.append(
+                columns[index].kind == .enumeration ? "\(names[index]) + 0" : "HEX(\(names[index]))"
+            )
         }
         var conditions =
             try (request.kind == .incremental ? request.filter(for: table.name) : nil).map {
@@ -68,7 +82,7 @@ final class TableScan {
         let result = try catalog.requiringSelect(on: table.name) {
             try connection.start(SQLStatement(sql: query))
         }
-        guard result.count == columns.count else { throw MySQLCatalog.unexpectedResult }
+        guard result.count == list.count else { throw MySQLCatalog.unexpectedResult }
     }
 
     /// Returns the condition that a key is at least `start`. The servers use no index to compare row constructors.
@@ -102,26 +116,33 @@ final class TableScan {
         try table.cells(of: current.bytes, ranges: current.ranges, hasBinaryJSON: hasBinaryJSON)
     }
 
-    private var keyColumns: [String] {
-        keyIndexes.map { table.definition.columns[$0] }.map {
-            ([$0.name, $0.typeName, $0.characterSet ?? ""] + $0.labels).joined(separator: ":")
-        }
+    private static func description(ofKeyColumn column: ColumnDefinition) -> String {
+        let parts: [String] = [column.name, column.typeName, column.characterSet ?? ""]
+        return (parts + column.labels).joined(separator: ":")
+    }
+
+    /// Returns true if the text of a value may not identify the value. The catalog shows some labels of an ENUM as
+    /// question marks, and some character sets have several codes for one Unicode character.
+    private static func hasAmbiguousText(_ column: ColumnDefinition) -> Bool {
+        if column.kind == .enumeration { return true }
+        let isText = column.kind == .char || column.kind == .varchar || column.kind == .text
+        return isText && column.characterSet?.hasPrefix("utf8") == false
     }
 
     private func literal(at index: Int) -> String {
-        let (column, bytes) = (
-            table.definition.columns[index], current.ranges[index].map { current.bytes[$0] } ?? []
-        )
+        let columns = table.definition.columns
+        let exactCell = exactIndexes.firstIndex(of: index).map { columns.count + $0 }
+        let column = columns[index]
+        let bytes: ArraySlice<UInt8> =
+            current.ranges[exactCell ?? index].map { current.bytes[$0] } ?? []
+        if column.kind == .enumeration { return bytes.string }
+        if exactCell != nil { return "_\(column.characterSet ?? "") x'\(bytes.string)'" }
         if case .integer = column.kind { return bytes.string }
         if [.boolean, .decimal, .year].contains(column.kind) { return bytes.string }
         if [.binary, .varbinary, .blob].contains(column.kind) {
             return "x'\(Array(bytes).hexadecimal)'"
         }
         if column.kind == .bit { return String(bytes.reduce(UInt64(0)) { $0 &<< 8 | UInt64($1) }) }
-        // The server sorts an ENUM by the indexes of its labels, but compares it with a text alphabetically.
-        if column.kind == .enumeration {
-            return String((column.labels.firstIndex(of: bytes.string) ?? -1) + 1)
-        }
         return SQLProduct.mariaDB.literal(bytes.string)
     }
 }
