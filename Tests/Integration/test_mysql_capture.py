@@ -250,6 +250,21 @@ class Streaming:
                 updates = [event["after"] for event in self.events() if event["op"] == "u"]
                 self.assertEqual([[(name, str(value)) for name, value in row.items()] for row in updates], expected)
 
+    def check_rows_after_ddl(self, name, cases):
+        """Runs each case's statements, which must insert one row into `items`, and compares the row's event."""
+        self.set_global("binlog_row_metadata", "MINIMAL")
+        self.prepare(name, f"ALTER DATABASE {name} CHARSET utf8mb4; {ITEMS}")
+        self.start_streaming()
+        for count, (statements, row) in enumerate(cases, start=1):
+            self.sql(f"SET NAMES utf8mb4; DROP TABLE items; {statements}")
+            self.wait(lambda: len(self.events()) == count, statements)
+            self.assertEqual(self.events()[-1]["after"], row, statements)
+
+    def test_a_label_that_is_given_as_bytes_is_decoded_in_the_character_set_of_its_column(self):
+        create = "CREATE TABLE items (e enum({}, 'b') CHARSET latin1); INSERT INTO items VALUES (1)"
+        statements = create.format("x'C3A9'"), "SET NAMES binary; " + create.format("'é'")
+        self.check_rows_after_ddl("labels", [(each, {"e": "Ã©"}) for each in statements])
+
     def alter_and_update(self, statements):
         """Runs DDL, updates the table's only row, and returns the row as pairs of a column's name and its value."""
         self.sql(statements)

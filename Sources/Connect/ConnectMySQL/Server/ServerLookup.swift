@@ -27,21 +27,35 @@ struct StatementReader {
     /// Returns the text of a statement and its effects on `schema`.
     func read(_ query: QueryEvent, schema: DatabaseSchema) throws -> SchemaHistory.Entry {
         let variables = try query.session()
-        let text = try characterSets.decoder(
-            of: characterSets.name(ofCollation: variables.clientCollation)
-        ).decode(query.text)
+        let clientCharacterSet = characterSets.name(ofCollation: variables.clientCollation)
+        let text = try characterSets.decoder(of: clientCharacterSet).decode(query.text)
         let session = DDLInterpreter.Session(
             database: query.database, mode: SQLTokens.Mode(rawValue: variables.sqlMode),
             serverCharacterSet: characterSets.name(ofCollation: variables.serverCollation),
             lowercasesNames: lowercasesNames, mayUseTemporaryTable: query.isSessionSpecific)
         do {
-            return SchemaHistory.Entry(
-                database: query.database, statement: text,
-                effects: try DDLInterpreter.effects(of: text, on: schema, session: session))
+            var effects = try DDLInterpreter.effects(of: text, on: schema, session: session)
+            if clientCharacterSet == "binary", !text.allSatisfy(\.isASCII) {
+                Self.forgetTablesWithUnconvertedLabels(in: &effects)
+            }
+            return SchemaHistory.Entry(database: query.database, statement: text, effects: effects)
         } catch {
             throw UndecodableEvent(
                 reason: "the connector cannot tell which table its DDL statement changes",
                 remedy: "Inspect the statement with mysqlbinlog.")
+        }
+    }
+
+    /// After SET NAMES binary, the server reads a label in the column's character set, whereas the reader has assumed
+    /// UTF-8. This method makes the definition of a table with such a label unknown.
+    private static func forgetTablesWithUnconvertedLabels(in effects: inout StatementEffects) {
+        for (index, change) in effects.tables.enumerated() {
+            for column in change.definition?.columns ?? []
+            where column.characterSet?.hasPrefix("utf8") != true {
+                if !column.labels.joined().allSatisfy(\.isASCII) {
+                    effects.tables[index].definition = nil
+                }
+            }
         }
     }
 }
