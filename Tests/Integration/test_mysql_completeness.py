@@ -228,6 +228,11 @@ class BadInput:
                 self.sql(insert([2]))
                 self.assert_converges()
 
+    def test_validation_rejects_a_user_who_may_not_read_the_binlog(self):
+        self.prepare("nodump", database_user="nodump", database_password="pw")
+        self.sql("CREATE USER nodump IDENTIFIED BY 'pw'; GRANT SELECT, RELOAD, REPLICATION CLIENT ON *.* TO nodump")
+        self.assert_rejected({}, "GRANT REPLICATION SLAVE")
+
     def test_the_rows_of_a_table_that_was_hidden_from_the_snapshot_arrive_after_a_grant(self):
         for user, objects in ("blind", "blind.*"), ("unaware", "*.*"):
             with self.subTest(objects):

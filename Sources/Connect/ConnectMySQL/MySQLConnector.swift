@@ -71,8 +71,14 @@ extension BinlogConnector {
         guard settings.common.problems.isEmpty else { return settings.common.problems }
         settings.timeoutMax = .seconds(10)
         do {
-            try ServerCheck(catalog: MySQLCatalog(settings, cancellation: SQLCancellation()))
-                .checkBinlogIsComplete()
+            let catalog = try MySQLCatalog(settings, cancellation: SQLCancellation())
+            let end = try ServerCheck(catalog: catalog).checkBinlogIsComplete()
+            if settings[MySQLKeys.snapshotMode] != .initialOnly {
+                // Only a dump shows whether the user has the privilege REPLICATION SLAVE.
+                try catalog.scan(from: end) { _, _ in false }
+            }
+            return []
+        } catch let error as ConnectError where error.isRetriable {
             return []
         } catch let error as SQLError {
             let names: [SQLError.Kind: String] = [
