@@ -7,7 +7,7 @@ import time
 
 from binlog_capture import SIGNALS, BinlogTestCase, insert
 from change_capture import ITEMS
-from databases import MariaDB, MySQL, eventually, needs_mysql
+from databases import PASSWORD, MariaDB, MySQL, eventually, needs_mysql
 from standalone_worker import peak_mebibytes
 
 # The server sends about 1 kB for each row, so a proxy can stall a snapshot or a transaction near a given row.
@@ -345,6 +345,42 @@ class Streaming:
         self.start_streaming()
         self.sql("INSERT INTO items VALUES (1, repeat('x', 17000000), 2)")
         self.assert_converges()
+
+    def start_debezium_sink(self, name, setup, user="martlet"):
+        """Captures a table with one row, and waits until a sink has created a copy in the database `NAME_copy`."""
+        self.prepare(name, setup, rows=1, **WITH_SCHEMAS)
+        self.server.sql(f"CREATE DATABASE {name}_copy")
+        self.start_streaming()
+        sink = {
+            "connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector",
+            "connection.url": self.server.jdbc_settings(f"{name}_copy")["connection.url"],
+            "connection.username": user,
+            "connection.password": PASSWORD,
+            "topics": self.topic,
+            "insert.mode": "upsert",
+            "primary.key.mode": "record_key",
+            "schema.evolution": "basic",
+            "table.name.format": "items",
+        }
+        self.create(f"{name}-sink", sink)
+
+        def is_copied():
+            return self.server.sql("SHOW TABLES", f"{name}_copy") and self.server.sql(ALL_ITEMS, f"{name}_copy")
+
+        self.worker.wait(f"{name}-sink", is_copied, "the copy")
+
+    def test_the_sql_sink_creates_text_columns_with_the_defaults_of_the_source(self):
+        columns = "ALTER TABLE items ADD status enum('new', 'paid') DEFAULT 'new', ADD note varchar(9) DEFAULT 'none';"
+        self.start_debezium_sink("defaults", ITEMS + columns)
+        self.server.sql("INSERT INTO items (id) VALUES (2)", "defaults_copy")
+        rows = self.server.sql("SELECT status, note FROM items", "defaults_copy")
+        self.assertEqual([list(row) for row in rows], [["new", "none"]] * 2)
+
+    def test_connect_verify_names_the_privilege_that_the_user_of_a_sink_lacks(self):
+        self.server.sql(f"""CREATE USER copier IDENTIFIED BY '{PASSWORD}';
+            GRANT SELECT, INSERT, UPDATE, CREATE, ALTER ON restricted_copy.* TO copier""")
+        self.start_debezium_sink("restricted", ITEMS, user="copier")
+        self.assert_verify_fails("CREATE TEMPORARY TABLES", name="restricted-sink")
 
     def test_the_target_table_matches_the_source_table_after_the_worker_broker_and_database_are_killed(self):
         columns = """ALTER TABLE items ADD day date DEFAULT '2020-02-29', ADD at datetime(6) DEFAULT now(6),

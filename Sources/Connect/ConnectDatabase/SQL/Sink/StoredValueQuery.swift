@@ -65,19 +65,29 @@ struct StoredValueQuery {
         query.append(sql: mayTruncate ? "::text)) AS t(v \(type)))" : "::" + type)
     }
 
+    /// Runs a statement that creates or drops the temporary table.
+    private func executeDefinition(_ statement: SQLStatement) throws {
+        do throws(SQLError) { try connection.execute(statement) } catch {
+            guard error.kind == .permission else { throw error }
+            throw MissingPrivilege(
+                error,
+                remedy: "Grant SELECT and CREATE TEMPORARY TABLES on the database to the user.")
+        }
+    }
+
     /// MariaDB and SQLite cannot cast a value to the exact type of a column, so the rows are stored and read back.
     private func passThroughTemporaryTable(_ rows: [[SQLValue]]) throws -> [[SQLValue]] {
         let (product, name) = (connection.product, Self.temporaryTable)
         let columns = plan.columnNames.prefix(rows[0].count).enumerated().map {
             "t.\(product.quoted($1)) AS c\($0)"
         }
-        try connection.execute(
+        try executeDefinition(
             SQLStatement(
                 sql: product == .sqlite
                     ? "DROP TABLE IF EXISTS temp.\(name)" : "DROP TEMPORARY TABLE IF EXISTS \(name)"
             ))
         // The outer join copies the table's column types to the temporary table, but not its NOT NULL constraints.
-        try connection.execute(
+        try executeDefinition(
             """
             CREATE TEMPORARY TABLE \(sql: name) AS SELECT 0 AS ordinal, \(sql: columns.joined(separator: ", "))
             FROM (SELECT 1) one LEFT JOIN \(sql: plan.table.sql(product)) t ON 1 = 0 WHERE 1 = 0
