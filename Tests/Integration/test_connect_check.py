@@ -78,6 +78,21 @@ class Folders(unittest.TestCase):
             run("connect", "check", self.folder, check=False).stdout,
         )
 
+    def test_the_connect_check_command_rates_the_settings_of_the_mysql_and_mariadb_connectors(self):
+        common = {"database.hostname": "127.0.0.1", "database.port": "1", "database.user": "u", "topic.prefix": "p"}
+        variants = {
+            "plain": ({}, ["runs"]),
+            "tuned": ({"binlog.buffer.size": "100"}, ["differs", "ignored-setting"]),
+            "custom": ({"snapshot.mode": "custom"}, ["rejected", "invalid-setting"]),
+        }
+        expected = {}
+        for connector in "mysql.MySqlConnector", "mariadb.MariaDbConnector":
+            for variant, (settings, outcome) in variants.items():
+                name = f"{connector}-{variant}.json"
+                self.write(name, {"connector.class": f"io.debezium.connector.{connector}", **common, **settings})
+                expected[name] = outcome
+        self.assertEqual(check(self.folder), (3, expected))
+
     def test_the_connect_check_command_rejects_the_files_that_apply_rejects(self):
         self.write("unnamed.properties", DATAGEN, adds_name=False)
         self.write("a.json", {"name": "two-names", "config": {"name": "other", **DATAGEN}})

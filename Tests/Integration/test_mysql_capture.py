@@ -500,3 +500,26 @@ class WithMariaDB(Snapshots, Streaming, BinlogTestCase):
             self.sql(f"SET {variables}; {insert([key])}")
             self.resume_connector()
         self.assert_changes([("c", key) for key in range(4)])
+
+    def test_text_has_the_right_character_set_after_each_form_of_conversion(self):
+        cases = [
+            ("t text", "CONVERT TO CHARACTER SET DEFAULT"),
+            ("x int", "CHARSET = DEFAULT; ALTER TABLE items ADD t text, DROP x"),
+            ("t text", "CONVERT TO CHARSET utf8mb4, DEFAULT CHARSET latin1"),
+            ("t json", "CONVERT TO CHARSET latin1"),
+        ]
+        script = """CREATE TABLE items ({}) CHARSET latin1; ALTER TABLE items {}; INSERT INTO items VALUES ('"é"')"""
+        self.check_rows_after_ddl("converted", [(script.format(*case), {"t": '"é"'}) for case in cases])
+
+    def test_values_stay_in_their_columns_after_statements_that_only_seem_to_keep_or_swap_the_columns(self):
+        create, fill = "CREATE TABLE items (a int, b int);", "INSERT INTO items (a, b) VALUES (1, 2)"
+        replaced = "CREATE OR REPLACE DATABASE swapped; USE swapped; CREATE TABLE IF NOT EXISTS items (b int, a int);"
+        shadowed = """SET binlog_format = MIXED; CREATE TEMPORARY TABLE items (a int, b int);
+            ALTER TABLE items CHANGE a b int, CHANGE b a int; DROP TEMPORARY TABLE items; SET binlog_format = ROW;"""
+        cases = [(create + statements + fill, {"a": 1, "b": 2}) for statements in (replaced, shadowed)]
+        chained = """CREATE TABLE items (id int, a int, b int, c int, d int, e int, f int);
+            ALTER TABLE items CHANGE IF EXISTS f d int AFTER e, CHANGE d f int, MODIFY IF EXISTS c int,
+                RENAME COLUMN d TO c, RENAME COLUMN c TO d;
+            INSERT INTO items (id, a, b, c, d, e, f) VALUES (0, 1, 2, 3, 4, 5, 6)"""
+        row = {name: value for value, name in enumerate(["id", *"abcdef"])}
+        self.check_rows_after_ddl("swapped", [*cases, (chained, row)])

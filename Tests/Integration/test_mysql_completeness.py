@@ -355,6 +355,7 @@ class BadInput:
     def test_the_status_warns_of_each_statement_that_changes_rows_without_row_events(self):
         setup = """CREATE TABLE items (id int PRIMARY KEY); CREATE TABLE dropped (id int PRIMARY KEY);
             CREATE TABLE parted (id int PRIMARY KEY) PARTITION BY HASH (id) PARTITIONS 2;
+            CREATE TABLE listed (id int PRIMARY KEY) PARTITION BY LIST (id) (PARTITION p0 VALUES IN (1, 2));
             CREATE TABLE test.arrived (id int PRIMARY KEY);"""
         self.prepare("silent", setup, rows=1)
         self.start_streaming()
@@ -363,6 +364,7 @@ class BadInput:
             "items": "TRUNCATE items",
             "dropped": "DROP TABLE dropped",
             "parted": "ALTER TABLE parted TRUNCATE PARTITION p0",
+            "listed": "ALTER TABLE listed REORGANIZE PARTITION p0 INTO (PARTITION p0 VALUES IN (1))",
             "arrived": "RENAME TABLE test.arrived TO arrived",
         }.items():
             with self.subTest(statement):
@@ -389,6 +391,30 @@ class BadInput:
         self.start_streaming()
         for table in "children", "plain", "absent":
             self.wait_for_warning(f"risky.{table}")
+
+    def test_the_status_warns_of_a_cascading_foreign_key_that_is_added_while_the_task_runs(self):
+        self.prepare("linked", ITEMS + "CREATE TABLE children (id int PRIMARY KEY);")
+        self.start_streaming()
+        self.sql("ALTER TABLE children ADD FOREIGN KEY (id) REFERENCES items (id) ON DELETE CASCADE")
+        self.wait_for_warning("linked.children")
+
+    def test_the_status_warns_if_the_catalog_may_have_replaced_the_labels_of_an_enum(self):
+        self.set_global("binlog_row_metadata", "MINIMAL")
+        self.prepare("emoji", "SET NAMES utf8mb4; CREATE TABLE items (id int, e enum('😀', 'x') CHARSET utf8mb4);")
+        self.start_streaming()
+        self.sql("INSERT INTO items VALUES (1, 1)")
+        self.wait_for_warning("emoji.items.e")
+
+    def test_the_status_shows_that_the_task_is_retrying_while_the_server_is_frozen(self):
+        self.prepare("frozen", connect_keep_alive_interval_ms=15_000)
+        self.start_streaming()
+        self.server.process.send_signal(signal.SIGSTOP)
+        try:
+            self.wait_for_status("retrying")
+        finally:
+            self.server.process.send_signal(signal.SIGCONT)
+        self.sql(insert([1]))
+        self.assert_changes([("c", 1)])
 
     def test_the_status_warns_that_the_existing_rows_of_a_newly_included_table_have_no_events(self):
         self.prepare("widened", ITEMS + "CREATE TABLE other (id int);", rows=1, table_include_list="widened.other")
@@ -471,3 +497,12 @@ class WithMariaDB(Failover, BadInput, BinlogTestCase):
         self.start_streaming()
         self.sql("ALTER TABLE other ADD SYSTEM VERSIONING; INSERT INTO other VALUES (1)")
         self.assert_fails("versioned.other", "versioning")
+
+    def test_the_status_warns_of_a_replaced_table_and_of_rolled_back_rows_that_have_events(self):
+        self.prepare("undone")
+        self.start_streaming()
+        self.sql(f"""BEGIN; {insert([1])} SAVEPOINT s; {insert([2])} CREATE TEMPORARY TABLE other (a int);
+            ROLLBACK TO s; COMMIT""")
+        self.wait_for_warning("rolled back")
+        self.sql("CREATE OR REPLACE TABLE items (id int PRIMARY KEY)")
+        self.wait_for_warning("removed rows of undone.items")
