@@ -1,11 +1,25 @@
 """Tests the MySQL connector against Debezium. These tests need DEBEZIUM_HOME."""
 
+import json
 import math
+import unittest
 
 import debezium
+import debezium_cases
+import mysql_cases
 from binlog_capture import BinlogTestCase, insert
 from change_capture import ITEMS
 from databases import MySQL, needs_mysql
+
+
+@debezium.required
+@needs_mysql
+class Events(unittest.TestCase):
+    def test_real_debezium_produces_the_same_mysql_change_events_as_the_recorded_fixture(self):
+        """Tests/Integration/test_mysql_events.py compares Martlet with the same recording."""
+        with open(mysql_cases.RECORDED) as file:
+            recorded = json.load(file)
+        self.assertEqual(list(debezium_cases.differences(recorded, debezium.capture_all(mysql_cases))), [])
 
 
 @debezium.required
