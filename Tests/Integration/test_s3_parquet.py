@@ -9,7 +9,7 @@ import duckdb
 import pyarrow.compute
 import pyarrow.parquet
 
-from connect_generator import SCALARS, ConnectGenerator, decimal_schema, struct, unscaled
+from connect_generator import AVRO, SCALARS, ConnectGenerator, decimal_schema, struct, unscaled
 from object_store import needs_seaweedfs
 from sink_test_case import DEAD_LETTERS, PARQUET, S3TestCase
 
@@ -159,6 +159,7 @@ class ParquetFiles(S3TestCase):
 
     def test_records_that_parquet_cannot_represent_go_to_the_dead_letter_topic(self):
         schema = struct(id=INT64, amount=decimal_schema(0, 2))
+        union = struct(long=INT64 | {"optional": True}, string=STRING | {"optional": True}) | {"name": AVRO + "Union"}
         values = [
             *records(schema, [{"id": 0, "amount": unscaled(99)}, {"id": 1, "amount": unscaled(100)}]),
             {"schema": None, "payload": {"id": 2}},
@@ -166,6 +167,7 @@ class ParquetFiles(S3TestCase):
             {"schema": struct(empty=struct() | {"name": "Empty"}), "payload": {"empty": {}}},
             *records(struct(negative=decimal_schema(-2)), [{"negative": unscaled(1)}]),
             *records(struct(tiny=decimal_schema(5, 3)), [{"tiny": unscaled(1)}]),
+            *records(struct(either=union), [{"either": {"long": 1, "string": "a"}}]),
             *records(schema, [{"id": 5, "amount": unscaled(-99)}]),
         ]
         settings = {
@@ -175,6 +177,6 @@ class ParquetFiles(S3TestCase):
         (path,) = self.write("invalid", values, **settings, **DEAD_LETTERS)
         self.assert_rows(path, [{"id": 0, "amount": 99}, {"id": 5, "amount": -99}])
         causes = "more than 2 digits", "has no schema", "must be a struct", "empty is a struct without fields"
-        causes += ("a scale from 0 to that precision",) * 2
+        causes += ("a scale from 0 to that precision",) * 2 + ("A union holds one value",)
         for record, cause in zip(self.reader.read("dead"), causes, strict=True):
             self.assertIn(cause, dict(record.headers())["__connect.errors.exception.message"].decode())

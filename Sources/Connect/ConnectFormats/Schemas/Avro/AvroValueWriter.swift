@@ -19,7 +19,7 @@ struct AvroValueWriter {
     {
         switch (schema.kind(of: id), value) {
         case (.union, .struct(let union)) where union.schema.name == AvroOptions.union:
-            let field = union.selectedField
+            let field = try union.onlySelectedField()
             return try self.avroValue(
                 field.map { union.values[$0.index] } ?? .null, field?.schema, as: id)
         case (.union(let branches), _):

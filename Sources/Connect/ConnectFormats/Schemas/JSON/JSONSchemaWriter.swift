@@ -129,7 +129,7 @@ struct JSONSchemaWriter {
                 })
         case .map(let entries): return try jsonValue(entries, schema)
         case .struct(let contents) where contents.schema.name == Self.union:
-            guard let field = contents.selectedField else { return .null }
+            guard let field = try contents.onlySelectedField() else { return .null }
             return try jsonValue(contents.values[field.index], field.schema)
         case .struct(let contents):
             return .object(

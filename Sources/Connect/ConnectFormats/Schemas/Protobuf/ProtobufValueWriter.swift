@@ -56,7 +56,7 @@ struct ProtobufValueWriter {
                 source.name, contents.value(of: source, keepsNull: options.keepsNull)
             )
             if source.schema.isOneof, case .struct(let union) = value {
-                guard let member = union.selectedField else { continue }
+                guard let member = try union.onlySelectedField() else { continue }
                 (name, value) = (member.name, union.values[member.index])
             }
             guard !value.isNull else { continue }

@@ -52,6 +52,19 @@ extension Struct {
 
     /// The one field that is not null, if this struct represents a union.
     var selectedField: Field? { schema.fields.first { !values[$0.index].isNull } }
+
+    /// Returns `selectedField`. Throws a data error if several fields have a value, because a union holds one value.
+    func onlySelectedField() throws(ConnectError) -> Field? {
+        guard let selected = selectedField else { return nil }
+        for other in schema.fields
+        where other.index > selected.index && !values[other.index].isNull {
+            throw ConnectError(
+                .data,
+                "A union holds one value, but both \(selected.name) and \(other.name) have a value.",
+                remedy: "Set all members of the union except one to null.")
+        }
+        return selected
+    }
 }
 
 extension Value {
