@@ -36,6 +36,14 @@ public enum RawCompression {
         }
     }
 
+    /// Returns the same checksum as `crc32(_:)` for a part of an array, without copying the bytes.
+    public static func crc32(of bytes: ArraySlice<UInt8>) -> UInt32 {
+        // SAFETY: zlib reads `count` bytes from the buffer, which is valid until the closure ends.
+        unsafe bytes.withUnsafeBytes {
+            unsafe UInt32(crc32_z(0, $0.bindMemory(to: UInt8.self).baseAddress, $0.count))
+        }
+    }
+
     private static func checkSize(
         _ bytes: SharedBytes, _ codec: CompressionCodec
     ) throws(CompressionError) {

@@ -19,6 +19,8 @@ import Testing
         var set = try #require(GTIDSet("1-1-7,0-1-5"))
         set.insert(GTID(source: "0", serverID: 2, number: 6))
         #expect(set.description == "0-2-6,1-1-7")
+        set.insert(GTID(source: "0", serverID: 2, number: 3))
+        #expect(set == GTIDSet("0-2-3,1-1-7"))
         #expect(GTIDSet("0-1-5,0-2-6")?.latestPerDomain.description == "0-2-6")
     }
 

@@ -1,4 +1,3 @@
-internal import Bytes
 internal import Compression
 internal import ConnectDatabase
 
@@ -65,7 +64,7 @@ final class BinlogReader {
         var trailer = event.body
         event.body = try trailer.section(trailer.remaining - Self.checksumSize)
         let expected = try trailer.littleEndian(Self.checksumSize)
-        guard RawCompression.crc32(SharedBytes(packet[1..<event.body.end])) == expected else {
+        guard RawCompression.crc32(of: packet[1..<event.body.end]) == expected else {
             throw UndecodableEvent(
                 reason: "its checksum is wrong", remedy: UndecodableEvent.malformed.remedy)
         }

@@ -140,6 +140,14 @@ struct GTIDSet: Equatable, CustomStringConvertible {
         guard gtid.serverID != nil else {
             return insert(gtid.number...gtid.number, gtid.source, nil)
         }
+        // Most transactions come from the same server as their predecessor, and need no new entry.
+        if let index = entries.firstIndex(where: { $0.source == gtid.source }),
+            entries[index].serverID == gtid.serverID,
+            index + 1 == entries.count || entries[index + 1].source != gtid.source
+        {
+            entries[index].ranges[0] = 0...gtid.number
+            return
+        }
         entries.removeAll { $0.source == gtid.source }
         insert(0...gtid.number, gtid.source, gtid.serverID)
     }

@@ -123,9 +123,7 @@ final class ColumnConverter {
         case .set:
             let bits = try row.littleEndian(size)
             guard bits >> labels.count == 0 else { return nil }
-            return .string(
-                labels.indices.filter { bits >> $0 & 1 == 1 }.map { labels[$0] }.joined(
-                    separator: ","))
+            return .string(joinedLabels(ofSet: bits))
         case .json: return .string(try JSONText(binary: row.section(size)).string)
         case .fixedString, .string, .blob, .bit, .geometry, .vector:
             let bytes = try row.slice(size)
@@ -159,6 +157,17 @@ final class ColumnConverter {
         case .bit, .binary, .varbinary, .blob, .point, .geometry, .vector:
             return value(ofBytes: text)
         }
+    }
+
+    /// Returns the labels of a SET whose bits are set, separated by commas.
+    private func joinedLabels(ofSet bits: UInt64) -> String {
+        var (joined, rest) = ("", bits)
+        while rest != 0 {
+            if rest != bits { joined += "," }
+            joined += labels[rest.trailingZeroBitCount]
+            rest &= rest - 1
+        }
+        return joined
     }
 
     private func value(ofDefault text: String) -> Value? {
@@ -226,7 +235,9 @@ final class ColumnConverter {
     /// Converts a value that is not text. The binlog omits the trailing zero bytes of a type with a fixed size.
     private func value(ofBytes bytes: ArraySlice<UInt8>) -> Value? {
         func padded(to size: Int) -> [UInt8] {
-            Array(bytes) + repeatElement(0, count: max(min(size, 255) - bytes.count, 0))
+            var result = [UInt8](repeating: 0, count: max(min(size, 255), bytes.count))
+            result.replaceSubrange(0..<bytes.count, with: bytes)
+            return result
         }
         if kind == .bit {
             return target == .boolean
