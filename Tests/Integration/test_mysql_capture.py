@@ -172,7 +172,7 @@ class Snapshots:
 
     def test_an_incremental_snapshot_reads_each_row_once_if_different_keys_have_the_same_text(self):
         keys = {
-            "twins": ("varchar(3) CHARSET cp932 COLLATE cp932_bin", "0x81E0 0x8790 0x8791 0xED40 0xED41 0xFA5C"),
+            "japanese": ("varchar(3) CHARSET cp932 COLLATE cp932_bin", "0x81E0 0x8790 0x8791 0xED40 0xED41 0xFA5C"),
             "faces": ("enum('😀','😁','😂','😃','😄','😅') CHARSET utf8mb4", "1 2 3 4 5 6"),
         }
         for name, (column, values) in keys.items():
@@ -252,7 +252,7 @@ class Streaming:
 
     def check_rows_after_ddl(self, name, cases):
         """Runs each case's statements, which must insert one row into `items`, and compares the row's event."""
-        self.set_global("binlog_row_metadata", "MINIMAL")
+        self.set_global("binlog_row_metadata", "NO_LOG" if self.kind is MariaDB else "MINIMAL")
         self.prepare(name, f"ALTER DATABASE {name} CHARSET utf8mb4; {ITEMS}")
         self.start_streaming()
         for count, (statements, row) in enumerate(cases, start=1):

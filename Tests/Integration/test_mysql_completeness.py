@@ -236,7 +236,9 @@ class BadInput:
     def test_the_rows_of_a_table_that_was_hidden_from_the_snapshot_arrive_after_a_grant(self):
         for user, objects in ("blind", "blind.*"), ("unaware", "*.*"):
             with self.subTest(objects):
-                self.prepare(user, rows=2, database_user=user, database_password="pw")
+                self.set_global("binlog_row_metadata", "NO_LOG" if self.kind is MariaDB else "MINIMAL")
+                setup = f"ALTER DATABASE {user} CHARSET latin1; {ITEMS}"
+                self.prepare(user, setup, rows=2, database_user=user, database_password="pw")
                 self.sql(f"""CREATE USER {user} IDENTIFIED BY 'pw';
                     GRANT RELOAD, REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO {user}""")
                 self.start_streaming()
@@ -246,6 +248,8 @@ class BadInput:
                 self.sql(insert([3]))
                 self.assert_changes([("r", 1), ("r", 2), ("c", 3)])
                 self.assertEqual(self.worker.warnings(self.name), "")
+                self.sql("DROP TABLE items; CREATE TABLE items (id int, t text); INSERT INTO items VALUES (4, 'é')")
+                self.assertEqual(self.wait(lambda: self.events()[3:], "the new table")[0]["after"]["t"], "é")
             self.doCleanups()
 
     def test_the_task_fails_if_a_session_logs_a_change_of_a_captured_table_as_a_statement(self):

@@ -147,6 +147,15 @@ final class BinlogSession {
 
     /// Requests a snapshot of the tables that were hidden from the first snapshot, and that a grant has revealed.
     private func readRevealedTables(position: inout BinlogPosition) throws {
+        if streams {
+            // A table that is created later inherits the character set of a database that may have been hidden too.
+            let added = try catalog.databases().filter {
+                history.schema.characterSets[$0.key] == nil
+            }
+            for entry in DatabaseSchema(characterSets: added).entries() {
+                try history.append(entry, endingAt: nil, position: &position)
+            }
+        }
         let captured = try catalog.tables(where: settings.captures).map(\.name)
         try position.scope.update(to: settings) { captured }
         let revealed = try position.scope.revealedTables(
