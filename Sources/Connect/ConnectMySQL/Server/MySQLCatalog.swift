@@ -277,7 +277,8 @@ final class MySQLCatalog {
     func inventory() throws -> BinlogInventory {
         let files = try binlogFiles()
         guard let oldest = files.first else { throw Self.unexpectedResult }
-        var inventory = BinlogInventory(serverIdentity: identity, files: files, isMariaDB: isMariaDB)
+        var inventory = BinlogInventory(
+            serverIdentity: identity, files: files, isMariaDB: isMariaDB)
         if isMariaDB {
             inventory.executed = try gtids("SELECT @@global.gtid_binlog_state")
             inventory.purged =
