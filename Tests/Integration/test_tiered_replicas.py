@@ -1,6 +1,9 @@
 """Tiered storage together with other features: unclean elections, compaction, share groups and authentication."""
 
 import concurrent.futures
+import glob
+import os
+import shutil
 
 from confluent_kafka import Producer
 
@@ -105,8 +108,71 @@ class OneBroker(TieredTestCase):
         self.assertIn("under its own name", rejected.stdout + rejected.stderr)
 
 
+class LostLocalData(TieredTestCase):
+    def setUp(self):
+        self.bucket = self.new_bucket()
+        self.cluster = self.enterContext(TieredCluster(1, f"file://{self.bucket}"))
+        self.node = self.cluster.start(TIMEOUT).nodes[1]
+        self.directory = os.path.join(self.node.properties["log.dirs"], "orders-0")
+
+    def start(self):
+        self.node.start()
+        self.node.wait_ready(TIMEOUT)
+
+    def remove(self, pattern):
+        paths = glob.glob(os.path.join(self.directory, pattern))
+        self.assertTrue(paths, pattern)
+        for path in paths:
+            os.remove(path)
+
+    def wait_for_log_line(self, text):
+        eventually(lambda: text in self.node.tail(10_000), self.node.tail)
+
+    def check_log_continues_at(self, offset):
+        self.cluster.fill("orders", range(offset, 130))
+        self.assert_reads("orders", range(130))
+
+    def test_a_leader_without_its_directory_continues_behind_the_remote_segments(self):
+        self.cluster.create_tiered_topic("orders")
+        self.node.kill()
+        shutil.rmtree(self.directory)
+        self.start()
+        self.check_log_continues_at(78)
+
+    def test_a_leader_without_its_last_segment_accepts_no_write_until_the_store_is_back(self):
+        self.cluster.create_tiered_topic("orders")
+        self.node.kill()
+        self.remove("*.log")
+        os.rename(self.bucket, self.bucket + ".away")
+        try:
+            self.start()
+            self.wait_for_log_line("startLeader")
+            errors = []
+            producer = Producer({**self.cluster.client, "message.timeout.ms": 2000})
+            producer.produce("orders", value(0), partition=0, on_delivery=lambda error, _: errors.append(error))
+            producer.flush(TIMEOUT)
+            self.assertIsNotNone(errors[0])
+            # A new topic does not depend on the store.
+            self.cluster.create_topic("new", **TIERED_TOPIC)
+            self.cluster.fill("new", range(3))
+        finally:
+            os.rename(self.bucket + ".away", self.bucket)
+        self.check_log_continues_at(78)
+
+    def test_an_intact_leader_restarts_without_the_store(self):
+        self.cluster.create_tiered_topic("orders")
+        self.node.kill()
+        os.rename(self.bucket, self.bucket + ".away")
+        try:
+            self.start()
+            self.cluster.fill("orders", range(100, 103))
+        finally:
+            os.rename(self.bucket + ".away", self.bucket)
+        self.check_log_continues_at(103)
+
+
 class UncleanElection(TieredTestCase):
-    def test_the_discarded_records_are_not_read_and_the_former_leader_rejoins_from_the_bucket(self):
+    def test_the_new_leader_keeps_the_uploaded_records_and_the_former_leader_rejoins_from_the_bucket(self):
         self.cluster = self.enterContext(TieredCluster(3, f"file://{self.new_bucket()}"))
         nodes = self.cluster.start(TIMEOUT).nodes
         configs = {**TIERED_TOPIC, "min_insync_replicas": 1, "unclean_leader_election_enable": "true"}
@@ -115,23 +181,23 @@ class UncleanElection(TieredTestCase):
         self.cluster.fill("orders", range(40))
         self.cluster.wait_until_tiered("orders", nodes=[nodes[1], nodes[2]])
 
-        # Only node 1 has these records. They fill the rest of the second segment and two more segments.
+        # Only node 1 has these records. The records from offset 104 on are in its active segment, and are lost.
         nodes[2].terminate(TIMEOUT)
-        self.cluster.fill("orders", range(1040, 1120))
+        self.cluster.fill("orders", [*range(40, 104), *range(1104, 1120)])
         self.cluster.wait_until_tiered("orders", nodes=[nodes[1]])
         nodes[1].kill()
         nodes[2].start()
         eventually(lambda: nodes[2].is_ready() and self.cluster.leader("orders", 0) == 2, "the unclean election")
-        self.cluster.fill("orders", range(40, 100))
+        self.cluster.fill("orders", range(104, 170))
         self.cluster.wait_until_tiered("orders", nodes=[nodes[2]])
-        self.assert_reads("orders", range(100))
+        self.assert_reads("orders", range(170))
 
         nodes[1].start()
-        eventually(lambda: local_segments(nodes[1], "orders") == [78], "the restart of the former leader's log")
+        eventually(lambda: local_segments(nodes[1], "orders") == [156], "the restart of the former leader's log")
         in_sync = ["topics", "--describe", "--topic", "orders", "--under-replicated-partitions"]
         eventually(lambda: not self.cluster.tool(*in_sync).stdout.strip(), "the former leader to be in sync")
         nodes[2].terminate(TIMEOUT)
-        self.assert_reads("orders", range(100))
+        self.assert_reads("orders", range(170))
 
 
 class Authentication(TieredTestCase):

@@ -140,3 +140,19 @@ extension RemoteSegmentList {
         return Array(found.sorted { $0.endOffset < $1.endOffset }.prefix(countMax))
     }
 }
+
+/// The recovery of a replica that has lost local data.
+extension RemoteLog {
+    /// Returns the segment behind which a replica must continue before it leads in `leaderEpoch`. Returns nil if the
+    /// replica's log has all uploaded records, or is newer than the uploaded history.
+    public func leaderStart(in leaderEpoch: LeaderEpoch) -> RemoteSegmentMetadata? {
+        let end = localOffsets.upperBound
+        let ownEpoch = epochs.last { $0.startOffset < end }?.epoch ?? LeaderEpoch.none
+        let finished = list.segments.filter {
+            $0.state == .copyFinished && $0.lastEpoch <= leaderEpoch
+        }
+        let newest = finished.max { ($0.lastEpoch, $0.endOffset) < ($1.lastEpoch, $1.endOffset) }
+        guard let newest, newest.endOffset >= end, newest.lastEpoch >= ownEpoch else { return nil }
+        return newest
+    }
+}

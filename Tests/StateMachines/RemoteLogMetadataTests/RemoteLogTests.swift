@@ -186,4 +186,22 @@ struct RemoteLogTests {
         let found = bucket.list.followerStarts(atOrAbove: Offset(15), countMax: 5)
         #expect(found.map(\.id) == [near, far])
     }
+
+    // MARK: Recovery
+
+    @Test mutating func `a leader that has lost records continues behind the last finished segment`() {
+        bucket.add(0..<10)
+        let last = bucket.add(10..<20)
+        bucket.add(20..<30, state: .copyStarted)
+        #expect(bucket.log(local: 0..<0, epochs: [:]).leaderStart(in: 2)?.id == last)
+        #expect(bucket.log(local: 10..<19, epochs: [0: 0, 1: 19]).leaderStart(in: 2)?.id == last)
+        #expect(bucket.log(local: 10..<20).leaderStart(in: 2) == nil)
+    }
+
+    @Test mutating func `a leader does not continue behind the segments of a discarded history`() {
+        bucket.add(0..<50)
+        #expect(bucket.log(local: 0..<20, epochs: [0: 0, 1: 5]).leaderStart(in: 2) == nil)
+        let newer = bucket.add(0..<20, epochs: [0: 0, 1: 5])
+        #expect(bucket.log(local: 0..<0, epochs: [:]).leaderStart(in: 2)?.id == newer)
+    }
 }

@@ -87,10 +87,11 @@ extension Partition {
         logRestarted(at: offset)
     }
 
-    /// Updates the follower after its log was emptied and continues at `offset`.
+    /// Updates the replica after its log was emptied and continues at `offset`.
     func logRestarted(at offset: Offset) {
         truncationClassifier.truncated(to: offset)
         corruptRanges = []
+        idleHighWatermark = offset
         if log.isRecoveryPointLowered { context.controlPlane?.run { $0.requestCheckpoints() } }
         follower?.restarted(at: offset, acknowledgedEnd: acknowledgeableEnd)
         future?.sourceChanged()
@@ -100,6 +101,7 @@ extension Partition {
 
     /// Applies the high watermark and log start offset from the leader's fetch response.
     func applyLeaderHighWatermark(_ leaderHighWatermark: Offset, logStart: Offset) {
+        isLogEndConfirmed = leaderHighWatermark <= log.logEndOffset || isLogEndConfirmed
         if follower?.applyLeaderHighWatermark(leaderHighWatermark) == true { highWatermarkMoved() }
         guard logStart > log.earliestOffset, logStart <= highWatermark else { return }
         do throws(LogError) {

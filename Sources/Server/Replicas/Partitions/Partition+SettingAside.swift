@@ -85,7 +85,7 @@ extension Partition {
             guard !context.isClosed else { return }
             if let error { return setAsideFailed(task.entry, error, in: directory) }
             do throws(LogError) {
-                if follower?.leaderEpoch == epoch, log === source, !isSwappingLog,
+                if follower?.leaderEpoch == epoch, log === source, !isSwappingLog, leader == nil,
                     try removal.tail(of: log) == tail
                 {
                     try remove(task.destination)

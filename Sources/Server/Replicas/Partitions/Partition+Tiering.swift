@@ -10,6 +10,12 @@ internal import Telemetry
 
 /// The replica's part in tiered storage. The shard's `RemoteLogAccess` does the rest.
 extension Partition {
+    /// The comparison of the log with the remote segments, for the leader epoch in which this replica was elected.
+    enum RemoteEndCheck: Equatable {
+        case pending(LeaderEpoch)
+        case finished(LeaderEpoch)
+    }
+
     /// Returns true if the record at `offset` is retained, but only in tiered storage.
     package func isOnlyRemote(_ offset: Offset) -> Bool {
         guard let start = log.remoteStartOffset else { return false }
@@ -70,11 +76,37 @@ extension Partition {
         }
     }
 
-    /// Restarts a follower's log from `state`, which comes from a remote segment of the leader's log.
+    /// True while this replica is the elected leader, but has not started to lead.
+    package var isWaitingToLead: Bool {
+        remoteEndCheck == .pending(assigned.leaderEpoch) && role == .idle && !isOffline
+            && assigned.leader == context.nodeID
+    }
+
+    /// Returns true if the log may end below the remote segments, so that new records could reuse their offsets. That
+    /// is possible after a restart and after an unclean election (decision 0267).
+    func needsRemoteEndCheck(toLead state: ReplicaAssignmentState) -> Bool {
+        guard settings.tiering != nil, replicaManager.remoteLogs != nil,
+            remoteEndCheck != .finished(state.leaderEpoch),
+            context.image.topicID(named: "__remote_log_metadata") != nil
+        else { return false }
+        let isNewPartition = state.leaderEpoch == .zero && !replicaManager.placement.isFirstImage
+        return !isNewPartition && (!isLogEndConfirmed || state.isRecovering)
+    }
+
+    /// Starts to lead after `RemoteLogAccess.prepareToLead`.
+    package func startLeading() {
+        guard isWaitingToLead else { return }
+        remoteEndCheck = .finished(assigned.leaderEpoch)
+        becomeLeader(assigned, isFromResponse: false)
+        replicaManager.deletedLogs.endTransactionsFromBeforeDeletion(in: self)
+    }
+
+    /// Restarts the log of a follower, or of a replica that waits to lead, from the `state` of a remote segment.
     package func restartLog(from state: LogContinuation, at offset: Offset, leaderStart: Offset)
         throws(LogError)
     {
-        guard follower != nil, !areAppendsBlocked, !isTruncationPending, offset > log.logEndOffset
+        guard follower != nil || isWaitingToLead, !areAppendsBlocked, !isTruncationPending,
+            offset > log.logEndOffset
         else { return }
         let removal = Removal(
             reason: .logReset, impact: impact(ofRestartingAt: offset), offset: nil)
@@ -88,6 +120,7 @@ extension Partition {
                 from: state, remoteStart: leaderStart, now: context.loop.wallTime,
                 movingSegmentsTo: destination)
         }
+        guard follower != nil else { return }
         // Following again ends the fetcher's backoff, during which the leader could delete the next segment too.
         replicaManager.followerListener?.followingEnded(self)
         replicaManager.followerListener?.followingBegan(self)

@@ -17,7 +17,7 @@ package final class Partition {
     package enum RoleKind: Equatable {
         case leader
         case follower(of: BrokerID)
-        /// The partition has no leader, or the log is offline.
+        /// The partition has no leader, the log is offline, or the elected leader waits for tiered storage.
         case idle
     }
 
@@ -45,7 +45,10 @@ package final class Partition {
     /// The `TailBatchCache` handle of the last batch appended as leader, if that batch was small enough to cache.
     var tailBatchHandle: TailBatchCache.Handle?
     /// The high watermark while the replica is neither leader nor follower.
-    private var idleHighWatermark: Offset
+    var idleHighWatermark: Offset
+    /// True once this process has evidence that the log does not end below the records in tiered storage.
+    var isLogEndConfirmed = false
+    var remoteEndCheck: RemoteEndCheck?
 
     var produceWaiters: [DelayedProduce] = []
     var deletionWaiters: [DelayedDeleteRecords] = []
@@ -178,7 +181,7 @@ package final class Partition {
         return true
     }
 
-    private func becomeLeader(_ state: ReplicaAssignmentState, isFromResponse: Bool) {
+    func becomeLeader(_ state: ReplicaAssignmentState, isFromResponse: Bool) {
         if leader?.leaderEpoch == state.leaderEpoch {
             let moved =
                 leader?.stateChanged(state, isResponse: isFromResponse, now: context.loop.now)
@@ -193,6 +196,13 @@ package final class Partition {
             stepDown()
             return
         }
+        guard !needsRemoteEndCheck(toLead: state) else {
+            stepDown()
+            remoteEndCheck = .pending(state.leaderEpoch)
+            replicaManager.remoteLogs?.prepareToLead(self)
+            return
+        }
+        isLogEndConfirmed = true
         // Record the epoch's start offset first, so that queries for the previous epoch's end are correct (KIP-101).
         do throws(LogError) {
             try log.beginEpoch(state.leaderEpoch)

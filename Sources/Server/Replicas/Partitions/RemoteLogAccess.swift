@@ -24,6 +24,9 @@ package protocol RemoteLogAccess: AnyObject {
     /// Restarts a follower behind the remote segments, because its leader no longer has the next records locally.
     /// Does nothing while an earlier attempt is in progress.
     func startFollower(_ partition: Partition, leaderStart: Offset)
+    /// Continues the log of an elected leader behind the remote segments if it ends below them, and then calls
+    /// `Partition.startLeading`. That call never happens before this method returns.
+    func prepareToLead(_ partition: Partition)
     /// Lets an empty follower start behind the segments that its leader has uploaded (KIP-1023). Returns true while the
     /// follower must discard the records that it fetches.
     func skipUploadedRecords(of partition: Partition, leaderStart: Offset) -> Bool

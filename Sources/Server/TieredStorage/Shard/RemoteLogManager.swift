@@ -59,9 +59,10 @@ package final class RemoteLogManager: RemoteLogAccess {
         }
         partitions = partitions.filter { $0.value.isCurrent }
         let relevant = replicaManager.partitions.values.filter {
-            $0.role != .idle
-                && ($0.settings.tiering != nil
-                    || service.metadata[$0.key]?.segments.isEmpty == false)
+            $0.isWaitingToLead
+                || $0.role != .idle
+                    && ($0.settings.tiering != nil
+                        || service.metadata[$0.key]?.segments.isEmpty == false)
         }
         cleaner?.run()
         runTasks(of: relevant.sorted { $0.name < $1.name }[...])
@@ -71,7 +72,9 @@ package final class RemoteLogManager: RemoteLogAccess {
     private func runTasks(of remaining: ArraySlice<Partition>) {
         var remaining = remaining
         while !context.isClosed, let partition = remaining.popFirst() {
-            if replicaManager.partitions[partition.key] === partition, partition.role != .idle {
+            if replicaManager.partitions[partition.key] === partition,
+                partition.role != .idle || partition.isWaitingToLead
+            {
                 tiered(partition).runTasks()
             }
             if context.timeSliceScheduler.isSliceOver {
@@ -158,6 +161,11 @@ package final class RemoteLogManager: RemoteLogAccess {
         if partition.settings.tiering != nil {
             tiered(partition).startFollower(leaderStart: leaderStart)
         }
+    }
+
+    package func prepareToLead(_ partition: Partition) {
+        // The new state loads the metadata, and then runs its tasks.
+        _ = tiered(partition)
     }
 
     package func skipUploadedRecords(of partition: Partition, leaderStart: Offset) -> Bool {

@@ -37,6 +37,7 @@ final class TieredPartition {
     var copying = Activity()
     var deleting = Activity()
     var startingFollower = Activity()
+    var recovering = Activity()
     private var hasTriedToSkip = false
     /// The time at which each unfinished copy first became due for deletion.
     var unfinishedCopyTimes: [UUID: Instant] = [:]
@@ -126,6 +127,7 @@ final class TieredPartition {
     }
 
     func runTasks() {
+        if role == .idle { prepareToLead() }
         guard isCurrent else { return }
         guard isLoaded else {
             loadMetadata()

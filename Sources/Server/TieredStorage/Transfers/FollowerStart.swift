@@ -4,7 +4,6 @@ internal import LogStorage
 internal import Model
 internal import Ports
 internal import RemoteLogMetadata
-internal import RemoteStorage
 internal import Replicas
 internal import Replication
 internal import ServerCore
@@ -98,68 +97,13 @@ struct FollowerStart {
             if end.leaderEpoch == segment.lastEpoch.rawValue,
                 end.endOffset > segment.endOffset.rawValue
             {
-                download(segment)
+                SegmentStateDownload(
+                    segment: segment, partition: partition, service: service, isWanted: isWanted,
+                    completion: completion
+                ).restartLog(startingAt: max(leaderStart, .zero))
             } else {
                 confirm(candidates.dropFirst(), reaching: offset)
             }
-        }
-    }
-
-    private func download(_ segment: RemoteSegmentMetadata) {
-        let name = RemotePartitionName(topic: partition.name.topic, key: partition.key)
-        let storage = service.storage
-        storage.readManifest(
-            of: name.objects(of: segment),
-            completion: step { (manifest: SegmentManifest) in
-                storage.readIndex(
-                    .leaderEpoch, of: manifest,
-                    completion: step { (epochs: SharedBytes) in
-                        storage.readIndex(
-                            .producerSnapshot, of: manifest,
-                            completion: step { (producers: SharedBytes) in
-                                restart(behind: segment, epochs: epochs, producers: producers)
-                            })
-                    })
-            })
-    }
-
-    /// Returns a completion that continues with `next` on the loop, unless the download failed or is no longer wanted.
-    private func step<Value: Sendable>(_ next: @escaping (Value) -> Void)
-        -> RemoteStorageManager.Completion<Value>
-    {
-        context.callback { (result: Result<Value, RemoteStorageError>) in
-            switch result {
-            case .failure(let error): completion(RemoteLogFailure(error))
-            case .success(let value): if isWanted() { next(value) } else { completion(nil) }
-            }
-        }
-    }
-
-    private func restart(
-        behind segment: RemoteSegmentMetadata, epochs: SharedBytes, producers: SharedBytes
-    ) {
-        let offset = segment.offsets.upperBound
-        let corrupt = "The remote segment that ends before offset \(offset.rawValue) is corrupt"
-        let state: LogContinuation
-        do throws(LogError) {
-            state = try LogContinuation(
-                at: offset, leaderEpochs: epochs, producerSnapshot: producers,
-                producerExpiration: partition.log.configuration.producerExpiration,
-                now: context.loop.wallTime)
-        } catch {
-            return completion(RemoteLogFailure(.corrupt, "\(corrupt): \(error)"))
-        }
-        guard state.lastEpoch == segment.lastEpoch else {
-            return completion(
-                RemoteLogFailure(.corrupt, "\(corrupt): its leader epochs contradict its metadata.")
-            )
-        }
-        do throws(LogError) {
-            try partition.restartLog(from: state, at: offset, leaderStart: max(leaderStart, .zero))
-            completion(nil)
-        } catch {
-            partition.storageFailed(error)
-            completion(RemoteLogFailure(.localLog, "\(error)"))
         }
     }
 }

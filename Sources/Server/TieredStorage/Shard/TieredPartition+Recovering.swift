@@ -1,0 +1,57 @@
+internal import Configuration
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import RemoteLogMetadata
+internal import Replicas
+internal import Replication
+internal import ServerCore
+internal import Telemetry
+
+/// The recovery of a replica that has lost local data (decision 0267).
+extension TieredPartition {
+    /// The delay before a waiting leader checks again whether its log has restarted.
+    private static let restartCheckDelay = Duration.milliseconds(100)
+
+    /// Lets an elected leader start once its log is known to reach the end of the remote segments.
+    func prepareToLead() {
+        guard isCurrent, partition.isWaitingToLead, recovering.mayStart(at: context.loop.now)
+        else { return }
+        guard partition.settings.tiering != nil else { return partition.startLeading() }
+        guard isLoaded || service.metadata.loss != nil else {
+            // A log without any sign of a loss must not stay unavailable together with the metadata topic.
+            let log = partition.log
+            let looksIntact = log.size > 0 && !log.recoveryReport.hasLostSyncedData
+            if loading.failure != nil, looksIntact { partition.startLeading() }
+            return
+        }
+        let remote = remoteLog()
+        guard let segment = remote.leaderStart(in: leaderEpoch) else {
+            return partition.startLeading()
+        }
+        context.node.log.write(
+            .warn, "leaderContinuesBehindRemoteSegments", peer: partition.name.description,
+            [
+                "partition": partition.name, "logEnd": partition.log.logEndOffset.rawValue,
+                "remoteEnd": segment.endOffset.rawValue,
+                "cause": "The log ends below the remote segments. Later records may be lost.",
+            ])
+        let first = remote.list.segments.first { $0.state == .copyFinished } ?? segment
+        download(segment, "startLeader") { [self] in
+            // The restart may have to wait for a checkpoint, or for records to be set aside.
+            recovering.retryTime = context.loop.now + Self.restartCheckDelay
+            context.loop.scheduleTimer(at: recovering.retryTime) { [self] in prepareToLead() }
+        }.restartLog(startingAt: max(remote.startOffset, first.startOffset))
+    }
+
+    /// Begins a recovery from `segment`. `next` runs at once after a success, or after a backoff following a failure.
+    private func download(
+        _ segment: RemoteSegmentMetadata, _ operation: String, next: @escaping () -> Void
+    ) -> SegmentStateDownload {
+        recovering.isRunning = true
+        return SegmentStateDownload(
+            segment: segment, partition: partition, service: service,
+            isWanted: { [self] in isCurrent },
+            completion: { [self] failure in finish(\.recovering, operation, failure, next: next) })
+    }
+}
