@@ -17,8 +17,10 @@ from tiering import (
     TieredTestCase,
     has_only_active_segment,
     local_segments,
+    new_producer,
     objects_in,
     read_numbers,
+    send,
     tiering_settings,
     value,
 )
@@ -158,6 +160,22 @@ class LostLocalData(TieredTestCase):
         finally:
             os.rename(self.bucket + ".away", self.bucket)
         self.check_log_continues_at(78)
+
+    def test_aborted_records_stay_invisible_after_the_loss_of_the_snapshots(self):
+        self.cluster.create_topic("orders", **TIERED_TOPIC)
+        producer = new_producer(self.cluster.client, **{"transactional.id": "orders"})
+        producer.init_transactions(TIMEOUT)
+        for numbers, end in (range(5), producer.commit_transaction), (range(5, 60), producer.abort_transaction):
+            producer.begin_transaction()
+            send(producer, "orders", numbers)
+            end(TIMEOUT)
+        self.cluster.wait_until_tiered("orders")
+        self.node.terminate(TIMEOUT)
+        self.remove("*.snapshot")
+        self.remove("*.txnindex")
+        self.start()
+        self.wait_for_log_line("producerStateRestored")
+        self.assert_reads("orders", range(5))
 
     def test_an_intact_leader_restarts_without_the_store(self):
         self.cluster.create_tiered_topic("orders")

@@ -155,4 +155,13 @@ extension RemoteLog {
         guard let newest, newest.endOffset >= end, newest.lastEpoch >= ownEpoch else { return nil }
         return newest
     }
+
+    /// Returns the segment of this log that has the record before the local offsets, and that ends soonest.
+    public func segmentBeforeLocalLog() -> RemoteSegmentMetadata? {
+        guard localOffsets.lowerBound > .zero else { return nil }
+        let matching = list.finishedSegments(containing: localOffsets.lowerBound - 1).filter {
+            matchingEnd(of: $0) == $0.offsets.upperBound
+        }
+        return matching.min { $0.endOffset < $1.endOffset }
+    }
 }

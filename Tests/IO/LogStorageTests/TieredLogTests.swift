@@ -1,6 +1,7 @@
 import Bytes
 import LogStorage
 import Model
+import Ports
 import ProducerState
 import Records
 import TestSupport
@@ -130,5 +131,38 @@ struct TieredLogTests {
         try copy.crashAndStart()
         #expect(copy.log.earliestOffset == 0)
         #expect(copy.log.epoch(at: 3) == 1)
+    }
+
+    @Test
+    func `a log without its snapshots lists no aborted transactions until its producers are restored`()
+        throws
+    {
+        var test = try TestLog()
+        try test.send(7, 0)
+        try test.log.roll(now: 1000)
+        try test.endTransaction(7, commit: false)
+        let segment = try #require(test.log.sealedSegments.first)
+        let source = try test.log.uploadSource(for: segment, now: 1000)
+        try deleteLocally(test, below: 1)
+        try test.log.close()
+        for entry in try test.system.list(TestLog.directory)
+        where entry.name.hasSuffix(".snapshot") || entry.name.hasSuffix(".txnindex") {
+            try test.system.remove(TestLog.directory + "/" + entry.name)
+        }
+        // A restart before the restoration must not hide the loss.
+        try TestLog.open(test.system, test.configuration, LogCheckpointState()).close()
+        test.log = try TestLog.open(test.system, test.configuration, LogCheckpointState())
+        let log = test.log
+        #expect(log.lacksProducerState)
+        #expect(throws: LogError.self) { try log.abortedTransactions(from: 0, to: 1) }
+
+        let state = try LogContinuation(
+            at: 1, leaderEpochs: source.leaderEpochs, producerSnapshot: source.producerSnapshot,
+            producerExpiration: .hours(1), now: 1000)
+        try log.restoreProducers(from: state, aborted: [], now: 1000)
+        #expect(try log.abortedTransactions(from: 0, to: 1).map(\.firstOffset) == [0])
+        try log.flush()
+        try test.crashAndStart()
+        #expect(try test.log.abortedTransactions(from: 0, to: 1).map(\.firstOffset) == [0])
     }
 }

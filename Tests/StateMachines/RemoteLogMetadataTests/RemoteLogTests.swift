@@ -204,4 +204,12 @@ struct RemoteLogTests {
         let newer = bucket.add(0..<20, epochs: [0: 0, 1: 5])
         #expect(bucket.log(local: 0..<0, epochs: [:]).leaderStart(in: 2)?.id == newer)
     }
+
+    @Test mutating func `producers are restored from the nearest segment of the replica's history`() {
+        bucket.add(0..<10, epochs: [0: 0, 1: 5])
+        let nearest = bucket.add(0..<12)
+        bucket.add(8..<20)
+        #expect(bucket.log(local: 10..<30).segmentBeforeLocalLog()?.id == nearest)
+        #expect(bucket.log(local: 25..<30).segmentBeforeLocalLog() == nil)
+    }
 }

@@ -117,6 +117,7 @@ extension PartitionLog {
         try initializeOffsets(history, now)
         cleanedUpTo = min(cleanedUpTo, logEndOffset)
         try loadProducers(upTo: min(checkedFrom ?? logEndOffset, logEndOffset), now: now)
+        try checkStartSnapshot(now: now)
         try refetchIfTransactionsAreUnknown(snapshotLimit: checkedFrom ?? logEndOffset)
         // Replaying the producer state may have added entries to the transaction indexes of sealed segments.
         for segment in segments.dropLast() {

@@ -40,11 +40,13 @@ extension PartitionLog {
 
     /// Returns the aborted transactions that a `read_committed` fetch of `from..<end` must include.
     ///
-    /// - Throws: `missingRecords` if the marker of a transaction in that range may be missing.
+    /// - Throws: `missingRecords` if the marker of a transaction in that range may be missing, or while the log
+    ///   `lacksProducerState`.
     public func abortedTransactions(
         from: Offset, to end: Offset
     ) throws(LogError) -> [AbortedTransaction] {
         try checkOpen()
+        guard !lacksProducerState else { throw .missingRecords(earliestOffset..<logStartOffset) }
         var found: [AbortedTransaction] = []
         for segment in segments[segmentIndex(for: from)...] {
             if segment.isMissing, segment.firstUndecidedOffset < end {
@@ -105,7 +107,7 @@ extension PartitionLog {
         precondition(
             producers.mapEndOffset == end, "the producer state must be at the log end offset")
         flushState.bytesSinceSnapshot = 0
-        guard snapshots.last ?? .none < end else { return }
+        guard snapshots.last ?? .none < end, !lacksProducerState else { return }
         let file = AtomicFile(fileSystem: fileSystem, path: snapshotPath(end))
         let written = try onDisk { () throws(FileError) in
             try file.replace(with: producers.snapshot(), isDurable: false)
@@ -150,6 +152,7 @@ extension PartitionLog {
             try removeIfPresent(snapshotPath(newest))
             snapshots.removeLast()
         }
+        if snapshots.isEmpty, remoteStartOffset != nil { isStartSnapshotLost = true }
         producers = table
         try restoreRecentBatches()
         try replayProducers(from: max(table.mapEndOffset, segments[0].baseOffset))
@@ -263,6 +266,7 @@ extension PartitionLog {
     func removeSnapshots() throws(LogError) {
         for snapshot in snapshots { try removeIfPresent(snapshotPath(snapshot)) }
         snapshots.removeAll()
+        isStartSnapshotLost = false
     }
 
     /// Moves the producer table's end offset to the log end offset without changing any producer's state.

@@ -87,6 +87,7 @@ extension PartitionLog {
         if let missing = missingRecords.first, missing.offsets.lowerBound < end {
             throw .missingRecords(missing.offsets)
         }
+        guard !lacksProducerState else { throw .missingRecords(earliestOffset..<logStartOffset) }
         let index = segmentIndex(for: sealed.offsets.lowerBound)
         var aborted = ByteWriter()
         for entry in try segments[index].transactionIndex.transactions() {
@@ -107,7 +108,7 @@ extension PartitionLog {
         now: Timestamp
     ) throws(LogError) -> SegmentRemoval? {
         try checkOpen()
-        guard cleaning == nil else { return nil }
+        guard cleaning == nil, !lacksProducerState else { return nil }
         let expired = try rollAndCountExpiredSegments(
             age: age, bytes: bytes, highWatermark: highWatermark, now: now)
         let count = segments.dropLast().prefix(expired).prefix { $0.nextOffset <= uploadedEnd }
@@ -115,6 +116,7 @@ extension PartitionLog {
         guard count > 0 else { return nil }
         try writeTieredMarker()
         try saveEpochsBeforeDeletion()
+        try saveProducersBeforeDeletion(below: segments[count], now: now)
         if segments[count].baseOffset > logStartOffset {
             (remoteStartOffset, logStartOffset) = (earliestOffset, segments[count].baseOffset)
         }
@@ -191,10 +193,7 @@ extension PartitionLog {
         precondition(state.offset > logEndOffset, "the log must skip forward")
         // Both files precede the truncation, so that a crash cannot leave a log without its start or its producers.
         try writeTieredMarker()
-        let snapshot = AtomicFile(fileSystem: fileSystem, path: snapshotPath(state.offset))
-        try onDisk { () throws(FileError) in
-            try snapshot.replace(with: state.producers.snapshot()).close()
-        }
+        try writeSnapshot(of: state.producers, at: state.offset)
         try truncateFully(
             andStartAt: state.offset, now: now, movingSegmentsTo: destination,
             remoteStart: start < state.offset ? start : nil)
@@ -216,6 +215,7 @@ extension PartitionLog {
         epochs.truncateEnd(at: logEndOffset)
         flushState.epochsChanged += 1
         guard size == 0, logEndOffset == source.segments[0].baseOffset else { return }
+        isStartSnapshotLost = source.lacksProducerState || !source.snapshots.contains(logEndOffset)
         // A transaction that a local marker aborts may have begun in a remote segment.
         producers = try source.producerState(before: source.segments[0], now: active.createdAt)
         producers?.moveEndOffset(at: logEndOffset)

@@ -62,11 +62,12 @@ extension PartitionLog {
     }
 
     /// Applies the batches of `segment` to `table`, and returns the transactions that they abort.
-    private func replay(
+    func replay(
         _ segment: Segment, into table: inout ProducerStateTable
     ) throws(LogError) -> [AbortedTransaction] {
         guard segment.size > 0 else { return [] }
-        defer { segment.release() }
+        // The file of the active segment may have writes that the next flush must sync.
+        defer { if segment !== active { segment.release() } }
         var aborted: [AbortedTransaction] = []
         try forEachBatch(of: segment, from: table.mapEndOffset, upTo: segment.nextOffset) {
             if let entry = table.apply($0, marker: $1)?.abortedTransaction { aborted.append(entry) }

@@ -42,6 +42,8 @@ public final class PartitionLog {
     public internal(set) var producers: ProducerStateTable?
     /// The offsets of the producer state snapshots on disk, in ascending order.
     var snapshots: [Offset] = []
+    /// True if the producer state at the start of the local segments was lost. See `lacksProducerState`.
+    var isStartSnapshotLost = false
 
     /// The first offset that the local segments retain (Kafka's `localLogStartOffset`). Lower offsets have been
     /// deleted, or exist only in tiered storage.

@@ -3,7 +3,7 @@ package import LogStorage
 internal import Metadata
 package import Model
 internal import Ports
-internal import ProducerState
+package import ProducerState
 internal import Replication
 internal import ServerCore
 internal import Telemetry
@@ -124,6 +124,18 @@ extension Partition {
         // Following again ends the fetcher's backoff, during which the leader could delete the next segment too.
         replicaManager.followerListener?.followingEnded(self)
         replicaManager.followerListener?.followingBegan(self)
+    }
+
+    /// Restores the log's lost producer state from a remote segment. Does nothing while the log is being changed or
+    /// repaired.
+    package func restoreProducers(from state: LogContinuation, aborted: [AbortedTransaction])
+        throws(LogError)
+    {
+        guard !areAppendsBlocked, !isTruncationPending, log.missingRecords.isEmpty else { return }
+        try log.restoreProducers(from: state, aborted: aborted, now: context.loop.wallTime)
+        guard !log.lacksProducerState else { return }
+        context.node.log.warn("producerStateRestored", ["partition": name])
+        highWatermarkMoved()
     }
 
     /// Advances the log start offset to the local log if the topic exists and no longer uses tiered storage (KIP-950).

@@ -44,6 +44,16 @@ extension TieredPartition {
         }.restartLog(startingAt: max(remote.startOffset, first.startOffset))
     }
 
+    /// Starts to restore the producer state at the start of the local log, if the log has lost its snapshot.
+    func restoreProducers() {
+        guard partition.log.lacksProducerState, role != .idle,
+            recovering.mayStart(at: context.loop.now),
+            let segment = remoteLog().segmentBeforeLocalLog()
+        else { return }
+        // The next pass of the tasks makes the next attempt.
+        download(segment, "restoreProducers", next: {}).restoreProducers()
+    }
+
     /// Begins a recovery from `segment`. `next` runs at once after a success, or after a backoff following a failure.
     private func download(
         _ segment: RemoteSegmentMetadata, _ operation: String, next: @escaping () -> Void

@@ -28,7 +28,7 @@ final class TieredPartition {
     let metrics: TieredTopicMetrics
     let name: RemotePartitionName
     let leaderEpoch: LeaderEpoch
-    private let role: Partition.RoleKind
+    let role: Partition.RoleKind
     private let isTiered: Bool
 
     /// True once the replayed metadata includes everything that was written before this object was created.
@@ -139,6 +139,7 @@ final class TieredPartition {
             partition.log.restoreLeaderEpochs(
                 lost.map { LeaderEpochCache.Entry(epoch: $0.epoch, startOffset: $0.startOffset) })
         }
+        restoreProducers()
         guard role == .leader else { return }
         expireSegments()
         let due = segmentsToDelete()

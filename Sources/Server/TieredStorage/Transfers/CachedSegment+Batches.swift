@@ -136,18 +136,24 @@ extension CachedSegment {
     /// Returns the aborted transactions whose markers are in the segment, in the order of their markers.
     func abortedTransactions() throws(ReadInterruption) -> [AbortedTransaction] {
         guard metadata.hasTransactionIndex else { return [] }
-        var reader = ByteReader(try index(.transaction))
-        var transactions: [AbortedTransaction] = []
+        let bytes = try index(.transaction)
         do throws(DecodeError) {
-            while reader.remaining > 0 {
-                let entry = try AbortedTransaction(from: &reader)
-                guard metadata.offsets.contains(entry.lastOffset) else {
-                    throw .invalidValue("LastOffset")
-                }
-                transactions.append(entry)
-            }
+            return try metadata.abortedTransactions(in: bytes)
         } catch {
             throw corruption("its transaction index has \(error)", in: [.index(.transaction)])
+        }
+    }
+}
+
+extension RemoteSegmentMetadata {
+    /// Decodes the transaction index of this segment. Throws if an entry is invalid or lies outside the segment.
+    func abortedTransactions(in index: SharedBytes) throws(DecodeError) -> [AbortedTransaction] {
+        var reader = ByteReader(index)
+        var transactions: [AbortedTransaction] = []
+        while reader.remaining > 0 {
+            let entry = try AbortedTransaction(from: &reader)
+            guard offsets.contains(entry.lastOffset) else { throw .invalidValue("LastOffset") }
+            transactions.append(entry)
         }
         return transactions
     }

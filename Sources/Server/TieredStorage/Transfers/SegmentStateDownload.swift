@@ -3,6 +3,7 @@ internal import Configuration
 internal import LogStorage
 internal import Model
 internal import Ports
+internal import ProducerState
 internal import RemoteLogMetadata
 internal import RemoteStorage
 internal import Replicas
@@ -28,6 +29,29 @@ struct SegmentStateDownload {
                 try partition.restartLog(
                     from: state, at: segment.offsets.upperBound, leaderStart: start)
             }
+        }
+    }
+
+    /// Restores the producer state of the local log, which begins inside the segment or directly behind it.
+    func restoreProducers() {
+        downloadState { state, manifest in
+            service.storage.readIndex(
+                .transaction, of: manifest,
+                completion: step { (index: SharedBytes) in
+                    restoreProducers(from: state, transactionIndex: index)
+                })
+        }
+    }
+
+    private func restoreProducers(from state: LogContinuation, transactionIndex: SharedBytes) {
+        let aborted: [AbortedTransaction]
+        do throws(DecodeError) {
+            aborted = try segment.abortedTransactions(in: transactionIndex)
+        } catch {
+            return reportCorruption("its transaction index has \(error)")
+        }
+        changeLog { () throws(LogError) in
+            try partition.restoreProducers(from: state, aborted: aborted)
         }
     }
 

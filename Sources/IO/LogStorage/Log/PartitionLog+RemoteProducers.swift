@@ -1,0 +1,81 @@
+internal import Bytes
+public import Model
+internal import Ports
+public import ProducerState
+internal import Records
+
+/// The producer state at the start of a tiered log's local segments (decision 0267).
+///
+/// A replay of the local segments cannot recover that state, because a transaction may have begun in a remote segment.
+/// The log therefore keeps the snapshot at its first segment, and restores a lost snapshot from tiered storage.
+extension PartitionLog {
+    /// True while the transaction indexes may lack transactions that began in tiered storage. Until `restoreProducers`
+    /// is called, the log lists no aborted transactions, and neither uploads nor deletes segments.
+    public var lacksProducerState: Bool { isStartSnapshotLost && remoteStartOffset != nil }
+
+    /// Detects a lost or corrupt snapshot at the first segment, while the log is opened.
+    func checkStartSnapshot(now: Timestamp) throws(LogError) {
+        guard configuration.tracksProducers, remoteStartOffset != nil else { return }
+        if try readSnapshot(segments[0].baseOffset, now) == nil { isStartSnapshotLost = true }
+    }
+
+    /// Writes the snapshot at the start of `next` if it is missing, before local retention deletes the earlier segments.
+    func saveProducersBeforeDeletion(below next: Segment, now: Timestamp) throws(LogError) {
+        isStartSnapshotLost = false
+        let offset = next.baseOffset
+        guard configuration.tracksProducers, try readSnapshot(offset, now) == nil,
+            remoteStartOffset == nil || snapshots.contains(where: { $0 < offset })
+        else { return }
+        do throws(LogError) {
+            try writeSnapshot(of: try producerState(before: next, now: now), at: offset)
+            snapshots = Set(snapshots + [offset]).sorted()
+        } catch {
+            // Deletion must work on a full disk. The next startup restores the snapshot from tiered storage.
+            guard error.isNoSpace else { throw error }
+        }
+    }
+
+    /// Writes a snapshot file atomically and durably.
+    func writeSnapshot(of table: ProducerStateTable, at offset: Offset) throws(LogError) {
+        let file = AtomicFile(fileSystem: fileSystem, path: snapshotPath(offset))
+        try onDisk { () throws(FileError) in try file.replace(with: table.snapshot()).close() }
+    }
+
+    /// Rebuilds the transaction indexes, the snapshots and the producer state from the remote segment that has the
+    /// record before the local segments. Does nothing if that segment ends outside the local log. Blocks on disk I/O.
+    ///
+    /// - Parameters:
+    ///   - state: The state at the end of the remote segment.
+    ///   - uploaded: The entries of the remote segment's transaction index.
+    public func restoreProducers(
+        from state: LogContinuation, aborted uploaded: [AbortedTransaction], now: Timestamp
+    ) throws(LogError) {
+        try checkOpen()
+        guard lacksProducerState, state.offset >= segments[0].baseOffset,
+            state.offset <= logEndOffset
+        else { return }
+        if let missing = missingRecords.first { throw .missingRecords(missing.offsets) }
+        for offset in snapshots { try removeIfPresent(snapshotPath(offset)) }
+        snapshots = []
+        var table = state.producers
+        for segment in segments {
+            if segment.baseOffset > state.offset {
+                try writeSnapshot(of: table, at: segment.baseOffset)
+                snapshots.append(segment.baseOffset)
+            }
+            var aborted = uploaded.filter { segment.offsets.contains($0.lastOffset) }
+            if segment.nextOffset > state.offset {
+                aborted += try replay(segment, into: &table)
+            }
+            if !aborted.isEmpty || fileSystem.exists(segment.path(.transactionIndex)) {
+                try segment.transactionIndex.replace(with: aborted)
+            }
+        }
+        // This snapshot comes last, so that an interrupted restoration is repeated at the next startup.
+        try writeSnapshot(of: state.producers, at: state.offset)
+        snapshots.insert(state.offset, at: 0)
+        try loadProducers(upTo: logEndOffset, now: now)
+        isStartSnapshotLost = false
+        refreshMarkers()
+    }
+}
