@@ -98,6 +98,9 @@ class OneBroker(TieredTestCase):
 
     def test_the_metadata_topic_is_protected_from_deletion(self):
         self.cluster.create_tiered_topic("protected", 30)
+        # Apache Kafka creates the topic without this config.
+        topic = ["--topic", "__remote_log_metadata"]
+        self.cluster.tool("configs", "--alter", *topic, "--delete-config", "deletion.protection.enable")
         rejected = self.cluster.tool("topics", "--delete", "--topic", "__remote_log_metadata", check=False)
         self.assertIn("deletion.protection.enable", rejected.stdout + rejected.stderr)
         rejected = self.cluster.alter_topic("__remote_log_metadata", "retention.ms=1", check=False)
@@ -176,6 +179,35 @@ class LostLocalData(TieredTestCase):
         self.start()
         self.wait_for_log_line("producerStateRestored")
         self.assert_reads("orders", range(5))
+
+    def test_a_restart_after_the_loss_of_the_metadata_topic_resumes_no_uploads(self):
+        self.cluster.create_tiered_topic("orders")
+        self.cluster.alter_topic("__remote_log_metadata", "deletion.protection.enable=false")
+        self.cluster.tool("topics", "--delete", "--topic", "__remote_log_metadata")
+        self.node.terminate(TIMEOUT)
+        self.start()
+        self.cluster.fill("orders", range(100, 140))
+        self.wait_for_log_line("lacks segments below offset 78")
+        self.assert_doctor_reports("remote-upload", "__remote_log_metadata")
+        self.assertEqual(local_segments(self.node, "orders"), [78, 104, 130])
+        self.assertEqual(len(objects_in(self.bucket, "orders", "log")), 3)
+
+    def test_an_empty_directory_in_place_of_the_store_receives_no_uploads(self):
+        self.cluster.create_tiered_topic("orders")
+        os.rename(self.bucket, self.bucket + ".away")
+        os.mkdir(self.bucket)
+        try:
+            self.cluster.fill("orders", range(100, 140))
+            for restart in lambda: None, lambda: self.cluster.kill_and_restart(TIMEOUT):
+                restart()
+                self.assert_doctor_reports("remote-upload", "Check the URL and the mount")
+                self.assertEqual(glob.glob(os.path.join(self.bucket, "*")), [])
+                self.assertEqual(local_segments(self.node, "orders"), [78, 104, 130])
+        finally:
+            shutil.rmtree(self.bucket)
+            os.rename(self.bucket + ".away", self.bucket)
+        self.cluster.wait_until_tiered("orders")
+        self.assert_reads("orders", range(140))
 
     def test_an_intact_leader_restarts_without_the_store(self):
         self.cluster.create_tiered_topic("orders")

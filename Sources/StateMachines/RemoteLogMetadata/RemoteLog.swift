@@ -164,4 +164,13 @@ extension RemoteLog {
         }
         return matching.min { $0.endOffset < $1.endOffset }
     }
+
+    /// True if the metadata lacks the first or the last record that is only in tiered storage, and shows no deletion
+    /// that explains it. The evidence is in the replica's own log, so it survives a restart.
+    public var isMetadataLost: Bool {
+        guard startOffset < localOffsets.lowerBound else { return false }
+        return [startOffset, localOffsets.lowerBound - 1].contains { (offset: Offset) -> Bool in
+            offset >= list.deletedEnd && list.finishedSegments(containing: offset).isEmpty
+        }
+    }
 }

@@ -212,4 +212,15 @@ struct RemoteLogTests {
         #expect(bucket.log(local: 10..<30).segmentBeforeLocalLog()?.id == nearest)
         #expect(bucket.log(local: 25..<30).segmentBeforeLocalLog() == nil)
     }
+
+    @Test mutating func `remote records without metadata are a loss unless they were deleted`() {
+        #expect(!bucket.log(local: 0..<30).isMetadataLost)
+        #expect(bucket.log(local: 20..<30).isMetadataLost)
+        let first = bucket.add(0..<10)
+        #expect(bucket.log(local: 20..<30).isMetadataLost)
+        bucket.add(10..<20)
+        #expect(!bucket.log(local: 20..<30).isMetadataLost)
+        bucket.update(first, to: .deleteStarted)
+        #expect(!bucket.log(local: 20..<30).isMetadataLost)
+    }
 }

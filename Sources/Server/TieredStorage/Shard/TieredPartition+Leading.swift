@@ -48,7 +48,9 @@ extension TieredPartition {
 
     /// Returns the next segment to upload and its remote offsets, or nil if no segment is due.
     private func nextCopy() throws(LogError) -> (segment: SealedSegment, offsets: Range<Offset>)? {
-        guard let tiering = partition.settings.tiering, !tiering.isCopyDisabled else { return nil }
+        guard let tiering = partition.settings.tiering, !tiering.isCopyDisabled,
+            metadataLoss == nil
+        else { return nil }
         let (log, remote) = (partition.log, remoteLog())
         let stable = log.lastStableOffset(highWatermark: partition.highWatermark)
         guard let next = remote.segmentsAwaitingCopy(among: sealedSegments).first,
@@ -189,7 +191,7 @@ extension TieredPartition {
         }
         status.copyLagBytes = awaiting.reduce(0) { $0 + $1.size }
         status.copyLagSegments = awaiting.count
-        status.copyFailure = service.metadata.loss ?? loading.failure ?? copying.failure
+        status.copyFailure = metadataLoss ?? loading.failure ?? copying.failure
         (status.readFailure, status.deleteFailure) = (readFailure, deleting.failure)
         return status
     }

@@ -13,6 +13,19 @@ extension TieredPartition {
     /// The delay before a waiting leader checks again whether its log has restarted.
     private static let restartCheckDelay = Duration.milliseconds(100)
 
+    /// The reason why the replica must neither upload segments nor delete local segments, or nil.
+    var metadataLoss: RemoteLogFailure? {
+        if let loss = service.metadata.loss { return loss }
+        guard isLoaded, partition.settings.tiering != nil, remoteLog().isMetadataLost else {
+            return nil
+        }
+        let message =
+            "\(RemoteLogMetadataTopic.name) lacks segments below offset "
+            + "\(partition.log.logStartOffset.rawValue), so this replica neither uploads nor deletes its "
+            + "segments. Restore that topic, or give up the remote records with martlet delete-records."
+        return RemoteLogFailure(.metadata, message)
+    }
+
     /// Lets an elected leader start once its log is known to reach the end of the remote segments.
     func prepareToLead() {
         guard isCurrent, partition.isWaitingToLead, recovering.mayStart(at: context.loop.now)

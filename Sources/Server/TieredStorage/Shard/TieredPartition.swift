@@ -139,6 +139,11 @@ final class TieredPartition {
             partition.log.restoreLeaderEpochs(
                 lost.map { LeaderEpochCache.Entry(epoch: $0.epoch, startOffset: $0.startOffset) })
         }
+        if let loss = metadataLoss {
+            context.node.log.write(
+                .error, "remoteLogMetadataLost", peer: "partition",
+                ["partition": partition.name, "cause": loss.description])
+        }
         restoreProducers()
         guard role == .leader else { return }
         expireSegments()
@@ -179,7 +184,7 @@ final class TieredPartition {
     // MARK: Local log
 
     func applyLocalRetention() {
-        guard isLoaded, service.metadata.loss == nil, let tiering = partition.settings.tiering,
+        guard isLoaded, metadataLoss == nil, let tiering = partition.settings.tiering,
             !tiering.isCopyDisabled, !partition.areAppendsBlocked
         else { return }
         do throws(LogError) {
