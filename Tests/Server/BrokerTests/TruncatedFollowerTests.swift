@@ -67,4 +67,35 @@ struct TruncatedFollowerTests {
         replica.loop.run(.milliseconds(1))
         #expect(fetchOffsets() == [3])
     }
+
+    /// The leader sends an unchanged high watermark only once in a session. A follower of an idle partition therefore
+    /// kept its old high watermark, and never deleted its last uploaded segment.
+    @Test func `a follower applies the high watermark of a response that a later request superseded`()
+        throws
+    {
+        let replica = try VirtualReplica(3, ["log.flush.before.ack=true"])
+        try replica.append()
+        replica.lead(by: 2, in: 1)
+        replica.loop.run(.milliseconds(1))
+        let fetcher = try #require(replica.shard.fetcherManager.fetchers.values.first)
+        fetcher.requestNumber = 1
+        #expect(fetcher.nextRequest().topics.count == 1)
+        // Retention changes the log start offset while the first request is parked.
+        (fetcher.sessionID, fetcher.requestNumber, fetcher.inFlight) = (7, 2, 2)
+        fetcher.offsetsChanged(replica.partition)
+        #expect(fetcher.nextRequest().topics.count == 1)
+
+        var empty = FetchResponse()
+        empty.sessionID = 7
+        var data = FetchResponse.PartitionData()
+        (data.highWatermark, data.logStartOffset) = (4, 0)
+        var first = empty
+        first.responses = [.init()]
+        first.responses[0].topicID = replica.partition.key.topicID.uuid
+        first.responses[0].partitions = [data]
+        fetcher.handleResponse(.success(first), to: 1)
+        #expect(replica.partition.highWatermark == 3)
+        fetcher.handleResponse(.success(empty), to: 2)
+        #expect(replica.partition.highWatermark == 4)
+    }
 }

@@ -30,14 +30,15 @@ extension ReplicaFetcher {
                 sessionEpoch = 0
                 forgotten = []
             }
+            var omitted = unappliedOffsets
             for topic in response.responses {
                 for partition in topic.partitions {
-                    handlePartitionData(
-                        partition,
-                        of: PartitionKey(TopicID(topic.topicID), partition.partitionIndex),
-                        to: number)
+                    let key = PartitionKey(TopicID(topic.topicID), partition.partitionIndex)
+                    if !omitted.isEmpty { omitted[key] = nil }
+                    handlePartitionData(partition, of: key, to: number)
                 }
             }
+            if !omitted.isEmpty { applyOffsets(ofOmitted: omitted, to: number) }
             isWithoutSession = sessionID == 0
             if sessionID == 0 { for member in members.values { member.isInSession = false } }
             scheduleFetch()
@@ -72,6 +73,7 @@ extension ReplicaFetcher {
         sessionID = 0
         sessionEpoch = 0
         forgotten = []
+        unappliedOffsets = [:]
         for member in members.values { member.isInSession = false }
     }
 
@@ -81,14 +83,36 @@ extension ReplicaFetcher {
         context.loop.scheduleTimer(at: backoffUntil) { self.scheduleFetch() }
     }
 
+    /// Applies the last offsets of the partitions that a response omits because these offsets are still current.
+    private func applyOffsets(
+        ofOmitted omitted: [PartitionKey: FetchResponse.PartitionData], to number: UInt64
+    ) {
+        for key in omitted.keys where members[key] == nil { unappliedOffsets[key] = nil }
+        let partitions = omitted.keys.compactMap { members[$0]?.partition }
+        for partition in partitions.sorted(by: { $0.name < $1.name }) {
+            guard members[partition.key]?.isInSession == true, let data = omitted[partition.key]
+            else { continue }
+            handlePartitionData(data, of: partition.key, to: number)
+        }
+    }
+
+    /// Keeps the high watermark and the log start offset of a result that the follower does not apply.
+    private func keepOffsets(of data: FetchResponse.PartitionData, for key: PartitionKey) {
+        guard data.errorCode == .none else { return }
+        var offsets = FetchResponse.PartitionData()
+        (offsets.highWatermark, offsets.logStartOffset) = (data.highWatermark, data.logStartOffset)
+        unappliedOffsets[key] = offsets
+    }
+
     private func handlePartitionData(
         _ data: FetchResponse.PartitionData, of key: PartitionKey, to number: UInt64
     ) {
+        if !unappliedOffsets.isEmpty { unappliedOffsets[key] = nil }
         guard let member = members[key], let follower = member.partition.follower else { return }
         // Ignore the result if the partition changed while the request was in flight. It will be fetched again.
         guard member.sentRequestNumber <= number, member.sentLeaderEpoch == follower.leaderEpoch,
             member.sentFetchOffset == follower.logEnd, !member.isSyncing
-        else { return }
+        else { return keepOffsets(of: data, for: key) }
         guard data.errorCode == .none else {
             handlePartitionError(data, member.partition)
             return
@@ -105,6 +129,7 @@ extension ReplicaFetcher {
         }
         do throws(LogError) {
             if data.divergingEpoch.endOffset >= 0 {
+                keepOffsets(of: data, for: key)
                 try member.partition.truncate(
                     divergingEpoch: LeaderEpoch(data.divergingEpoch.epoch),
                     leaderEnd: Offset(data.divergingEpoch.endOffset))
