@@ -76,12 +76,22 @@ struct RemoteLogVerificationTests {
     {
         let segments = try [segment(5..<20), segment(8..<12), segment(15..<30), segment(40..<50)]
         func gaps(_ range: Range<Offset>) -> [Range<Offset>] {
-            RemoteLogVerification.gaps(between: segments, in: range)
+            RemoteLogVerification.gaps(between: segments, in: range, epochEnds: [3: 100])
         }
         #expect(gaps(0..<60) == [0..<5, 30..<40, 50..<60])
         #expect(gaps(10..<30).isEmpty)
         #expect(gaps(10..<31) == [30..<31])
         #expect(gaps(35..<35).isEmpty)
+    }
+
+    @Test func `the records of a discarded history do not cover their offsets`() throws {
+        let segments = try [segment(0..<20), segment(20..<30)]
+        func gaps(_ ends: [LeaderEpoch: Offset]) -> [Range<Offset>] {
+            RemoteLogVerification.gaps(between: segments, in: 0..<30, epochEnds: ends)
+        }
+        #expect(gaps([3: 30]).isEmpty)
+        #expect(gaps([3: 15]) == [15..<30])
+        #expect(gaps([3: Offset.none]) == [0..<30])
     }
 }
 

@@ -60,6 +60,28 @@ extension LeaderRequest where Request == ListOffsetsRequest, Value == ListedOffs
     }
 }
 
+extension LeaderRequest where Request == OffsetForLeaderEpochRequest, Value == Offset {
+    /// Looks up the offset after the last record of `epoch` in the leader's log (KIP-101). The result is -1 if the
+    /// leader's log does not have that epoch.
+    public static func endOffset(of epoch: LeaderEpoch, in partition: TopicPartition) -> Self {
+        Self(
+            partitions: [partition], versions: 3...4,
+            makeRequest: { _, _ in
+                var lookup = OffsetForLeaderEpochRequest.OffsetForLeaderPartition()
+                (lookup.partition, lookup.leaderEpoch) = (partition.partition, epoch.rawValue)
+                var request = OffsetForLeaderEpochRequest()
+                request.replicaID = -1
+                request.topics = [.init(topic: partition.topic, partitions: [lookup])]
+                return request
+            },
+            readResponse: { response in
+                guard let found = response.topics.first?.partitions.first else { return [] }
+                let end = Offset(found.leaderEpoch == epoch.rawValue ? found.endOffset : -1)
+                return [(partition, found.errorCode.result(end))]
+            })
+    }
+}
+
 extension LeaderRequest where Request == DeleteRecordsRequest, Value == Offset {
     /// Advances each partition's log start offset to the given offset, or to the high watermark if that is -1
     /// (KIP-107). The result is the partition's low watermark, which is the lowest log start offset of its replicas.

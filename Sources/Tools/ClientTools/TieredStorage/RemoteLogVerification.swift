@@ -51,14 +51,16 @@ struct RemoteLogVerification {
                 $0.endOffset >= logStart
             }
             let found = try await findDamage(in: segments, of: target, &progress)
-            let gaps = Self.gaps(between: segments, in: logStart..<max(logStart, target.localStart))
+            let gaps = Self.gaps(
+                between: segments, in: logStart..<max(logStart, target.localStart),
+                epochEnds: try await epochEnds(of: segments, in: target.partition))
             progress.advance(by: 1)
             progress.clear()
             for gap in gaps {
                 failed.insert(target.partition)
                 host.output.line(
                     "\(target.partition): offsets \(gap.lowerBound.rawValue) to \(gap.upperBound.rawValue - 1) "
-                        + "are in no remote segment, and not on the disks of all replicas")
+                        + "are in no remote segment of the leader's log, and not on the disks of all replicas")
             }
             if found.isEmpty, gaps.isEmpty { host.output.line(Self.summary(segments, of: target)) }
             host.output.flush()
@@ -74,18 +76,51 @@ struct RemoteLogVerification {
     }
 
     /// Returns the parts of `range` that no segment covers. The segments are sorted by start offset, and may overlap.
-    static func gaps(between segments: [RemoteSegmentMetadata], in range: Range<Offset>)
-        -> [Range<Offset>]
-    {
+    ///
+    /// - Parameter epochEnds: The end offset of each epoch in the leader's log. A segment covers only the offsets at
+    ///   which it matches that log, because an unclean election can leave another history in the bucket.
+    static func gaps(
+        between segments: [RemoteSegmentMetadata], in range: Range<Offset>,
+        epochEnds: [LeaderEpoch: Offset]
+    ) -> [Range<Offset>] {
         var gaps: [Range<Offset>] = []
         var next = range.lowerBound
-        for segment in segments
-        where segment.startOffset < range.upperBound && segment.endOffset >= next {
+        for segment in segments where segment.startOffset < range.upperBound {
+            let end = matchingEnd(of: segment, epochEnds: epochEnds)
+            guard end > max(next, segment.startOffset) else { continue }
             if segment.startOffset > next { gaps.append(next..<segment.startOffset) }
-            guard segment.endOffset < range.upperBound else { return gaps }
-            next = segment.endOffset.next
+            next = end
         }
         return next < range.upperBound ? gaps + [next..<range.upperBound] : gaps
+    }
+
+    /// Returns the offset up to which `segment` has the leader's records, or its start offset if it has no such record.
+    private static func matchingEnd(
+        of segment: RemoteSegmentMetadata, epochEnds: [LeaderEpoch: Offset]
+    ) -> Offset {
+        var end = segment.offsets.upperBound
+        for entry in segment.leaderEpochs.reversed() {
+            let sharedEnd = min(end, epochEnds[entry.epoch] ?? Offset.none)
+            if sharedEnd > entry.startOffset { return sharedEnd }
+            end = entry.startOffset
+        }
+        return segment.startOffset
+    }
+
+    /// Requests the end offset of each of the segments' epochs from the partition's leader.
+    private func epochEnds(of segments: [RemoteSegmentMetadata], in partition: TopicPartition)
+        async throws(ToolFailure) -> [LeaderEpoch: Offset]
+    {
+        var ends: [LeaderEpoch: Offset] = [:]
+        for epoch in Set(segments.flatMap(\.leaderEpochs).map(\.epoch)).sorted() {
+            let found = try await requireSuccess(
+                await admin.sendToLeaders(.endOffset(of: epoch, in: partition)))
+            guard let result = found[partition] else { continue }
+            ends[epoch] = try await mapClientError("\(partition): ") { () throws(ClientError) in
+                try result.get()
+            }
+        }
+        return ends
     }
 
     private static func summary(_ segments: [RemoteSegmentMetadata], of target: Target) -> String {
