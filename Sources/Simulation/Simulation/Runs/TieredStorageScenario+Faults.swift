@@ -21,7 +21,7 @@ extension TieredStorageScenario {
         case 2: node.losePower(afterOperations: cluster.randomInt(1...60))
         case 3: node.pause()
         case 4: cluster.isolate(node)
-        case 5: loseLeaderEpochs(of: partition, on: node)
+        case 5: loseDerivedFiles(of: partition, on: node)
         case 6, 7, 8: reassign(partition)
         case 9: orders.admin.move(partition, of: node.id, to: pick(node.directories))
         case 10: deleteRecords(of: pick(orders.partitions))
@@ -87,12 +87,19 @@ extension TieredStorageScenario {
         orders.admin.deleteRecords(of: partition, upTo: offset, on: leader.node)
     }
 
-    /// Removes a replica's leader epoch checkpoint, which the replica must then restore from the remote segments.
-    private func loseLeaderEpochs(of partition: TopicPartition, on node: SimulatedNode) {
+    /// Removes a replica's leader epoch checkpoint or its producer snapshots, which the replica must then restore from
+    /// the remote segments.
+    private func loseDerivedFiles(of partition: TopicPartition, on node: SimulatedNode) {
         node.kill()
-        for path in node.disk.paths where path.hasSuffix("/\(partition)/leader-epoch-checkpoint") {
-            node.disk.remove(path)
-        }
+        let suffix = faultCount % 2 == 0 ? "/leader-epoch-checkpoint" : ".snapshot"
+        for path in paths(of: partition, on: node, endingIn: suffix) { node.disk.remove(path) }
         node.start()
+    }
+
+    func paths(of partition: TopicPartition, on node: SimulatedNode, endingIn suffix: String)
+        -> [String]
+    {
+        let directory = "/\(partition)/"
+        return node.disk.paths.filter { $0.hasSuffix(suffix) && $0.contains(directory) }
     }
 }

@@ -173,15 +173,19 @@ public final class TieredStorageScenario {
                 }),
             expect(
                 .clusterRecovers, "a replica keeps its uploaded segments",
-                { [self] in
-                    orders.partitions.allSatisfy {
-                        invariants.remoteOffsets(of: $0).upperBound > .zero
-                    }
-                })
+                { [self] in orders.partitions.allSatisfy { hasAppliedLocalRetention($0) } })
         else { return }
         if cluster.seed % 3 == 0, !deleteAndUndelete(orders) { return }
         guard verifyRecords(), verifyExpiredObjectsAreGone() else { return }
         removeTopics()
+    }
+
+    /// Returns true if local retention has deleted segments of an idle partition. If the limit is zero, no replica may
+    /// keep a sealed segment (KAFKA-19425).
+    private func hasAppliedLocalRetention(_ partition: TopicPartition) -> Bool {
+        guard invariants.remoteOffsets(of: partition).upperBound > .zero else { return false }
+        guard cluster.seed % 2 == 0 else { return true }
+        return cluster.nodes.allSatisfy { paths(of: partition, on: $0, endingIn: ".log").count <= 1 }
     }
 
     private func waitUntilHealthy() -> Bool {
