@@ -19,7 +19,7 @@ extension PartitionLog {
         if try readSnapshot(segments[0].baseOffset, now) == nil { isStartSnapshotLost = true }
     }
 
-    /// Writes the snapshot at the start of `next` if it is missing, before local retention deletes the earlier segments.
+    /// Writes the snapshot at the start of `next` if it is missing, before the earlier segments are deleted.
     func saveProducersBeforeDeletion(below next: Segment, now: Timestamp) throws(LogError) {
         isStartSnapshotLost = false
         let offset = next.baseOffset
