@@ -1,12 +1,14 @@
 """Continuous backup and point-in-time restore, with real servers."""
 
 import base64
+import contextlib
 import datetime
 import glob
 import json
 import os
 import re
 import shutil
+import signal
 import struct
 import time
 import types
@@ -197,6 +199,44 @@ class Contents(OneBroker):
         self.assertEqual(committed(target, "billing"), [7, 0])
 
 
+class ChangedHistory(OneBroker):
+    def reuse_offsets(self, back_up, while_away=contextlib.nullcontext):
+        """Lets the broker return from a snapshot, and write other records at offsets that `back_up` has copied."""
+        node, snapshot = self.source.nodes[1], os.path.join(self.scratch, "snapshot")
+        directory = node.properties["log.dirs"]
+        node.terminate()
+        shutil.copytree(directory, snapshot)
+        self.start_restored(self.source)
+        self.fill("orders", "lost", 3)
+        back_up()
+        with while_away():
+            node.kill()
+            shutil.rmtree(directory)
+            shutil.copytree(snapshot, directory)
+            self.start_restored(self.source)
+            self.fill("orders", "new", 3)
+            self.fill("orders", "newer", 3)
+        back_up()
+        expected = read(self.source, "orders")
+        self.assertEqual(expected[10], (10, None, b"new0"))
+        self.assertEqual(read(self.replace_source("--time", self.listing()["newest"]), "orders"), expected)
+
+    def test_a_resumed_backup_detects_a_broker_that_has_returned_from_a_snapshot(self):
+        self.reuse_offsets(lambda: self.back_up(self.source))
+
+    def test_a_running_backup_detects_a_broker_that_has_returned_from_a_snapshot(self):
+        backup = self.start_backup(self.source)
+
+        @contextlib.contextmanager
+        def suspended():
+            # The backup must not see the log while the log is shorter than the copy.
+            backup.send_signal(signal.SIGSTOP)
+            yield
+            backup.send_signal(signal.SIGCONT)
+
+        self.reuse_offsets(self.next_point, suspended)
+
+
 class LocalCopy(OneBroker, Page):
     def test_up_starts_a_cluster_from_a_backup(self):
         self.back_up(self.source)
@@ -314,7 +354,7 @@ class BadInput(OneBroker):
 
         _, restore = self.two_points()
         self.change(self.objects()[-1], raise_version)
-        self.assertIn("has backup format 2", self.refused(*restore))
+        self.assertIn("has backup format 3", self.refused(*restore))
 
     @unittest.skipIf(SKIP_REASON, SKIP_REASON)
     def test_a_restore_continues_after_the_disk_was_full(self):

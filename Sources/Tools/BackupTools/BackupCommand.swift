@@ -191,8 +191,8 @@ extension BackupSession.Notice {
             "Offsets \(offsets.lowerBound.rawValue) to \(offsets.upperBound.rawValue - 1) of \(partition) "
                 + "were deleted from the cluster before they were copied. No restore point contains them."
         case .truncated(let partition):
-            "The log of \(partition) was truncated, so it is copied again. Earlier restore points "
-                + "still contain the removed records."
+            "The log of \(partition) was truncated or has returned to an earlier state, so it is "
+                + "copied again. Earlier restore points still contain the removed records."
         case .topicRemoved(let topic):
             "\(topic) is not in new restore points. It was deleted, or the backup may no longer copy it."
         case .compactedAhead(let partition):

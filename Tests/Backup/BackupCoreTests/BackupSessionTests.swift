@@ -6,6 +6,12 @@ import Testing
 @testable import BackupCore
 
 struct BackupSessionTests {
+    /// An event after which the leader may have another history.
+    enum Interruption: CaseIterable, Sendable {
+        case reconnection, leaderChange, restart
+    }
+
+    private var leaderEpoch = LeaderEpoch.zero
     private let partition = TopicPartition("t", 0)
     private let topology: ClusterTopology
     private var session = BackupSession(chain: 1, chainID: UUID(high: 1, low: 2), clusterID: "c")
@@ -19,11 +25,14 @@ struct BackupSessionTests {
     }
 
     @discardableResult
-    private mutating func fetch(_ offset: Int64, at time: Duration = .zero) throws -> Bool {
+    private mutating func fetch(
+        _ offset: Int64, at time: Duration = .zero, value: String = "secret",
+        epoch: LeaderEpoch = .zero
+    ) throws -> Bool {
         var options = RecordBatchBuilder.Options()
-        (options.baseOffset, options.partitionLeaderEpoch) = (Offset(offset), .zero)
+        (options.baseOffset, options.partitionLeaderEpoch) = (Offset(offset), epoch)
         var batch = RecordBatchBuilder(options)
-        batch.append(timestamp: Timestamp(0), key: nil, value: SharedBytes(utf8: "secret"))
+        batch.append(timestamp: Timestamp(0), key: nil, value: SharedBytes(utf8: value))
         return try receive(.records(try batch.finish()), at: time)
     }
 
@@ -31,11 +40,76 @@ struct BackupSessionTests {
     private mutating func receive(_ result: BackupSession.FetchResult, at time: Duration = .zero)
         throws -> Bool
     {
-        try session.receive(result, of: partition, leaderEpoch: .zero, now: Timestamp(0) + time)
+        let next = session.fetch(of: partition, upTo: Offset(100), leaderEpoch: leaderEpoch)
+        let request = try #require(next)
+        return try session.receive(result, of: request, now: Timestamp(0) + time)
+    }
+
+    /// Replaces the session with the session of a new process, whose state is decoded from the chain's first object.
+    private mutating func restart() throws {
+        let head = session.takeObject().manifest
+        var state = BackupState()
+        try state.apply(head)
+        session = BackupSession(after: head, state: state)
+    }
+
+    private mutating func interrupt(_ interruption: Interruption) throws {
+        switch interruption {
+        case .reconnection: session.receive(connectionCount: 1)
+        case .leaderChange: leaderEpoch = LeaderEpoch(1)
+        case .restart: try restart()
+        }
     }
 
     private var fetchOffset: Offset? {
-        session.fetch(of: partition, upTo: Offset(100), leaderEpoch: .zero)?.offset
+        session.fetch(of: partition, upTo: Offset(100), leaderEpoch: leaderEpoch)?.offset
+    }
+
+    @Test(arguments: Interruption.allCases)
+    mutating func `a log is copied again if the leader has another batch at the last copied offset`(
+        after interruption: Interruption
+    ) throws {
+        try fetch(0)
+        try fetch(1)
+        try interrupt(interruption)
+        #expect(fetchOffset == Offset(1))
+        try fetch(1, value: "another history")
+        #expect(session.takeNotices() == [.truncated(partition)])
+        #expect(fetchOffset == .zero)
+    }
+
+    @Test(arguments: Interruption.allCases)
+    mutating func `a copy continues only after the leader has returned the last copied batch`(
+        after interruption: Interruption
+    ) throws {
+        try fetch(0)
+        try fetch(1)
+        try interrupt(interruption)
+        let size = session.pendingBytes
+        try receive(.records(.empty))
+        #expect(fetchOffset == Offset(1))
+        try fetch(1)
+        #expect(fetchOffset == Offset(2))
+        #expect(session.pendingBytes == size)
+        #expect(session.takeNotices() == [])
+    }
+
+    @Test mutating func `a log is copied again if all brokers report a lower leader epoch`() throws {
+        try fetch(0, epoch: LeaderEpoch(3))
+        #expect(!session.matches(topology))
+        session.adopt(topology, now: Timestamp(0))
+        #expect(session.takeNotices() == [.truncated(partition)])
+        #expect(session.matches(topology))
+        #expect(fetchOffset == .zero)
+    }
+
+    @Test mutating func `a state of format 1 is decoded without the last batches`() throws {
+        var head = session.takeObject().manifest
+        // Format 2 appends the counts of the removed and of the changed fingerprints, which are both zero.
+        head.stateChanges = head.stateChanges[0..<head.stateChanges.count - 2]
+        var state = BackupState()
+        try state.apply(head)
+        #expect(state == session.state)
     }
 
     @Test mutating func `a truncated log is copied again under a new ID`() throws {

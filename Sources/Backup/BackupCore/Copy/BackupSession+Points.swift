@@ -21,7 +21,8 @@ extension BackupSession {
         case found(Candidate)
         /// More sweeps are needed to decide the transaction of this producer in this partition.
         case undecided(TopicPartition, ProducerID)
-        /// The attempt must be abandoned, because a log was compacted or truncated, or its leader was behind.
+        /// The attempt must be abandoned, because a log was compacted or truncated, its leader was behind, or a broker
+        /// may have restarted.
         case invalid
     }
 

@@ -11,6 +11,8 @@ package struct BackupSession {
         package let partition: TopicPartition
         package let offset: Offset
         package let lastFetchedEpoch: LeaderEpoch
+        /// The epoch of the leader to which the fetch is sent.
+        let leaderEpoch: LeaderEpoch
     }
 
     /// The response of a leader to a `Fetch`.
@@ -56,6 +58,7 @@ package struct BackupSession {
     var pendingPointTime: Timestamp?
     /// Whether this process has completed a copy pass.
     private var hasCaughtUp = false
+    private var connectionCount = 0
     private var storedState: BackupState
     private var pendingChunks: [LogChunk] = []
     private var notices: [Notice] = []
@@ -75,7 +78,8 @@ package struct BackupSession {
         self.state = state
         storedState = state
         for (id, log) in state.logs {
-            trackers[log.partition] = LogTracker(log, progress: state.progress[id])
+            trackers[log.partition] = LogTracker(
+                log, progress: state.progress[id], lastBatch: state.lastBatches[id])
             logIDs[log.partition] = id
         }
         partitions = trackers.keys.sorted()
@@ -108,7 +112,19 @@ package struct BackupSession {
             && wanted.allSatisfy { partition, found in
                 trackers[partition]?.log.topicID == found.topicID
                     && trackers[partition]?.log.replicationFactor == found.replicationFactor
+                    && !isBehindCopy(found, of: partition)
             }
+    }
+
+    /// Returns true if a leader's epoch is lower than the epoch of a copied batch. Either the metadata is outdated, or
+    /// the cluster has returned to an earlier state.
+    private func isBehindCopy(_ found: ClusterTopology.Partition, of partition: TopicPartition)
+        -> Bool
+    {
+        guard found.leader != .none, found.leaderEpoch >= .zero,
+            let copiedEpoch = trackers[partition]?.progress.lastEpoch
+        else { return false }
+        return found.leaderEpoch < copiedEpoch
     }
 
     /// Follows the topics that were created, grown, deleted or recreated. All brokers must agree on `topology`.
@@ -122,7 +138,11 @@ package struct BackupSession {
         partitions = wanted.keys.sorted()
         for (partition, found) in wanted.sorted(by: { $0.key < $1.key }) {
             trackers[partition]?.log.replicationFactor = found.replicationFactor
-            guard trackers[partition] == nil else { continue }
+            if isBehindCopy(found, of: partition) {
+                notices.append(.truncated(partition))
+            } else if trackers[partition] != nil {
+                continue
+            }
             startCopy(of: partition, found.topicID, found.replicationFactor, now: now)
         }
     }
@@ -143,6 +163,7 @@ package struct BackupSession {
     private mutating func copyAgain(_ log: ArchivedLog, because notice: Notice, now: Timestamp) {
         notices.append(notice)
         startCopy(of: log.partition, log.topicID, log.replicationFactor, now: now)
+        trackers[log.partition]?.isRepeatedCopy = notice == .compactedAhead(log.partition)
     }
 
     // MARK: Copying
@@ -153,10 +174,10 @@ package struct BackupSession {
             guard let start = logStarts[partition], let tracker = trackers[partition] else {
                 continue
             }
-            if tracker.wasOutOfRange, start <= tracker.progress.position {
+            if let offset = tracker.outOfRangeOffset, start <= offset {
                 copyAgain(tracker.log, because: .truncated(partition), now: now)
             }
-            trackers[partition]?.wasOutOfRange = false
+            trackers[partition]?.outOfRangeOffset = nil
             // A copy that begins at the log start offset has missed nothing.
             if let missed = trackers[partition]?.advanceLogStart(to: start),
                 missed.lowerBound > .zero || logIDs[partition].flatMap({ state.cuts[$0] }) != nil
@@ -164,6 +185,19 @@ package struct BackupSession {
                 notices.append(.recordsMissed(partition, missed))
             }
         }
+    }
+
+    /// Receives the number of connections that the client has opened so far. After a new connection, a broker may have
+    /// restarted with other records, so each log is compared with its leader again.
+    ///
+    /// - Returns: True if the number has changed. The results of the fetches in flight must then be discarded.
+    @discardableResult
+    package mutating func receive(connectionCount count: Int) -> Bool {
+        guard count != connectionCount else { return false }
+        connectionCount = count
+        for partition in partitions { trackers[partition]?.confirmedEpoch = nil }
+        attempt?.isInvalid = true
+        return true
     }
 
     /// Returns the fetch that a log needs to reach `target`, or to check for truncation. Returns nil if the log needs
@@ -176,8 +210,11 @@ package struct BackupSession {
         guard progress.position < target || tracker.confirmedEpoch != leaderEpoch else {
             return nil
         }
+        // A leader that is behind the copy cannot return the last batch. A fetch at the position shows a truncation.
+        let repeated = progress.position <= target ? tracker.comparisonOffset(in: leaderEpoch) : nil
         return Fetch(
-            partition: partition, offset: progress.position, lastFetchedEpoch: progress.lastEpoch)
+            partition: partition, offset: repeated ?? progress.position,
+            lastFetchedEpoch: progress.lastEpoch, leaderEpoch: leaderEpoch)
     }
 
     /// Returns true if a log may be fetched from `leader`. A deposed leader or another topic must not be mistaken for
@@ -191,16 +228,31 @@ package struct BackupSession {
 
     /// Receives the result of a fetch. Returns false if the log cannot be fetched again before the next copy pass.
     package mutating func receive(
-        _ result: FetchResult, of partition: TopicPartition, leaderEpoch: LeaderEpoch,
-        now: Timestamp
+        _ result: FetchResult, of fetch: Fetch, now: Timestamp
     ) throws(BackupError) -> Bool {
+        let partition = fetch.partition
         guard let log = trackers[partition]?.log else { return false }
         switch result {
         case .records(let records):
-            trackers[partition]?.confirmedEpoch = leaderEpoch
+            if let offset = trackers[partition]?.comparisonOffset(in: fetch.leaderEpoch) {
+                guard offset == fetch.offset,
+                    let comparison = try trackers[partition]?.compare(with: records)
+                else { return false }
+                switch comparison {
+                case .equal: break
+                case .unknown: return true
+                case .compacted:
+                    copyAgain(log, because: .compactedAhead(partition), now: now)
+                    return false
+                case .different:
+                    copyAgain(log, because: .truncated(partition), now: now)
+                    return false
+                }
+            }
+            trackers[partition]?.confirmedEpoch = fetch.leaderEpoch
             return try copy(records, of: log, now: now)
         case .diverged: copyAgain(log, because: .truncated(partition), now: now)
-        case .outOfRange: trackers[partition]?.wasOutOfRange = true
+        case .outOfRange: trackers[partition]?.outOfRangeOffset = fetch.offset
         case .accessDenied: deniedTopics.insert(partition.topic)
         }
         return false
@@ -220,7 +272,6 @@ package struct BackupSession {
                 !tracker.isRepeatedCopy
             {
                 copyAgain(log, because: .compactedAhead(partition), now: now)
-                trackers[partition]?.isRepeatedCopy = true
                 return false
             }
         }
@@ -253,10 +304,11 @@ package struct BackupSession {
 
     /// Returns the content of the chain's next object. The objects must be stored in order, and none may be skipped.
     package mutating func takeObject() -> (manifest: ObjectManifest, chunks: [LogChunk]) {
-        (state.logs, state.progress) = ([:], [:])
+        (state.logs, state.progress, state.lastBatches) = ([:], [:], [:])
         for (partition, id) in logIDs {
             state.logs[id] = trackers[partition]?.log
             state.progress[id] = trackers[partition]?.progress
+            state.lastBatches[id] = trackers[partition]?.lastBatch
         }
         let sequence = head.name.sequence + 1
         head.name = ObjectName(chain: head.name.chain, sequence: sequence)

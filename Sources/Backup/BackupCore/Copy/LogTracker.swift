@@ -15,13 +15,26 @@ struct LogTracker {
         var maxProducerID = ProducerID.none
     }
 
+    /// The result of comparing the last copied batch with the leader's log.
+    enum Comparison {
+        case equal
+        /// The response has no complete batch, for example because other partitions have filled it.
+        case unknown
+        /// Compaction has removed or rewritten the batch, so the two histories cannot be compared.
+        case compacted
+        case different
+    }
+
     var log: ArchivedLog
     private(set) var progress: LogProgress
+    /// The batch that ends at `progress.position`, or nil if that batch was not copied.
+    private(set) var lastBatch: BatchFingerprint?
     private(set) var logStartOffset = Offset.zero
-    /// The leader epoch in which a fetch has confirmed that the leader's log continues the copy.
+    /// The leader epoch in which a fetch has confirmed that the leader's log continues the copy. It is nil after
+    /// a reconnection.
     var confirmedEpoch: LeaderEpoch?
-    /// True if the last fetch failed with `OFFSET_OUT_OF_RANGE`.
-    var wasOutOfRange = false
+    /// The offset of the last fetch, if that fetch failed with `OFFSET_OUT_OF_RANGE`.
+    var outOfRangeOffset: Offset?
     /// True if this copy replaces a copy that may have missed tombstones, and has not caught up yet.
     var isRepeatedCopy = false
     /// The runs that have ended since `holdChanges()`.
@@ -32,8 +45,9 @@ struct LogTracker {
     /// The newest commit of each key, if this is a partition of `__consumer_offsets`.
     private var commits: [GroupPartition: OffsetCommit] = [:]
 
-    init(_ log: ArchivedLog, progress: LogProgress? = nil) {
+    init(_ log: ArchivedLog, progress: LogProgress? = nil, lastBatch: BatchFingerprint? = nil) {
         self.log = log
+        self.lastBatch = lastBatch
         self.progress = progress ?? LogProgress(position: .zero, lastEpoch: .none, openRuns: [])
     }
 
@@ -66,13 +80,37 @@ struct LogTracker {
         let skipped = progress.position..<start
         // The open runs end in the skipped range, or their next batch opens them again.
         progress = LogProgress(position: start, lastEpoch: .none, openRuns: [])
+        lastBatch = nil
         return skipped
     }
 
-    /// Reads the records of a fetch at `progress.position`. If this method throws, the tracker is unchanged.
+    /// Returns the offset at which the last copied batch must be fetched again before the copy continues. Returns nil
+    /// if the leader's log is confirmed, or if retention has deleted that batch.
+    func comparisonOffset(in leaderEpoch: LeaderEpoch) -> Offset? {
+        guard confirmedEpoch != leaderEpoch, let lastBatch, lastBatch.lastOffset >= logStartOffset
+        else { return nil }
+        return lastBatch.lastOffset
+    }
+
+    /// Compares the last copied batch with the first batch of a fetch at `comparisonOffset(in:)`.
+    func compare(with records: SharedBytes) throws(BackupError) -> Comparison {
+        var sequence = RecordBatchSequence(records)
+        let first: RecordBatchView?
+        do { first = try sequence.next() } catch {
+            throw BackupError("The last copied batch of \(log.partition) cannot be read: \(error).")
+        }
+        guard let first else { return .unknown }
+        if BatchFingerprint(lastOffset: first.lastOffset, crc: first.crc) == lastBatch {
+            return .equal
+        }
+        let isCompacted = first.baseOffset >= progress.position || !first.header.hasAllRecords
+        return isCompacted ? .compacted : .different
+    }
+
+    /// Reads the new batches of a fetch response. If this method throws, the tracker is unchanged.
     mutating func read(_ records: SharedBytes) throws(BackupError) -> Read {
         var read = Read()
-        var next = progress
+        var (next, last) = (progress, lastBatch)
         var (finished, plainCommits): ([TransactionRun], [OffsetCommit]) = ([], [])
         var sequence = RecordBatchSequence(records)
         var (start, end) = (0, 0)
@@ -99,6 +137,7 @@ struct LogTracker {
                     finished.append(run)
                 }
                 next.position = batch.nextOffset
+                last = BatchFingerprint(lastOffset: batch.lastOffset, crc: batch.crc)
                 next.lastEpoch = max(next.lastEpoch, batch.partitionLeaderEpoch)
             }
         } catch {
@@ -106,7 +145,7 @@ struct LogTracker {
                 "The batch at offset \(next.position.rawValue) of \(log.partition) cannot be read: \(error)."
             )
         }
-        progress = next
+        (progress, lastBatch) = (next, last)
         finishedRuns += finished
         heldCommits += plainCommits
         if !isHolding { releaseChanges() }

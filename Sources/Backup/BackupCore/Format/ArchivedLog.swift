@@ -31,6 +31,14 @@ struct LogProgress: Hashable, Sendable {
     var openRuns: [TransactionRun]
 }
 
+/// The identity of a record batch. Offsets and leader epochs are not enough, because a broker that starts from an old
+/// copy of its disk can assign them to other records.
+struct BatchFingerprint: Hashable, Sendable {
+    let lastOffset: Offset
+    /// The batch's CRC-32C, which covers its records, timestamps, producer ID and sequence number.
+    let crc: UInt32
+}
+
 /// The part of a log that belongs to a restore point.
 package struct LogCut: Hashable, Sendable {
     /// A transaction marker that the restore appends, because the transaction is open at the end of the cut.
@@ -133,6 +141,17 @@ extension LogProgress: BackupCodable {
         writer.encode(position)
         writer.encode(lastEpoch)
         writer.encode(openRuns)
+    }
+}
+
+extension BatchFingerprint: BackupCodable {
+    init(from reader: inout ByteReader) throws(DecodeError) {
+        self.init(lastOffset: try reader.decode(), crc: try reader.uint32())
+    }
+
+    func encode(to writer: inout ByteWriter) {
+        writer.encode(lastOffset)
+        writer.uint32(crc)
     }
 }
 

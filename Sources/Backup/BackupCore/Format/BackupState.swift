@@ -21,6 +21,8 @@ package struct BackupState: Equatable, Sendable {
     /// The highest producer ID in any copied batch, below `selfAssignedProducerIDs`.
     var maxProducerID = ProducerID.none
     var progress: [LogID: LogProgress] = [:]
+    /// The last copied batch of each log.
+    var lastBatches: [LogID: BatchFingerprint] = [:]
     package internal(set) var nextLogID = LogID(0)
     /// A time before which all records of all logs have been copied.
     var caughtUpTime = Timestamp.none
@@ -42,6 +44,7 @@ package struct BackupState: Equatable, Sendable {
         writer.encode(maxProducerID)
         writer.encode(nextLogID)
         writer.encode(caughtUpTime)
+        lastBatches.encodeChanges(since: old.lastBatches, to: &writer)
         return writer.finish()
     }
 
@@ -62,6 +65,8 @@ package struct BackupState: Equatable, Sendable {
             maxProducerID = ProducerID(try reader.number())
             nextLogID = try reader.decode()
             caughtUpTime = try reader.decode()
+            // The state of format 1 ends here.
+            if reader.remaining > 0 { try lastBatches.applyChanges(from: &reader) }
             try reader.finish()
         } catch {
             throw .corrupt(manifest.name, "its state cannot be decoded (\(error))")

@@ -196,6 +196,7 @@ final class ChainWriter {
         failure: BackupError? = nil, emptyCount: Int = 0, then: @escaping (BackupError?) -> Void
     ) {
         for notice in session.takeNotices() { context.onEvent(.notice(notice)) }
+        session.receive(connectionCount: source.admin.connectionCount)
         let fetches = partitions.compactMap { partition in
             targets[partition].flatMap {
                 session.fetch(of: partition, upTo: $0, leaderEpoch: leaderEpoch(of: partition))
@@ -235,18 +236,18 @@ final class ChainWriter {
         of fetches: [BackupSession.Fetch]
     ) -> (remaining: [TopicPartition], size: Int) {
         var (remaining, size): ([TopicPartition], Int) = ([], 0)
-        for partition in fetches.map(\.partition) {
+        if session.receive(connectionCount: source.admin.connectionCount) { results.values = [:] }
+        for request in fetches {
+            let partition = request.partition
             guard let result = results.values[partition] else {
                 // A broker that throttles this client omits the partitions without an error.
                 if results.failure == nil { remaining.append(partition) }
                 continue
             }
             do throws(BackupError) {
-                let epoch = leaderEpoch(of: partition)
-                guard
-                    try session.receive(
-                        result, of: partition, leaderEpoch: epoch, now: loop.wallTime)
-                else { throw BackupError("\(partition) has changed while it was being copied.") }
+                guard try session.receive(result, of: request, now: loop.wallTime) else {
+                    throw BackupError("\(partition) has changed while it was being copied.")
+                }
                 if case .records(let records) = result { size += records.count }
                 remaining.append(partition)
             } catch {
@@ -302,7 +303,8 @@ final class ChainWriter {
                         + "Describe permission on all transactional IDs, and run `martlet transactions "
                         + "find-hanging`."))
         case .invalid:
-            retry(after: BackupError("A log was compacted or truncated while a point was taken."))
+            let cause = "A log was compacted or truncated, or a connection was opened"
+            retry(after: BackupError("\(cause), while a point was taken."))
         }
     }
 

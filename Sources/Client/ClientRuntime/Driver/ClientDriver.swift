@@ -24,6 +24,8 @@ final class ClientDriver {
     private var callCompletions: [CallID: (Result<CallResponse, ClientError>) -> Void] = [:]
     private var timer: (id: TimerID, deadline: Instant)?
     private var isAdvanceDue = false
+    /// The number of connections that have become ready since the driver was created.
+    private(set) var connectionCount = 0
     /// The source of log events and metrics, or nil if the runtime has no instrumentation or the driver is closed.
     var monitor: ClientMonitor?
     /// The timer of the next metrics report. The first event loop iteration starts it.
@@ -145,6 +147,7 @@ extension ClientDriver {
     func performEffects() {
         for effect in core.takeEffects() {
             monitor?.observe(effect, now: now)
+            if case .report(.connected) = effect { connectionCount += 1 }
             switch effect {
             case .connect(let id, let address): connect(id, address)
             case .send(let id, let frame):

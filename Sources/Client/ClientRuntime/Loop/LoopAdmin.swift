@@ -42,6 +42,10 @@ public final class LoopAdmin {
 
     public var loop: any EventLoop { driver.runtime.loop }
 
+    /// The number of connections that have become ready so far. While this number stays the same, all responses of a
+    /// broker come from the same process.
+    package var connectionCount: Int { driver.connectionCount }
+
     private var defaultTimeout: Duration {
         initialTimeout.doubled(consecutiveTimeouts, upTo: timeoutMax)
     }
