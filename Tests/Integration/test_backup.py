@@ -236,6 +236,37 @@ class ChangedHistory(OneBroker):
 
         self.reuse_offsets(self.next_point, suspended)
 
+    def test_an_abort_and_a_tombstone_take_effect_although_compaction_removed_them_while_the_backup_was_stopped(self):
+        compaction = {"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0"}
+        self.source.create_topic("prices", 1, **compaction)
+        produce(self.source, "prices", [{"key": "deleted", "value": "1"}])
+        producer = Producer(client_settings(self.source, transactional_id="pricing"))
+        producer.init_transactions(LIMIT)
+        producer.begin_transaction()
+        producer.produce("prices", "aborted", "x")
+        producer.flush(LIMIT)
+        # This batch survives compaction, so only the gap after it shows that the log has changed.
+        produce(self.source, "prices", [{"key": "kept", "value": "1"}])
+        self.back_up(self.source)
+
+        producer.abort_transaction(LIMIT)
+        produce(self.source, "prices", [{"key": "deleted", "value": None}])
+        alter = ["configs", "--alter", "--entity-type=topics", "--entity-name=prices"]
+        self.admin(*alter, "--add-config=delete.retention.ms=100")
+        producer.begin_transaction()
+        producer.produce("prices", "committed", "y")
+        producer.commit_transaction(LIMIT)
+
+        def is_purged():
+            produce(self.source, "prices", [{"key": "filler", "value": "1"}])
+            return b"deleted" not in [record[1] for record in read(self.source, "prices")]
+
+        self.until("compaction to remove the tombstone", is_purged)
+        self.admin(*alter, "--delete-config=delete.retention.ms")
+        self.assertIn("prices-0 is copied again", self.back_up(self.source).stderr)
+        restored = [record[1:] for record in read(self.replace_source(), "prices") if record[1] != b"filler"]
+        self.assertEqual(restored, [(b"kept", b"1"), (b"y", b"committed")])
+
 
 class LocalCopy(OneBroker, Page):
     def test_up_starts_a_cluster_from_a_backup(self):

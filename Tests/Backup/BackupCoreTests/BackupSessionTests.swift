@@ -152,11 +152,20 @@ struct BackupSessionTests {
         throws
     {
         try fetch(0)
-        session.state.cuts[LogID(0)] = LogCut(
-            offsets: .zero..<Offset(1), leaderEpoch: .zero, markers: [])
-        let head = session.takeObject().manifest
-        session = BackupSession(after: head, state: session.state)
+        try fetch(1)
+        try restart()
+        try fetch(1)
+        #expect(fetchOffset == Offset(2))
         try fetch(5)
+        #expect(session.takeNotices() == [.compactedAhead(partition)])
+    }
+
+    @Test mutating func `a log is copied again if compaction has removed the last copied batch`()
+        throws
+    {
+        try fetch(0)
+        try interrupt(.reconnection)
+        try fetch(1)
         #expect(session.takeNotices() == [.compactedAhead(partition)])
     }
 

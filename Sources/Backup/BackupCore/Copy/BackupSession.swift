@@ -58,6 +58,8 @@ package struct BackupSession {
     var pendingPointTime: Timestamp?
     /// Whether this process has completed a copy pass.
     private var hasCaughtUp = false
+    /// The logs with lower IDs were started by an earlier process.
+    private let firstNewLogID: LogID
     private var connectionCount = 0
     private var storedState: BackupState
     private var pendingChunks: [LogChunk] = []
@@ -73,6 +75,7 @@ package struct BackupSession {
 
     /// Continues a chain after its last object. `__consumer_offsets` is read from its start again.
     package init(after head: ObjectManifest, state: BackupState) {
+        firstNewLogID = state.nextLogID
         self.head = head
         (self.head.chunks, self.head.stateChanges) = ([], .empty)
         self.state = state
@@ -291,7 +294,8 @@ package struct BackupSession {
         let lag = now - max(log.startTime, state.caughtUpTime)
         // `delete.retention.ms` may have been lower at a time when the backup did not read the configs.
         let hasPoint = logIDs[log.partition].flatMap { state.cuts[$0] } != nil
-        return lag >= retention || hasPoint && (!hasCaughtUp || lag >= Self.unobservedTimeMax)
+        let isResumed = !hasCaughtUp && (logIDs[log.partition] ?? firstNewLogID) < firstNewLogID
+        return lag >= retention || isResumed || hasPoint && lag >= Self.unobservedTimeMax
     }
 
     /// Records that a copy pass that began at `start` has reached its targets in all logs.
