@@ -295,6 +295,13 @@ class Running(OneBroker):
         expected = read(self.source, "orders")
         self.assertEqual(read(self.replace_source(), "orders"), expected)
 
+    def test_a_backup_covers_more_partitions_than_fit_into_one_fetch_request(self):
+        self.source.create_topic("wide", 3_100)
+        produce(self.source, "wide", [{"value": "last", "partition": 3_099}])
+        self.assertNotIn("returns no records", self.back_up(self.source).stderr)
+        self.assertEqual(self.listing()["partitions"], 3_102)
+        self.assertIn("is intact", self.tool("backup", "verify", "--from", self.url).stdout)
+
     def test_the_rate_limit_slows_the_copy(self):
         for number in range(4):
             self.fill("orders", str(number), count=1, size=25_000)

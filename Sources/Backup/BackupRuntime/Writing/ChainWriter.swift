@@ -40,7 +40,10 @@ final class ChainWriter {
 
     /// The total size of the responses to one set of concurrent Fetch requests.
     private static let fetchBytesMax = 8 << 20
-    /// The number of consecutive sets of Fetch requests without records, after which a copy pass gives up.
+    /// The number of partitions in one set of Fetch requests. It keeps the cost of a request independent of the number
+    /// of partitions that are waiting.
+    private static let fetchPartitionsMax = 500
+    /// The number of consecutive sets of Fetch requests without progress, after which a copy pass gives up.
     private static let emptyFetchesMax = 5
     /// A copy pass that took longer is repeated before an attempt, so that group offsets and topics are recent.
     private static let shortPass = Duration.seconds(1)
@@ -60,6 +63,9 @@ final class ChainWriter {
     private var fetchedOffsets: [GroupPartition: GroupOffset] = [:]
     private var roundStart = Instant.zero
     private var failureCount = 0
+    /// The size of the Fetch responses that the next object's batches keep in memory. It includes the repeated and
+    /// partial batches in these responses.
+    private var retainedBytes = 0
     private var isUploading = false
     private var afterUpload: (() -> Void)?
     private var isStopped = false
@@ -197,11 +203,7 @@ final class ChainWriter {
     ) {
         for notice in session.takeNotices() { context.onEvent(.notice(notice)) }
         session.receive(connectionCount: source.admin.connectionCount)
-        let fetches = partitions.compactMap { partition in
-            targets[partition].flatMap {
-                session.fetch(of: partition, upTo: $0, leaderEpoch: leaderEpoch(of: partition))
-            }
-        }
+        let (fetches, waiting) = nextFetches(of: partitions, upTo: targets)
         guard let first = fetches.first else { return then(failure) }
         guard emptyCount < Self.emptyFetchesMax else {
             let place = "\(first.partition) at offset \(first.offset.rawValue)"
@@ -212,7 +214,11 @@ final class ChainWriter {
         schedule(at: context.nextFetchTime) { [self] in
             source.fetch(fetches, in: topology, bytesMax: bytesMax) { [self] results in
                 var results = results
-                let (remaining, size) = receive(&results, of: fetches)
+                let pendingBytes = session.pendingBytes
+                let (continued, size) = receive(&results, of: fetches)
+                if session.pendingBytes > pendingBytes { retainedBytes += size }
+                let remaining: [TopicPartition] = continued + waiting
+                let hasProgress = size > 0 || remaining.count < partitions.count
                 if size > 0 { context.progressTime = loop.now }
                 let delay = rate.map { Duration.seconds(1) * size / $0 } ?? .zero
                 context.nextFetchTime = max(context.nextFetchTime, loop.now) + delay
@@ -220,14 +226,27 @@ final class ChainWriter {
                 uploadIfFull { [self] in
                     fetch(
                         remaining, upTo: targets, failure: failure,
-                        emptyCount: size > 0 ? 0 : emptyCount + 1, then: then)
+                        emptyCount: hasProgress ? 0 : emptyCount + 1, then: then)
                 }
             }
         }
     }
 
-    private func leaderEpoch(of partition: TopicPartition) -> LeaderEpoch {
-        topology.partitions[partition]?.leaderEpoch ?? .none
+    /// Returns the next set of fetches, and the partitions after them that have not been examined.
+    private func nextFetches(
+        of partitions: [TopicPartition], upTo targets: [TopicPartition: Offset]
+    ) -> (fetches: [BackupSession.Fetch], waiting: ArraySlice<TopicPartition>) {
+        var fetches: [BackupSession.Fetch] = []
+        var waiting = partitions[...]
+        while fetches.count < Self.fetchPartitionsMax, let partition = waiting.popFirst() {
+            let epoch = topology.partitions[partition]?.leaderEpoch ?? LeaderEpoch.none
+            if let target = targets[partition],
+                let request = session.fetch(of: partition, upTo: target, leaderEpoch: epoch)
+            {
+                fetches.append(request)
+            }
+        }
+        return (fetches, waiting)
     }
 
     /// Passes fetch results to the session. Returns the partitions that may be fetched again, and the bytes received.
@@ -328,7 +347,7 @@ final class ChainWriter {
     }
 
     private func uploadIfFull(then: @escaping () -> Void) {
-        guard session.pendingBytes >= context.configuration.objectBytes else { return then() }
+        guard retainedBytes >= context.configuration.objectBytes else { return then() }
         whenUploadEnds { [self] in
             upload()
             then()
@@ -337,6 +356,7 @@ final class ChainWriter {
 
     private func upload() {
         let (manifest, chunks) = session.takeObject()
+        retainedBytes = 0
         let pieces: [SharedBytes]
         do {
             let salt = UUID(high: context.entropy.next(), low: context.entropy.next())
