@@ -181,6 +181,20 @@ struct BackupSessionTests {
         }
     }
 
+    @Test mutating func `the selected chunks of an object are read in ranges of limited size`() {
+        var manifest = session.takeObject().manifest
+        let sizes = [4, 1, 5, 7, 30, 2]
+        manifest.chunks = sizes.map {
+            ObjectManifest.Chunk(
+                log: LogID(0), offsets: Offset(0)..<Offset(1), size: $0, checksum: 0)
+        }
+        let reads = manifest.reads(from: 100, bytesMax: 10) { $0.size != 1 && $0.size != 7 }
+        let indexes: [[Int]] = reads.map { $0.indexes }
+        let ranges: [Range<Int>] = reads.map { $0.range }
+        #expect(indexes == [[0, 2], [4], [5]])
+        #expect(ranges == [100..<110, 117..<147, 147..<149])
+    }
+
     @Test(arguments: [nil, SharedBytes(Array(1...32))])
     mutating func `every changed byte of an object is detected`(key: SharedBytes?) throws {
         try fetch(0)

@@ -36,6 +36,29 @@ package struct ObjectManifest: Equatable, Sendable {
 
     /// Whether the state after this object is a restore point.
     package var hasPoint: Bool { newestPointSequence == name.sequence }
+
+    /// Groups the selected chunks into ranges of the object, each of which is read with one request.
+    ///
+    /// - Parameters:
+    ///   - manifestEnd: The position of the first chunk in the object.
+    ///   - bytesMax: The size limit of a range. A larger chunk has a range of its own.
+    package func reads(
+        from manifestEnd: Int, bytesMax: Int, of isSelected: (Chunk) -> Bool
+    ) -> [(indexes: [Int], range: Range<Int>)] {
+        var reads: [(indexes: [Int], range: Range<Int>)] = []
+        var end = manifestEnd
+        for (index, chunk) in chunks.enumerated() {
+            end += chunk.size
+            guard isSelected(chunk) else { continue }
+            if let start = reads.last?.range.lowerBound, end - start <= bytesMax {
+                reads[reads.count - 1].indexes.append(index)
+                reads[reads.count - 1].range = start..<end
+            } else {
+                reads.append((indexes: [index], range: (end - chunk.size)..<end))
+            }
+        }
+        return reads
+    }
 }
 
 extension ObjectManifest: BackupCodable {

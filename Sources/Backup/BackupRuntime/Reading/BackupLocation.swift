@@ -38,6 +38,9 @@ package struct BackupLocation: Sendable {
     private static let attemptsMax = 10
     /// The size of the first read of an object, which covers most manifests and all small objects.
     private static let firstReadBytes: Int64 = 128 << 10
+    /// The size limit of a read of several chunks. The allocator maps buffers of 4 MiB afresh, which costs a page fault
+    /// for each page.
+    private static let readBytesMax = 3_900 << 10
 
     let store: any ObjectStorage
     let codec: ObjectCodec
@@ -147,27 +150,39 @@ package struct BackupLocation: Sendable {
         }
     }
 
-    /// Reads the range from the first to the last selected chunk with one request.
+    /// Reads the selected chunks with concurrent requests.
     private func loadChunks(
         of manifest: ObjectManifest, start: SharedBytes, from manifestEnd: Int,
         _ filter: ChunkFilter, then: @escaping Completion<LoadedObject>
     ) {
-        let indexes = manifest.chunks.indices.filter { filter(manifest.chunks[$0]) }
-        guard let first = indexes.first, let last = indexes.last else {
+        let reads = manifest.reads(from: manifestEnd, bytesMax: Self.readBytesMax, of: filter)
+        guard !reads.isEmpty else {
             return then(.success(LoadedObject(manifest: manifest, chunks: [])))
         }
-        let lower = manifest.chunks[..<first].reduce(manifestEnd) { $0 + $1.size }
-        let upper = manifest.chunks[first...last].reduce(lower) { $0 + $1.size }
-        func decode(_ result: Result<SharedBytes, BackupError>) {
-            then(
-                Result { () throws(BackupError) in
-                    let chunks = try codec.chunks(
-                        indexes, of: manifest, start: start, in: result.get())
-                    return LoadedObject(manifest: manifest, chunks: chunks)
-                })
+        var results = [Result<[LogChunk], BackupError>](repeating: .success([]), count: reads.count)
+        var pendingCount = reads.count
+        for (number, part) in reads.enumerated() {
+            let decode: Completion<SharedBytes> = { bytes in
+                results[number] = Result { () throws(BackupError) in
+                    try codec.chunks(part.indexes, of: manifest, start: start, in: bytes.get())
+                }
+                pendingCount -= 1
+                guard pendingCount == 0 else { return }
+                then(
+                    Result { () throws(BackupError) in
+                        var chunks: [LogChunk] = []
+                        for result in results { chunks += try result.get() }
+                        return LoadedObject(manifest: manifest, chunks: chunks)
+                    })
+            }
+            if part.range.upperBound <= start.count {
+                decode(.success(start[part.range]))
+            } else if part.range.isEmpty {
+                decode(.success(.empty))
+            } else {
+                let range = Int64(part.range.lowerBound)..<Int64(part.range.upperBound)
+                read(manifest.name, range, then: decode)
+            }
         }
-        guard upper > start.count else { return decode(.success(start[lower..<upper])) }
-        guard lower < upper else { return decode(.success(.empty)) }
-        read(manifest.name, Int64(lower)..<Int64(upper), then: decode)
     }
 }
