@@ -119,6 +119,18 @@ class Contents(OneBroker):
         )
         self.assertIn("agree", self.admin("verify", cluster=target))
 
+    def test_group_configs_are_restored_and_are_not_applied_to_a_topic_of_the_same_name(self):
+        config = "consumer.session.timeout.ms=51000"
+        groups = [["--entity-type=groups", f"--entity-name={name}"] for name in ("billing", "orders")]
+        for group in groups:
+            self.admin("configs", "--alter", *group, f"--add-config={config}")
+        self.until("the configs", lambda: config in self.admin("configs", "--describe", *groups[-1]))
+        self.back_up(self.source)
+        self.admin("restore", "--from", self.url, "--topic", "orders", "--as", "copy")
+        target = self.replace_source()
+        for group in groups:
+            self.assertIn(config, self.admin("configs", "--describe", *group, cluster=target))
+
     def test_a_time_selects_the_state_before_a_bad_deployment(self):
         backup = self.start_backup(self.source)
         good = self.next_point()

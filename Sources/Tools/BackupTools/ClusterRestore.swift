@@ -144,7 +144,12 @@ package struct ClusterRestore: Sendable {
 extension ConfigRecord {
     /// False for a config that only the source cluster's vendor knows.
     var isSupported: Bool {
-        let table = resourceType == Self.topicResource ? SettingTables.topic : SettingTables.broker
+        let table =
+            switch resourceType {
+            case Self.topicResource: SettingTables.topic
+            case Self.groupResource: SettingTables.group
+            default: SettingTables.broker
+            }
         return table.contains { $0.name == name }
     }
 }

@@ -171,7 +171,8 @@ struct TopicRestore {
         let factor = metadata.first?.result.value?.partitions.first?.replicas.count ?? 1
         var changes: [ConfigChange] = []
         for case .config(let config) in source.point.settings where config.resourceName == topic {
-            guard config.isSupported, !config.name.hasPrefix("retention."),
+            guard config.resourceType == ConfigRecord.topicResource, config.isSupported,
+                !config.name.hasPrefix("retention."),
                 let value = config.adapted(toReplicationFactor: factor)?.value
             else { continue }
             changes.append(.set(config.name, value))

@@ -196,7 +196,10 @@ package struct RestorePlan: Sendable {
                     resourceName: TopicSelection.offsetsTopic, name: $0, value: $1))
         }
         for (index, record) in (offsetsConfigs + point.settings).enumerated() {
-            if case .config(let config) = record {
+            if case .config(let config) = record, config.resourceType == ConfigRecord.groupResource
+            {
+                records.append(record)
+            } else if case .config(let config) = record {
                 let factor = replicationFactors[config.resourceName]
                 if let adapted = factor.flatMap(config.adapted) { records.append(.config(adapted)) }
             } else if case .accessControlEntry(var entry) = record {

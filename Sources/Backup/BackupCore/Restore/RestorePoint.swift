@@ -58,6 +58,7 @@ extension ConfigRecord {
     /// The resource types of the wire protocol.
     package static let topicResource: Int8 = 2
     package static let brokerResource: Int8 = 4
+    package static let groupResource: Int8 = 32
 
     /// Returns this config for a copy with the given replication factor, or nil if the config refers to the brokers
     /// or the remote storage of the source cluster.

@@ -36,7 +36,7 @@ extension SourceCluster {
         }
     }
 
-    /// Reads the configs of `topics`, the cluster-wide log configs, the ACLs and the quotas.
+    /// Reads the configs of `topics` and of the groups, the cluster-wide log configs, the ACLs and the quotas.
     func settings(of topics: [Identifier], then: @escaping Completion<ClusterSettings>) {
         let reading = Reading()
         let resources =
@@ -50,12 +50,34 @@ extension SourceCluster {
                     resourceType: ConfigRecord.topicResource, resourceName: $0,
                     configurationKeys: nil)
             }
-        readConfigs(resources[...], into: reading) { [self] in
-            readAcls(into: reading) { [self] in
-                readQuotas(into: reading) { [self] in
-                    countCredentials(into: reading) { then(Self.result(of: reading)) }
+        listConfiguredGroups(into: reading) { [self] groups in
+            readConfigs(ArraySlice(resources + groups), into: reading) { [self] in
+                readAcls(into: reading) { [self] in
+                    readQuotas(into: reading) { [self] in
+                        countCredentials(into: reading) { then(Self.result(of: reading)) }
+                    }
                 }
             }
+        }
+    }
+
+    /// Lists the groups that have configs (KIP-1142). Brokers before Kafka 4.1 cannot list them.
+    private func listConfiguredGroups(
+        into reading: Reading,
+        then: @escaping ([DescribeConfigsRequest.DescribeConfigsResource]) -> Void
+    ) {
+        var request = ListConfigResourcesRequest()
+        request.resourceTypes = [ConfigRecord.groupResource]
+        send(request, versions: 1...1) { result in
+            if case .failure(.unsupportedVersion) = result { return then([]) }
+            let response = reading.accept(result, "Group configs", errorCode: \.errorCode)
+            let groups: [Identifier] = response?.configResources.map(\.resourceName) ?? []
+            then(
+                groups.sorted().map {
+                    DescribeConfigsRequest.DescribeConfigsResource(
+                        resourceType: ConfigRecord.groupResource, resourceName: $0,
+                        configurationKeys: nil)
+                })
         }
     }
 
@@ -97,25 +119,32 @@ extension SourceCluster {
         _ found: DescribeConfigsResponse.DescribeConfigsResult, to reading: Reading
     ) {
         let isTopic = found.resourceType == ConfigRecord.topicResource
+        let isGroup = found.resourceType == ConfigRecord.groupResource
         if found.errorCode != .none {
             guard !isTopic || found.errorCode == .topicAuthorizationFailed else {
                 let subject = "The configs of \(found.resourceName)"
                 reading.failure = BackupError("\(subject) cannot be read: \(found.errorCode).")
                 return
             }
-            return reading.deniedConfigs.append(isTopic ? found.resourceName : "the brokers")
+            let owner: Identifier = isTopic || isGroup ? found.resourceName : "the brokers"
+            return reading.deniedConfigs.append(owner)
         }
         for config in found.configs {
             guard let value = config.value else { continue }
             if isTopic, config.name == "delete.retention.ms", let length = Int64(value) {
                 reading.settings.tombstoneRetention[found.resourceName] = .milliseconds(length)
             }
-            // The other cluster-wide configs describe listeners and threads, which belong to the source's machines.
-            let isKept =
-                isTopic
-                ? config.configSource == ConfigSource.dynamicTopic.rawValue
+            let isKept: Bool
+            if isTopic {
+                isKept =
+                    config.configSource == ConfigSource.dynamicTopic.rawValue
                     && found.resourceName != TopicSelection.offsetsTopic
-                : config.name.hasPrefix("log.") || config.name == "message.max.bytes"
+            } else if isGroup {
+                isKept = config.configSource == ConfigSource.dynamicGroup.rawValue
+            } else {
+                // The other cluster-wide configs describe listeners and threads, which belong to the source's machines.
+                isKept = config.name.hasPrefix("log.") || config.name == "message.max.bytes"
+            }
             guard isKept else { continue }
             reading.records.append(
                 .config(
