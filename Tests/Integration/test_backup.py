@@ -287,6 +287,9 @@ class LocalCopy(OneBroker, Page):
         self.source.nodes[1].kill()
         self.up(BASE, "--nodes", "2", "--restore", self.url)
         self.assertEqual(read(types.SimpleNamespace(bootstrap=f"localhost:{BASE}"), "orders"), expected)
+        occupied = os.path.join(self.directory, f"up-{BASE}")
+        message = self.refused("up", "--nodes", "2", "--base-port", str(BASE), "--dir", occupied, "--restore", self.url)
+        self.assertIn("another --dir and another --base-port", message)
 
 
 class Running(OneBroker):

@@ -55,6 +55,11 @@ package enum UpCommand: Tool {
             nodeCount: count, basePort: UInt16(basePort), directory: directory)
         try plan.checkMarkerFile(host)
         if let stop = plan.stopCommand(host) {
+            guard !arguments.has("restore") else {
+                throw .failed(
+                    "Nodes are already running in \(directory). To restore a copy beside them, choose "
+                        + "another --dir and another --base-port.")
+            }
             throw .failed(
                 "Nodes are already running in \(directory). Stop their `martlet up`. If that "
                     + "process was killed, stop the nodes with: \(stop)")
