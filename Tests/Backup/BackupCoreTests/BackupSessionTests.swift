@@ -94,7 +94,8 @@ struct BackupSessionTests {
         #expect(session.takeNotices() == [])
     }
 
-    @Test mutating func `a log is copied again if all brokers report a lower leader epoch`() throws {
+    @Test mutating func `a log is copied again if all brokers report a lower leader epoch`() throws
+    {
         try fetch(0, epoch: LeaderEpoch(3))
         #expect(!session.matches(topology))
         session.adopt(topology, now: Timestamp(0))

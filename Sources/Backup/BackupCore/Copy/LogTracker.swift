@@ -95,11 +95,11 @@ struct LogTracker {
     /// Compares the last copied batch with the first batch of a fetch at `comparisonOffset(in:)`.
     func compare(with records: SharedBytes) throws(BackupError) -> Comparison {
         var sequence = RecordBatchSequence(records)
-        let first: RecordBatchView?
-        do { first = try sequence.next() } catch {
+        let found: RecordBatchView?
+        do { found = try sequence.next() } catch {
             throw BackupError("The last copied batch of \(log.partition) cannot be read: \(error).")
         }
-        guard let first else { return .unknown }
+        guard let first = found else { return .unknown }
         if BatchFingerprint(lastOffset: first.lastOffset, crc: first.crc) == lastBatch {
             return .equal
         }
