@@ -11,6 +11,7 @@ final class S3ObjectStore: BlockingObjectStore {
     private static let partsMax = 10_000
 
     private let location: S3Location
+    private let partsInFlight: Int
     /// The configuration of the clients, or the reason why the environment variables are invalid.
     private let configuration: Result<S3Configuration, ObjectStorageError>
     private let environment: any ObjectStoreEnvironment & Sendable
@@ -19,20 +20,22 @@ final class S3ObjectStore: BlockingObjectStore {
     private let idleClients = ConditionMonitor<[S3Client]>([])
 
     convenience init(
-        _ location: S3Location, connectionsMax: Int, warn: @escaping @Sendable (String) -> Void
+        _ location: S3Location, connectionsMax: Int, partsInFlight: Int,
+        warn: @escaping @Sendable (String) -> Void
     ) {
         let http = CurlHTTPClient(concurrencyMax: connectionsMax)
         self.init(
-            location, variables: HostProcess.environment,
+            location, partsInFlight: partsInFlight, variables: HostProcess.environment,
             environment: SystemEnvironment(http: http, warn: warn), warn: warn)
     }
 
     init(
-        _ location: S3Location, variables: [String: String],
+        _ location: S3Location, partsInFlight: Int = 1, variables: [String: String],
         environment: any ObjectStoreEnvironment & Sendable,
         warn: @escaping @Sendable (String) -> Void
     ) {
         self.location = location
+        self.partsInFlight = partsInFlight
         self.environment = environment
         self.warn = warn
         configuration = Result { () throws(ObjectStorageError) in
@@ -100,16 +103,19 @@ final class S3ObjectStore: BlockingObjectStore {
         var isComplete = false
         defer { if !isComplete { abort(upload, of: key, with: client) } }
         var uploaded: [S3Client.UploadedPart] = []
+        var bodies: [SharedBytes] = []
         while true {
-            guard uploaded.count < Self.partsMax else {
+            guard uploaded.count + bodies.count < Self.partsMax else {
                 throw ObjectStorageError(
                     .rejected, "The object \(url(of: key)) has more than \(Self.partsMax) parts.")
             }
-            let (isLast, body) = (parts.isAtLastPart, parts.removePart())
-            let part = try converting { () throws(ObjectStoreError) in
-                try client.uploadPart(key, upload: upload, number: uploaded.count + 1, body)
+            let isLast = parts.isAtLastPart
+            bodies.append(parts.removePart())
+            if isLast || bodies.count >= partsInFlight {
+                let first = uploaded.count + 1
+                uploaded += try send(bodies, from: first, of: key, upload: upload, with: client)
+                bodies = []
             }
-            uploaded.append(part)
             if isLast { break }
             try parts.fill()
         }
@@ -117,6 +123,40 @@ final class S3ObjectStore: BlockingObjectStore {
             try client.completeUpload(key, upload: upload, parts: uploaded, mode: mode)
         }
         return isComplete
+    }
+
+    /// Uploads consecutive parts concurrently, and returns after all their requests have ended. The calling thread
+    /// sends the first part, so a single part needs no other thread.
+    private func send(
+        _ bodies: [SharedBytes], from firstNumber: Int, of key: String, upload: String,
+        with client: S3Client
+    ) throws(ObjectStorageError) -> [S3Client.UploadedPart] {
+        typealias Outcome = Result<S3Client.UploadedPart, ObjectStorageError>
+        let outcomes = ConditionMonitor<[Int: Outcome]>([:])
+        for index in bodies.indices.dropFirst() {
+            let body = bodies[index]
+            let work: @Sendable () -> Void = { [self] in
+                let outcome = Outcome { () throws(ObjectStorageError) in
+                    try withClient { other throws(ObjectStoreError) in
+                        try other.uploadPart(key, upload: upload, number: firstNumber + index, body)
+                    }
+                }
+                outcomes.changeAndWakeAll { $0[index] = outcome }
+            }
+            // If no thread can be started, the calling thread sends this part too.
+            do { try SystemThread(name: "object-part", work).detach() } catch { work() }
+        }
+        let first = Outcome { () throws(ObjectStorageError) in
+            try converting { () throws(ObjectStoreError) in
+                try client.uploadPart(key, upload: upload, number: firstNumber, bodies[0])
+            }
+        }
+        let others: [Int: Outcome] = outcomes.wait { $0.count == bodies.count - 1 ? $0 : nil }
+        var parts = [try first.get()]
+        for (_, outcome) in others.sorted(by: { $0.key < $1.key }) {
+            parts.append(try outcome.get())
+        }
+        return parts
     }
 
     private func abort(_ upload: String, of key: String, with client: S3Client) {

@@ -10,6 +10,8 @@ public struct ObjectStoreLimits: Hashable, Sendable {
     public var readThreads = 10
     /// The maximum number of concurrent uploads.
     public var writeThreads = 10
+    /// The maximum number of parts that one multipart upload to S3 sends at once. Each of these parts is in memory.
+    public var partsInFlight = 1
     /// The maximum number of concurrent deletions and listings.
     public var maintenanceThreads = 4
     /// The maximum number of requests of one kind that wait for a thread. Further requests fail with `tooManyRequests`.
@@ -81,7 +83,8 @@ public final class ThreadedObjectStore: ObjectStorage {
                 S3ObjectStore(
                     bucket,
                     connectionsMax: limits.readThreads + limits.writeThreads
-                        + limits.maintenanceThreads, warn: warn)
+                        + limits.maintenanceThreads, partsInFlight: limits.partsInFlight,
+                    warn: warn)
             }
         self.init(url: location.description, backend: backend, limits: limits)
     }

@@ -21,6 +21,9 @@ package struct BackupAccess: Sendable {
             + "a zone). A time after the newest point is rejected. Default: the newest point."
     )
 
+    /// The number of S3 parts of 16 MiB in a full object, which has a little more than 32 MiB.
+    private static let partsPerObject = 3
+
     let runtime: ClientRuntime
     let location: BackupLocation
 
@@ -33,7 +36,11 @@ package struct BackupAccess: Sendable {
         let codec = ObjectCodec(key: try Self.key(arguments, host))
         if createsDirectory, case .directory(let path) = address { try host.makeDirectory(path) }
         HostProcess.keepFreedMemory()
-        let store = ThreadedObjectStore(address) { [output = host.output] in output.error($0) }
+        var limits = ObjectStoreLimits()
+        limits.partsInFlight = Self.partsPerObject
+        let store = ThreadedObjectStore(address, limits: limits) { [output = host.output] in
+            output.error($0)
+        }
         runtime = try host.runtime()
         location = BackupLocation(store, codec: codec, loop: runtime.loop)
     }

@@ -2,6 +2,7 @@ import Bytes
 import HTTPClient
 import Model
 import ObjectAccess
+import Platform
 import Ports
 import Synchronization
 import Testing
@@ -15,11 +16,19 @@ import Testing
         let currentTime = Timestamp(0)
         let responses = Mutex<[HTTPClientResponse]>([])
         let requests = Mutex<[HTTPClientRequest]>([])
+        /// The number of requests that must have arrived before the server responds to a PUT request.
+        let requestsBeforePut = Mutex(0)
 
         func perform(_ request: HTTPClientRequest, via proxy: HTTPProxy, isCancellable: Bool)
             -> HTTPClientResponse?
         {
             requests.withLock { $0.append(request) }
+            let needed = request.method == "PUT" ? requestsBeforePut.withLock({ $0 }) : 0
+            let deadline = SystemClock.monotonic() + .seconds(60)
+            while requests.withLock({ $0.count }) < needed {
+                guard SystemClock.monotonic() < deadline else { return nil }
+                SystemThread.sleep(for: .milliseconds(1))
+            }
             return responses.withLock { $0.isEmpty ? nil : $0.removeFirst() }
         }
 
@@ -35,9 +44,10 @@ import Testing
 
     private let server = ScriptedServer()
     private let store: S3ObjectStore
+    private var location: S3Location
 
     init() throws {
-        var location = try S3Location(bucket: "b")
+        location = try S3Location(bucket: "b")
         try location.setParameter("storage-class", to: "STANDARD_IA")
         location.credentials = S3Location.Credentials(accessKey: "a", secretKey: "s")
         location.partSize = 4
@@ -103,6 +113,27 @@ import Testing
         #expect(error?.kind == .unavailable)
         #expect(requests.map(\.method) == ["POST", "PUT", "PUT", "POST", "DELETE"])
         #expect(requests[0].headers.contains(HTTPHeaderField("x-amz-storage-class", "STANDARD_IA")))
+    }
+
+    @Test func `a multipart upload sends several parts before it receives the first response`()
+        throws
+    {
+        let concurrent = S3ObjectStore(
+            location, partsInFlight: 3, variables: [:], environment: server
+        ) { Issue.record("\($0)") }
+        server.willRespond(200, "<UploadId>u</UploadId>")
+        for _ in 1...4 { server.willRespond(200, "") }
+        server.willRespond(
+            200, "<CompleteMultipartUploadResult><ETag>1</ETag></CompleteMultipartUploadResult>")
+        server.requestsBeforePut.withLock { $0 = 4 }
+        let content = InMemoryContent([SharedBytes([UInt8](repeating: 7, count: 13))])
+        try concurrent.write("k", content: content, mode: .overwrite)
+        let requests = server.requests.withLock { $0 }
+        #expect(requests.map(\.method) == ["POST", "PUT", "PUT", "PUT", "PUT", "POST"])
+        for number in 1...4 {
+            let matching = requests.filter { $0.url.contains("partNumber=\(number)") }
+            #expect(matching.count == 1)
+        }
     }
 
     @Test(arguments: [[], [0], [4], [1, 3, 0], [9], [3, 3, 3], [1, 11, 0, 4]] as [[Int]])
