@@ -61,8 +61,10 @@ public enum HostProcess {
 
     /// Configures the allocator to retain freed memory. By default it returns the buffers of large requests to the
     /// kernel immediately, so the next request causes a page fault for every 4 KiB.
-    public static func keepFreedMemory() {
-        martlet_set_malloc_thresholds(freedMemoryKept, largeBlock)
+    ///
+    /// - Parameter bytes: The number of freed bytes that each heap retains, or nil for the default of 16 MiB.
+    public static func keepFreedMemory(upTo bytes: Int32? = nil) {
+        martlet_set_malloc_thresholds(bytes ?? freedMemoryKept, largeBlock)
     }
 
     /// Configures the allocator to return freed memory to the kernel promptly, for a process with a small memory limit.

@@ -23,6 +23,8 @@ package struct BackupAccess: Sendable {
 
     /// The number of S3 parts of 16 MiB in a full object, which has a little more than 32 MiB.
     private static let partsPerObject = 3
+    /// The freed memory that the allocator retains. It exceeds an object's size, so the next object reuses the pages.
+    private static let freedBytesKept: Int32 = 48 << 20
 
     let runtime: ClientRuntime
     let location: BackupLocation
@@ -35,7 +37,7 @@ package struct BackupAccess: Sendable {
         do { address = try ObjectStoreLocation(url: url) } catch { throw .usage(error.description) }
         let codec = ObjectCodec(key: try Self.key(arguments, host))
         if createsDirectory, case .directory(let path) = address { try host.makeDirectory(path) }
-        HostProcess.keepFreedMemory()
+        HostProcess.keepFreedMemory(upTo: Self.freedBytesKept)
         var limits = ObjectStoreLimits()
         limits.partsInFlight = Self.partsPerObject
         let store = ThreadedObjectStore(address, limits: limits) { [output = host.output] in
