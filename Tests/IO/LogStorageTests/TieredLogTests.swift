@@ -134,7 +134,8 @@ struct TieredLogTests {
     }
 
     @Test
-    func `a log without its snapshots lists no aborted transactions until its producers are restored`()
+    func
+        `a log without its snapshots lists no aborted transactions until its producers are restored`()
         throws
     {
         var test = try TestLog()

@@ -70,7 +70,8 @@ struct TruncatedFollowerTests {
 
     /// The leader sends an unchanged high watermark only once in a session. A follower of an idle partition therefore
     /// kept its old high watermark, and never deleted its last uploaded segment.
-    @Test func `a follower applies the high watermark of a response that a later request superseded`()
+    @Test
+    func `a follower applies the high watermark of a response that a later request superseded`()
         throws
     {
         let replica = try VirtualReplica(3, ["log.flush.before.ack=true"])

@@ -189,7 +189,8 @@ struct RemoteLogTests {
 
     // MARK: Recovery
 
-    @Test mutating func `a leader that has lost records continues behind the last finished segment`() {
+    @Test
+    mutating func `a leader that has lost records continues behind the last finished segment`() {
         bucket.add(0..<10)
         let last = bucket.add(10..<20)
         bucket.add(20..<30, state: .copyStarted)
@@ -205,7 +206,8 @@ struct RemoteLogTests {
         #expect(bucket.log(local: 0..<0, epochs: [:]).leaderStart(in: 2)?.id == newer)
     }
 
-    @Test mutating func `producers are restored from the nearest segment of the replica's history`() {
+    @Test mutating func `producers are restored from the nearest segment of the replica's history`()
+    {
         bucket.add(0..<10, epochs: [0: 0, 1: 5])
         let nearest = bucket.add(0..<12)
         bucket.add(8..<20)

@@ -185,7 +185,9 @@ public final class TieredStorageScenario {
     private func hasAppliedLocalRetention(_ partition: TopicPartition) -> Bool {
         guard invariants.remoteOffsets(of: partition).upperBound > .zero else { return false }
         guard cluster.seed % 2 == 0 else { return true }
-        return cluster.nodes.allSatisfy { paths(of: partition, on: $0, endingIn: ".log").count <= 1 }
+        return cluster.nodes.allSatisfy {
+            paths(of: partition, on: $0, endingIn: ".log").count <= 1
+        }
     }
 
     private func waitUntilHealthy() -> Bool {

@@ -60,7 +60,8 @@ struct RemoteLogVerification {
                 failed.insert(target.partition)
                 host.output.line(
                     "\(target.partition): offsets \(gap.lowerBound.rawValue) to \(gap.upperBound.rawValue - 1) "
-                        + "are in no remote segment of the leader's log, and not on the disks of all replicas")
+                        + "are in no remote segment of the leader's log, and not on the disks of all replicas"
+                )
             }
             if found.isEmpty, gaps.isEmpty { host.output.line(Self.summary(segments, of: target)) }
             host.output.flush()
