@@ -194,16 +194,19 @@ struct RemoteLogTests {
         bucket.add(0..<10)
         let last = bucket.add(10..<20)
         bucket.add(20..<30, state: .copyStarted)
-        #expect(bucket.log(local: 0..<0, epochs: [:]).leaderStart(in: 2)?.id == last)
-        #expect(bucket.log(local: 10..<19, epochs: [0: 0, 1: 19]).leaderStart(in: 2)?.id == last)
-        #expect(bucket.log(local: 10..<20).leaderStart(in: 2) == nil)
+        #expect(bucket.log(local: 0..<0, epochs: [:]).leaderStart(in: LeaderEpoch(2))?.id == last)
+        #expect(
+            bucket.log(local: 10..<19, epochs: [0: 0, 1: 19]).leaderStart(in: LeaderEpoch(2))?.id
+                == last)
+        #expect(bucket.log(local: 10..<20).leaderStart(in: LeaderEpoch(2)) == nil)
     }
 
     @Test mutating func `a leader does not continue behind the segments of a discarded history`() {
         bucket.add(0..<50)
-        #expect(bucket.log(local: 0..<20, epochs: [0: 0, 1: 5]).leaderStart(in: 2) == nil)
+        #expect(
+            bucket.log(local: 0..<20, epochs: [0: 0, 1: 5]).leaderStart(in: LeaderEpoch(2)) == nil)
         let newer = bucket.add(0..<20, epochs: [0: 0, 1: 5])
-        #expect(bucket.log(local: 0..<0, epochs: [:]).leaderStart(in: 2)?.id == newer)
+        #expect(bucket.log(local: 0..<0, epochs: [:]).leaderStart(in: LeaderEpoch(2))?.id == newer)
     }
 
     @Test mutating func `producers are restored from the nearest segment of the replica's history`()
