@@ -20,7 +20,9 @@ from cluster import BINARY, PORT_BASE, Cluster, run  # noqa: E402
 from programs import build  # noqa: E402
 from report import Report  # noqa: E402
 
-RECORD_BYTES, STEADY_RATE, STEADY_SECONDS = 1024, 10_000, 15
+RECORD_BYTES, STEADY_RATE, STEADY_SECONDS = 1024, 10_000, 20
+# The age of the newest restore point at which the benchmark stops waiting for the next point.
+AGE_SECONDS_MAX = 120
 
 
 def usage_of(*command):
@@ -57,23 +59,32 @@ class Benchmark:
         with Cluster(1, PORT_BASE + 10) as target:
             return copying / usage_of(BINARY, "restore", "--from", self.url, "-c", target.nodes[1].config)[0]
 
-    def ages(self):
-        """Returns samples of the newest restore point's age in seconds, under a steady load."""
+    def newest_point(self):
+        """Returns the time of the newest restore point, in seconds since the epoch."""
+        newest = json.loads(run("backup", "list", "--from", self.url, "--json").stdout)["newest"]
+        return datetime.datetime.fromisoformat(newest).timestamp()
+
+    def highest_age(self):
+        """Returns the highest age in seconds that the newest restore point reaches under a steady load.
+
+        Sampling continues until a point contains the whole load, so a backup that falls behind shows a high age."""
         subprocess.run(self.new_backup("steady", "--once"), check=True, capture_output=True)
         load = self.load("produce", "steady", STEADY_RATE * STEADY_SECONDS, f"rate={STEADY_RATE}")
         command = [BINARY, "backup", "run", "--bootstrap-server", self.cluster.bootstrap, "--to", self.url]
-        ages = []
+        highest, newest, last_write = 0, 0, time.time()
         with subprocess.Popen([*command, "--include", "steady"], stderr=subprocess.DEVNULL) as backup:
             try:
                 with subprocess.Popen(load, stdout=subprocess.DEVNULL) as producer:
-                    while producer.poll() is None:
-                        newest = json.loads(run("backup", "list", "--from", self.url, "--json").stdout)["newest"]
-                        ages.append(time.time() - datetime.datetime.fromisoformat(newest).timestamp())
-                        time.sleep(0.5)
+                    while newest < last_write and highest < AGE_SECONDS_MAX:
+                        time.sleep(0.25)
+                        newest = self.newest_point()
+                        highest = max(highest, time.time() - newest)
+                        if producer.poll() is None:
+                            last_write = time.time()
             finally:
                 backup.terminate()
         assert producer.returncode == 0, "the load failed"
-        return ages
+        return highest
 
 
 def measure(table, runs, megabytes=1000, partitions=10_000):
@@ -91,10 +102,12 @@ def measure(table, runs, megabytes=1000, partitions=10_000):
             restore_ratios.append(benchmark.restore_ratio())
         table.row("backup: CPU per GB, against a librdkafka consumer", cpu_ratios, "x", "<= 1.5")
         table.row("backup: restore rate, against copying the files", restore_ratios, "x", ">= 0.5")
-        table.row("backup: age of the newest restore point", benchmark.ages(), "s", "<= 60")
+        table.row("backup: highest age of the newest restore point", benchmark.highest_age(), "s", "<= 60")
         cluster.create_topic("wide", partitions)
         usage_of(*benchmark.load("produce", "wide", records // 5, "sticky.partitioning.linger.ms=0"))
         memory = usage_of(*benchmark.new_backup("wide", "--once"))[2]
+        listing = json.loads(run("backup", "list", "--from", benchmark.url, "--json").stdout)
+        assert listing["partitions"] == partitions, "the backup lacks partitions"
         table.row(f"backup: peak memory with {partitions:,} partitions", memory, "MB", "<= 500", digits=0)
 
 
