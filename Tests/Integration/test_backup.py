@@ -203,7 +203,7 @@ class Contents(OneBroker):
         self.assertIn("Offsets 10 to 14 of orders-0", self.back_up(self.source, "--exclude", "skip.*").stderr)
         listing = self.listing()
         self.assertEqual((listing["topics"], listing["groups"]), (1, 1))
-        for omission in ("credentials of ada", "topics secret", "may not read __consumer_offsets"):
+        for omission in ("credentials of ada", "topics secret", "cannot read __consumer_offsets"):
             self.assertIn(omission, " ".join(listing["omissions"]))
         self.assertIn("Offsets 10 to 14 of orders-0", self.tool("backup", "verify", "--from", self.url).stdout)
         target = self.replace_source()

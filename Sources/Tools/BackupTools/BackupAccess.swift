@@ -9,7 +9,8 @@ internal import Platform
 internal import Ports
 package import ToolKit
 
-/// The connection of a command to a backup location. It runs the loop-based drivers for async code.
+/// A command's access to a backup location. It lets async code run the operations of `BackupLocation`, which use
+/// callbacks on an event loop.
 package struct BackupAccess: Sendable {
     package static let keyFlag = Flag(
         "key-file", .value("file"),
@@ -21,7 +22,7 @@ package struct BackupAccess: Sendable {
             + "a zone). A time after the newest point is rejected. Default: the newest point."
     )
 
-    /// The number of S3 parts of 16 MiB in a full object, which has a little more than 32 MiB.
+    /// The number of 16 MiB S3 parts in a full backup object, which is slightly larger than 32 MiB.
     private static let partsPerObject = 3
     /// The freed memory that the allocator retains. It exceeds an object's size, so the next object reuses the pages.
     private static let freedBytesKept: Int32 = 48 << 20
@@ -70,7 +71,7 @@ package struct BackupAccess: Sendable {
         }
     }
 
-    /// Like `result(of:)`, but throws a failure.
+    /// Like `result(of:)`, but throws if the operation fails.
     func perform<Value: Sendable>(
         _ operation:
             @escaping @Sendable (BackupLocation, @escaping BackupLocation.Completion<Value>) -> Void

@@ -194,7 +194,7 @@ extension BackupSession.Notice {
             "The log of \(partition) was truncated or has returned to an earlier state, so it is "
                 + "copied again. Earlier restore points still contain the removed records."
         case .topicRemoved(let topic):
-            "\(topic) is not in new restore points. It was deleted, or the backup may no longer copy it."
+            "\(topic) is not in new restore points. It was deleted, excluded, or its Read permission was revoked."
         case .compactedAhead(let partition):
             "\(partition) is copied again, because it was compacted while the backup was behind."
         }

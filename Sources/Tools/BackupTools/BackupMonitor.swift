@@ -24,7 +24,7 @@ final class BackupMonitor: Sendable {
         var pointLogTime: Timestamp?
     }
 
-    /// The time between two log lines about restore points, unless a failure lies between them.
+    /// The minimum time between two log lines about restore points. The first point after a failure is always logged.
     private static let pointLogInterval = Duration.minutes(10)
 
     private let url: String

@@ -87,7 +87,8 @@ enum BackupRun {
         let included = try arguments.value("include").map(TopicPattern.init)
         let excluded = try arguments.value("exclude").map(TopicPattern.init)
         return TopicSelection { topic in
-            // Records in the schema registry's formats cannot be read without their schemas.
+            // `_schemas` is copied even if `--include` omits it, because records in the schema registry's formats
+            // cannot be read without their schemas.
             (topic == "_schemas" || included?.matches(topic.text) ?? true)
                 && excluded?.matches(topic.text) != true
         }

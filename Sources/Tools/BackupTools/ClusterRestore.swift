@@ -142,7 +142,7 @@ package struct ClusterRestore: Sendable {
 }
 
 extension ConfigRecord {
-    /// False for a config that only the source cluster's vendor knows.
+    /// False for a config that this release does not know, such as a config that is specific to the source's vendor.
     var isSupported: Bool {
         let table =
             switch resourceType {

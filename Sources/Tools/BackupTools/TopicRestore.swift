@@ -22,7 +22,7 @@ struct TopicRestore {
         ),
     ]
 
-    /// The first failure of a record, which the producer's loop reports.
+    /// The first error with which a record has failed. The producer's event loop sets it.
     private final class FirstFailure: Sendable {
         let error = Mutex<ClientError?>(nil)
     }
@@ -111,9 +111,11 @@ struct TopicRestore {
         }
     }
 
-    /// The configs of the new topic while it is being filled. They accept and keep every record.
+    /// The configs of the new topic while it is being filled. With these configs, the topic accepts and keeps every
+    /// record.
     ///
-    /// The exact value of `max.message.bytes` identifies this restore, so that `--resume` writes to no other topic.
+    /// The exact value of `max.message.bytes` identifies this restore, so that `--resume` never writes to another
+    /// topic.
     private var temporaryConfigs: KeyValuePairs<String, String> {
         [
             Self.sizeLimitKey: sizeLimit, "cleanup.policy": "delete", "retention.ms": "-1",
@@ -126,7 +128,7 @@ struct TopicRestore {
         return String(Int64(Self.recordBytesMax) + identity % 1_000_000)
     }
 
-    /// Creates the new topic, and returns the number of records in each of its partitions, which is zero.
+    /// Creates the new topic. Returns no record counts, because all its partitions are empty.
     private func createTarget(_ admin: Admin, _ replicationFactor: Int?) async throws(ToolFailure)
         -> [Int32: Int64]
     {

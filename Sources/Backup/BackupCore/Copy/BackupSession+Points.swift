@@ -1,7 +1,8 @@
 package import Model
 
 extension BackupSession {
-    /// The observations from which a restore point is computed.
+    /// The observations from which the session computes one restore point. `ConsistentCut` defines *sweep* and
+    /// *settled*.
     struct Attempt {
         /// The high watermarks of each partition, one per sweep.
         var highWatermarks: [TopicPartition: [Offset]] = [:]
@@ -11,7 +12,8 @@ extension BackupSession {
         var isInvalid = false
     }
 
-    /// A consistent cut that becomes a restore point once the leaders that it relies on are confirmed.
+    /// A consistent cut that becomes a restore point once all brokers have confirmed the partition leaders that it
+    /// used.
     package struct Candidate {
         fileprivate var cuts: [LogID: LogCut] = [:]
         fileprivate var groupOffsets: [GroupPartition: GroupOffset] = [:]
@@ -21,8 +23,8 @@ extension BackupSession {
         case found(Candidate)
         /// More sweeps are needed to decide the transaction of this producer in this partition.
         case undecided(TopicPartition, ProducerID)
-        /// The attempt must be abandoned, because a log was compacted or truncated, its leader was behind, or a broker
-        /// may have restarted.
+        /// The attempt must be abandoned, because a log was compacted or truncated, a high watermark moved backward, or
+        /// a broker may have restarted.
         case invalid
     }
 
@@ -37,7 +39,8 @@ extension BackupSession {
         for partition in partitions { trackers[partition]?.releaseChanges() }
     }
 
-    /// Receives a sweep. No fetch may happen between `beginAttempt()` and the first sweep.
+    /// Receives a sweep, which is the high watermark of every partition. The caller must not fetch between
+    /// `beginAttempt()` and the first sweep.
     package mutating func receive(sweep: [TopicPartition: Offset]) {
         for partition in partitions {
             let position = trackers[partition]?.progress.position
@@ -106,12 +109,12 @@ extension BackupSession {
         let denied = deniedTopics.subtracting([TopicSelection.offsetsTopic]).sorted()
         if !denied.isEmpty {
             state.omissions.append(
-                "The topics \(denied.joined(separator: ", ")) are not in the backup, because it may "
-                    + "not read them. Grant the Read permission, and restart the backup.")
+                "The topics \(denied.joined(separator: ", ")) are not in the backup, because the backup "
+                    + "is not allowed to read them. Grant the Read permission, and restart the backup.")
         }
         if !readsOffsetsTopic, !state.groupOffsets.isEmpty {
             state.omissions.append(
-                "The backup may not read __consumer_offsets, so group offsets can be older than the "
+                "The backup cannot read __consumer_offsets, so group offsets can be older than the "
                     + "records. An exactly-once application may process records again after a restore."
             )
         }

@@ -1,10 +1,11 @@
 package import Bytes
 package import Model
 
-/// The state machine that writes one chain. It receives what the brokers return, and produces the chain's objects.
+/// The state machine that writes one chain, which is a full copy of the cluster followed by increments. It receives the
+/// brokers' responses, and produces the chain's objects.
 ///
-/// A round has two phases. A *copy pass* lists the offsets of all logs and fetches up to them. An *attempt* then
-/// records sweeps, fetches up to the last sweep, and searches for a `ConsistentCut`.
+/// A round has two phases. A *copy pass* lists the high watermarks of all logs and fetches up to them. An *attempt*
+/// then lists the high watermarks in several *sweeps*, fetches up to the last sweep, and finds a `ConsistentCut`.
 package struct BackupSession {
     /// The fetch of one log.
     package struct Fetch: Equatable, Sendable {
@@ -27,19 +28,20 @@ package struct BackupSession {
     package enum Notice: Equatable, Sendable {
         /// Retention or DeleteRecords removed these offsets before they were copied.
         case recordsMissed(TopicPartition, Range<Offset>)
-        /// The leader's log does not continue the copy, so the partition is copied again.
+        /// The leader's log has diverged from the copy, so the partition is copied again.
         case truncated(TopicPartition)
         /// Compaction may have removed tombstones or markers before they were copied, so the partition is copied again.
         case compactedAhead(TopicPartition)
-        /// The topic was deleted, or the filter or the permissions no longer allow it.
+        /// The topic was deleted, no longer matches the topic filter, or the backup has lost the permission to read it.
         case topicRemoved(Identifier)
     }
 
-    /// The number of objects from one checkpoint to the next, which is the most that loading a state reads.
+    /// The number of objects from one checkpoint to the next. Loading a state reads at most this many manifests.
     static let checkpointInterval: Int64 = 64
     /// Kafka's default of `delete.retention.ms`.
     private static let defaultTombstoneRetention = Duration.hours(24)
-    /// The lag from which the session no longer trusts that it knows all past values of `delete.retention.ms`.
+    /// If the backup lags by this much, `delete.retention.ms` may have been lowered and raised again without the
+    /// session noticing.
     private static let unobservedTimeMax = Duration.minutes(5)
 
     /// The manifest of the last object, without its chunks. Before the first object, its sequence number is -1.
@@ -58,7 +60,7 @@ package struct BackupSession {
     var pendingPointTime: Timestamp?
     /// Whether this process has completed a copy pass.
     private var hasCaughtUp = false
-    /// The logs with lower IDs were started by an earlier process.
+    /// The first log ID that this process assigns. An earlier process started to copy the logs with lower IDs.
     private let firstNewLogID: LogID
     private var connectionCount = 0
     private var storedState: BackupState
@@ -130,7 +132,8 @@ package struct BackupSession {
         return found.leaderEpoch < copiedEpoch
     }
 
-    /// Follows the topics that were created, grown, deleted or recreated. All brokers must agree on `topology`.
+    /// Updates the set of copied logs for topics that were created, expanded, deleted or recreated. All brokers must
+    /// agree on `topology`.
     package mutating func adopt(_ topology: ClusterTopology, now: Timestamp) {
         let wanted = wantedPartitions(in: topology)
         notices += partitions.filter { $0.partition == 0 && wanted[$0] == nil }.map {
@@ -190,8 +193,8 @@ package struct BackupSession {
         }
     }
 
-    /// Receives the number of connections that the client has opened so far. After a new connection, a broker may have
-    /// restarted with other records, so each log is compared with its leader again.
+    /// Receives the number of connections that the client has opened so far. A new connection can mean that a broker
+    /// has restarted with different records, so the last batch of each copy is compared with the leader's log again.
     ///
     /// - Returns: True if the number has changed. The results of the fetches in flight must then be discarded.
     @discardableResult
@@ -213,15 +216,16 @@ package struct BackupSession {
         guard progress.position < target || tracker.confirmedEpoch != leaderEpoch else {
             return nil
         }
-        // A leader that is behind the copy cannot return the last batch. A fetch at the position shows a truncation.
+        // A leader whose log ends before the copy cannot return the last copied batch. A fetch at the end of the copy
+        // then reveals the truncation.
         let repeated = progress.position <= target ? tracker.comparisonOffset(in: leaderEpoch) : nil
         return Fetch(
             partition: partition, offset: repeated ?? progress.position,
             lastFetchedEpoch: progress.lastEpoch, leaderEpoch: leaderEpoch)
     }
 
-    /// Returns true if a log may be fetched from `leader`. A deposed leader or another topic must not be mistaken for
-    /// a truncation.
+    /// Returns true if a log may be fetched from `leader`. A response from a stale leader, or for a recreated topic,
+    /// must not be mistaken for a truncation.
     package func accepts(_ leader: ClusterTopology.Partition, of partition: TopicPartition) -> Bool
     {
         guard let tracker = trackers[partition] else { return false }
@@ -269,7 +273,7 @@ package struct BackupSession {
             let read = try trackers[partition]?.read(records), let tracker = trackers[partition]
         else { return false }
         if read.hasGaps {
-            // A record may have been removed in favour of a record that lies beyond the cut.
+            // Compaction may have removed a record because of a newer record that lies beyond the cut.
             attempt?.isInvalid = true
             if mayHaveMissedTombstones(of: log, now: now), from > tracker.logStartOffset,
                 !tracker.isRepeatedCopy
@@ -287,7 +291,7 @@ package struct BackupSession {
         return true
     }
 
-    /// Returns true if a gap in a log may have held tombstones or markers that belong to copied records.
+    /// Returns true if compaction may have removed tombstones or transaction markers that apply to copied records.
     private func mayHaveMissedTombstones(of log: ArchivedLog, now: Timestamp) -> Bool {
         let retention =
             settings.tombstoneRetention[log.partition.topic] ?? Self.defaultTombstoneRetention

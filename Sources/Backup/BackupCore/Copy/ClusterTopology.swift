@@ -22,7 +22,7 @@ package struct ClusterTopology: Equatable, Sendable {
     package let clusterID: String
     /// The brokers in ascending order.
     package let brokers: [BrokerID]
-    /// The partitions of the selected topics and of the coordinators' topics.
+    /// The partitions of the selected topics, of `__consumer_offsets` and of `__transaction_state`.
     package let partitions: [TopicPartition: Partition]
 
     package init(clusterID: String, brokers: [BrokerID], partitions: [TopicPartition: Partition]) {
@@ -57,7 +57,7 @@ package struct TopicSelection {
 package struct ClusterSettings: Sendable {
     /// The configs, ACLs and quotas, as framed metadata records in a deterministic order.
     package var records: [SharedBytes] = []
-    /// Each topic's `delete.retention.ms`, for which compaction keeps tombstones and transaction markers.
+    /// Each topic's `delete.retention.ms`, which is how long compaction keeps tombstones and transaction markers.
     package var tombstoneRetention: [Identifier: Duration] = [:]
     /// Sentences that describe what could not be read.
     package var omissions: [String] = []

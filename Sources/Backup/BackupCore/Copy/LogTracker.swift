@@ -3,12 +3,12 @@ internal import InternalRecords
 internal import Model
 internal import Records
 
-/// The reader of one log. It follows the transactions from the batch headers, and decompresses nothing except the
-/// records of `__consumer_offsets`.
+/// The state of the copy of one log. It tracks transactions from the batch headers, and decompresses only the records
+/// of `__consumer_offsets`.
 struct LogTracker {
     /// The outcome of reading one fetch response.
     struct Read {
-        /// The complete batches that were new.
+        /// The complete batches that had not been copied before.
         var batches = SharedBytes.empty
         /// True if compaction has removed records from the range that was read.
         var hasGaps = false
@@ -30,8 +30,8 @@ struct LogTracker {
     /// The batch that ends at `progress.position`, or nil if that batch was not copied.
     private(set) var lastBatch: BatchFingerprint?
     private(set) var logStartOffset = Offset.zero
-    /// The leader epoch in which a fetch has confirmed that the leader's log continues the copy. It is nil after
-    /// a reconnection.
+    /// The leader epoch in which a fetch has confirmed that the leader's log matches the copy. It is nil after a
+    /// reconnection.
     var confirmedEpoch: LeaderEpoch?
     /// The offset of the last fetch, if that fetch failed with `OFFSET_OUT_OF_RANGE`.
     var outOfRangeOffset: Offset?
@@ -39,10 +39,10 @@ struct LogTracker {
     var isRepeatedCopy = false
     /// The runs that have ended since `holdChanges()`.
     private var finishedRuns: [TransactionRun] = []
-    /// The commits outside transactions that were read since `holdChanges()`.
+    /// The non-transactional offset commits that were read since `holdChanges()`.
     private var heldCommits: [OffsetCommit] = []
     private var isHolding = false
-    /// The newest commit of each key, if this is a partition of `__consumer_offsets`.
+    /// The newest offset commit for each group and partition, if this log is a partition of `__consumer_offsets`.
     private var commits: [GroupPartition: OffsetCommit] = [:]
 
     init(_ log: ArchivedLog, progress: LogProgress? = nil, lastBatch: BatchFingerprint? = nil) {
@@ -53,13 +53,13 @@ struct LogTracker {
 
     var isOffsetsLog: Bool { log.partition.topic == TopicSelection.offsetsTopic }
 
-    /// The runs that a cut has to decide.
+    /// The transaction runs that the next cut must either include or exclude.
     var runs: [TransactionRun] { finishedRuns + progress.openRuns }
 
-    /// Starts to keep what is read apart, because it may lie beyond the next cut.
+    /// Starts to keep new offset commits and finished runs separately, because they may lie beyond the next cut.
     mutating func holdChanges() { isHolding = true }
 
-    /// Merges what was kept apart, because every later cut contains it.
+    /// Applies the offset commits that were read since `holdChanges()`, because every later cut contains them.
     mutating func releaseChanges() {
         isHolding = false
         Self.merge(heldCommits + finishedRuns.filter(\.isCommitted).flatMap(\.commits), &commits)
@@ -78,14 +78,14 @@ struct LogTracker {
         logStartOffset = max(logStartOffset, start)
         guard start > progress.position else { return nil }
         let skipped = progress.position..<start
-        // The open runs end in the skipped range, or their next batch opens them again.
+        // Each open transaction either ends in the skipped range, or is tracked again from its next batch.
         progress = LogProgress(position: start, lastEpoch: .none, openRuns: [])
         lastBatch = nil
         return skipped
     }
 
     /// Returns the offset at which the last copied batch must be fetched again before the copy continues. Returns nil
-    /// if the leader's log is confirmed, or if retention has deleted that batch.
+    /// if the copy was already confirmed in this leader epoch, or if retention has deleted that batch.
     func comparisonOffset(in leaderEpoch: LeaderEpoch) -> Offset? {
         guard confirmedEpoch != leaderEpoch, let lastBatch, lastBatch.lastOffset >= logStartOffset
         else { return nil }
@@ -182,7 +182,7 @@ struct LogTracker {
         var commits: [OffsetCommit] = []
         var cursor = try batch.records()
         while let record = try cursor.next() {
-            // Types 0 and 1 are offset commits. The other types describe members, which are not restored.
+            // Record types 0 and 1 are offset commits. The other types describe group members, which are not restored.
             guard let key = record.key, key.count >= 2, key.integer(at: 0, as: UInt16.self) <= 1,
                 case .offset(let name, let value)? = try GroupRecord(key: key, value: record.value)
             else { continue }

@@ -4,7 +4,8 @@ internal import Model
 ///
 /// A *sweep* reads the high watermark of every log, and ends before the next sweep starts. Between two sweeps, the
 /// coordinators report which producers are *settled*, which means that no marker of the producer is being
-/// written. The cut starts at the first sweep and grows until it is closed under these rules:
+/// written. A *run* is the batches that one transaction wrote to one partition. The cut starts at the first sweep and
+/// grows until these rules hold:
 ///
 /// 1. A committed run whose marker is inside the cut is included.
 /// 2. If a run is included, so is every committed run of its producer that is not provably of a later transaction.
@@ -13,14 +14,15 @@ internal import Model
 ///
 /// Transaction markers do not identify their transaction, so rule 2 may include more than is necessary.
 struct ConsistentCut {
-    /// A log with the runs that are open at its copied end, or that ended after the first sweep began.
+    /// One log's high watermarks and runs. `runs` has the runs that are open at the end of the copy, and the runs that
+    /// ended after the first sweep began.
     struct Log {
         let partition: TopicPartition
-        /// The high watermark in each sweep, in ascending order. The log has been copied up to the last of them.
+        /// The high watermark in each sweep, in ascending order. The log has been copied up to the last high watermark.
         let highWatermarks: [Offset]
         let runs: [TransactionRun]
 
-        /// Returns the first sweep that saw `offset`, or the number of sweeps if no sweep saw it.
+        /// Returns the first sweep whose high watermark is above `offset`, or the number of sweeps if there is none.
         func sweep(seeing offset: Offset?) -> Int {
             offset.flatMap { offset in highWatermarks.firstIndex { offset < $0 } }
                 ?? highWatermarks.count
@@ -49,7 +51,7 @@ struct ConsistentCut {
     /// The included runs to which the rules have not been applied yet.
     private var pending: [RunIndex] = []
 
-    /// - Parameter settled: One set less than there are sweeps, and at least one set.
+    /// - Parameter settled: One set for each interval between two sweeps. There must be at least one set.
     init(of logs: [Log], settled: [Set<ProducerID>]) throws(Undecided) {
         self.logs = logs
         self.settled = settled
@@ -61,7 +63,7 @@ struct ConsistentCut {
             }
         }
         for log in logs.indices { extend(log, to: logs[log].highWatermarks[0]) }
-        // Any producer may have a marker before the first sweep whose transaction is still open in another log.
+        // Before the first sweep, any producer may have had its marker written to one log but not yet to another log.
         for producer in runsByProducer.keys.sorted() {
             for index in runsByProducer[producer] ?? [] where !isLater(index, thanMarkerIn: 0) {
                 try require(index)
@@ -76,7 +78,7 @@ struct ConsistentCut {
             .map { logs[log].runs[$0] }
     }
 
-    /// Returns the markers that end the runs that are open at the end of the cut.
+    /// Returns the markers that a restore must append for the runs that are open at the end of the cut.
     func markers(of log: Int) -> [LogCut.Marker] {
         logs[log].runs.enumerated().compactMap { index, run in
             guard run.offsets.lowerBound < ends[log], run.markerOffset ?? ends[log] >= ends[log]
@@ -119,7 +121,8 @@ struct ConsistentCut {
         return next.map { log.sweep(seeing: run.markerOffset) > $0 + 1 } ?? false
     }
 
-    /// Includes what a consumer had read when it committed `offset`. It cannot have read more than `sweep` saw.
+    /// Includes the records that a consumer had read when it committed `offset`. The consumer cannot have read beyond
+    /// the high watermark in `sweep`.
     private mutating func includeInput(of log: Int, before offset: Offset, visibleIn sweep: Int) {
         let end = min(offset, logs[log].highWatermarks[sweep])
         extend(log, to: end)
@@ -137,7 +140,8 @@ struct ConsistentCut {
         }
     }
 
-    /// Includes a run that may belong to an included transaction, which requires its outcome to be known.
+    /// Includes a run, if it was committed, because it may belong to an included transaction. Throws if the run is
+    /// still open.
     private mutating func require(_ index: RunIndex) throws(Undecided) {
         guard self[index].markerOffset != nil else { throw undecided(index) }
         includeIfCommitted(index)

@@ -99,7 +99,7 @@ struct OffsetCommit: Hashable, Sendable {
     let key: GroupPartition
     /// The committed offset, or nil for a tombstone.
     let value: GroupOffset?
-    /// The offset of the record itself. Of two commits with one key, the later record wins.
+    /// The offset of the record in `__consumer_offsets`. If two commits have the same key, the later record applies.
     let recordOffset: Offset
 }
 
@@ -155,7 +155,7 @@ extension BatchFingerprint: BackupCodable {
     }
 }
 
-/// Only the open runs of ordinary topics are stored, and those have neither a marker nor commits.
+/// Only open runs outside `__consumer_offsets` are stored. Such runs have neither a marker nor offset commits.
 extension TransactionRun: BackupCodable {
     init(from reader: inout ByteReader) throws(DecodeError) {
         self.init(

@@ -6,7 +6,8 @@ internal import Model
 ///
 /// After an object that has a restore point, the state describes the cluster at that point.
 package struct BackupState: Equatable, Sendable {
-    /// The start of the producer IDs that no controller reaches. The schema registry chooses its IDs from this range.
+    /// The first producer ID of a range that no controller allocates. The schema registry chooses its IDs from this
+    /// range.
     static let selfAssignedProducerIDs = ProducerID(1 << 62)
 
     package internal(set) var logs: [LogID: ArchivedLog] = [:]
@@ -24,7 +25,8 @@ package struct BackupState: Equatable, Sendable {
     /// The last copied batch of each log.
     var lastBatches: [LogID: BatchFingerprint] = [:]
     package internal(set) var nextLogID = LogID(0)
-    /// A time before which all records of all logs have been copied.
+    /// The start time of the last complete copy pass. All records that were committed before this time have been
+    /// copied.
     var caughtUpTime = Timestamp.none
 
     package init() {}

@@ -33,9 +33,9 @@ package struct ObjectCodec: Sendable {
 
     // MARK: Encoding
 
-    /// Returns the pieces of an object. Without encryption, the record batches are not copied.
+    /// Returns an object as consecutive byte buffers. Without encryption, the record batches are not copied.
     ///
-    /// - Parameter salt: A random value. It also lets a writer recognize its own upload by the first piece.
+    /// - Parameter salt: A random value. A writer also uses it to recognize an object that it has uploaded itself.
     package func encode(
         _ manifest: ObjectManifest, chunks: [LogChunk], salt: UUID
     ) throws(BackupError) -> [SharedBytes] {
@@ -161,7 +161,8 @@ package struct ObjectCodec: Sendable {
         return cipher
     }
 
-    /// Returns the nonce of a part. The nonce is also the associated data, so that parts cannot be exchanged.
+    /// Returns the nonce of a part (the manifest or a chunk). The nonce is also the associated data, so parts cannot be
+    /// swapped.
     private func nonce(part: Int) -> SharedBytes {
         var writer = ByteWriter(capacity: AES256GCM.nonceSize)
         writer.int32(0)

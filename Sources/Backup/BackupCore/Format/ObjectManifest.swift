@@ -20,7 +20,7 @@ package struct ObjectManifest: Equatable, Sendable {
     package let chainID: UUID
     /// The ID of the source cluster.
     package let clusterID: String
-    /// The sequence number of the newest object, up to this object, that holds the whole state.
+    /// The sequence number of the newest checkpoint up to this object. A checkpoint stores the whole `BackupState`.
     package internal(set) var checkpointSequence: Int64 = 0
     /// The time of the chain's first restore point, or `.none`.
     package internal(set) var firstPointTime = Timestamp.none

@@ -2,13 +2,13 @@ internal import Bytes
 package import Model
 internal import Records
 
-/// The check that a chain's chunks contain valid batches, and all offsets of every restore point.
+/// A check that a chain's chunks contain only valid batches, and that they cover all offsets of every restore point.
 package struct OffsetCoverage {
     /// The offsets that retention removed from the source cluster before they were copied.
     package private(set) var missed: [(partition: TopicPartition, offsets: Range<Offset>)] = []
     package private(set) var batchCount: Int64 = 0
     private var state = BackupState()
-    /// The consecutive offsets that end with each log's newest chunk.
+    /// For each log, the range of offsets without gaps that ends with the log's newest chunk.
     private var covered: [LogID: Range<Offset>] = [:]
 
     package init() {}

@@ -19,9 +19,11 @@ package struct RestorePlan: Sendable {
         package let source: RestorePoint.Partition?
     }
 
-    /// The increase of each leader epoch. It also exceeds the epochs that clients have seen since the restore point.
+    /// The amount that is added to each leader epoch, so that it exceeds the epochs that clients have seen since the
+    /// restore point.
     static let epochIncrease: Int32 = 1_000
-    /// The increase of the producer IDs. It also skips the IDs of producers that have no batch in the backup.
+    /// The distance from the highest copied producer ID to the first new producer ID. It also skips the IDs of
+    /// producers that have no batch in the backup.
     static let producerIDIncrease: Int64 = 1_000_000_000
     /// Kafka's defaults of `offsets.topic.num.partitions` and `offsets.topic.replication.factor`.
     private static let defaultOffsetsPartitionCount = 50
@@ -33,7 +35,7 @@ package struct RestorePlan: Sendable {
     package let point: RestorePoint
     /// The ID of the new cluster. It is a hash of the plan, so that nodes with different plans reject each other.
     package let clusterID: String
-    /// An ID that the plans for all points of a chain share if they have the same brokers and replication factor.
+    /// An ID of the replica placement. Plans for the same chain, brokers and replication factor have the same ID.
     package let layoutID: UUID
     package private(set) var partitions: [Partition] = []
     private let brokers: [BrokerID]
@@ -42,8 +44,8 @@ package struct RestorePlan: Sendable {
 
     /// - Parameters:
     ///   - brokers: The brokers of the new cluster, at least one.
-    ///   - replicationFactor: The replication factor of all topics, or nil to keep each topic's own factor as far as
-    ///     there are brokers.
+    ///   - replicationFactor: The replication factor of all topics, or nil to keep each topic's own factor. It is
+    ///     limited to the number of brokers.
     package init(
         _ point: RestorePoint, brokers: Set<BrokerID>, replicationFactor: Int? = nil
     ) throws(BackupError) {
@@ -126,7 +128,7 @@ package struct RestorePlan: Sendable {
     package func closingBatches(
         of partition: Partition, at offset: Offset
     ) throws(BackupError) -> [SharedBytes] {
-        // The batches differ from the source cluster's history, so they have an epoch of their own.
+        // The source cluster never had these batches, so they get a leader epoch that the source did not use.
         let epoch = LeaderEpoch(partition.leaderEpoch.rawValue - 1)
         do {
             guard let markers = partition.source?.cut.markers else {
@@ -213,8 +215,9 @@ package struct RestorePlan: Sendable {
         return records + [.producerIds(ProducerIdsRecord(brokerID: -1, nextProducerID: first))]
     }
 
-    /// Returns a partition whose ISR is only its leader. A broker's first registration counts as an unclean restart,
-    /// after which the controller elects only the last known leader (KIP-966). The followers join the ISR at once.
+    /// Returns the record of a partition whose ISR contains only its leader. A broker's first registration counts as an
+    /// unclean restart, after which the controller elects only the last known leader (KIP-966). The followers already
+    /// have all records, so they join the ISR immediately.
     private static func record(of partition: Partition) -> PartitionRecord {
         let replicas = partition.replicas.map(\.rawValue)
         return PartitionRecord(

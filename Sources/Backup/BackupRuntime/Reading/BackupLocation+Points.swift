@@ -17,7 +17,7 @@ package struct LocatedPoint: Sendable {
 }
 
 extension BackupLocation {
-    /// Reads the manifest of a chain's last object before any missing object.
+    /// Reads the manifest of a chain's last object. If an object is missing, the chain ends before that object.
     package func head(of chain: ChainListing, then: @escaping Completion<ObjectManifest>) {
         let name = chain.name(max(0, Int64(chain.sizes.count) - 1))
         load(name) { result in
@@ -28,7 +28,7 @@ extension BackupLocation {
         }
     }
 
-    /// Rebuilds the state after an object from the checkpoint before it.
+    /// Rebuilds the state after an object, by applying all manifests from the preceding checkpoint on.
     package func state(
         after manifest: ObjectManifest, of chain: ChainListing,
         then: @escaping Completion<BackupState>
@@ -53,7 +53,7 @@ extension BackupLocation {
 
     /// - Parameters:
     ///   - laterPoint: The time of the first point of the chains after `chains`.
-    ///   - laterDamage: The reason why one of those chains has no readable point.
+    ///   - laterDamage: The reason why a chain after `chains` has no readable point.
     private func findPoint(
         at time: Timestamp?, in chains: ArraySlice<ChainListing>, laterPoint: Timestamp?,
         laterDamage: BackupError? = nil, then: @escaping Completion<LocatedPoint>
@@ -96,7 +96,8 @@ extension BackupLocation {
             .naming(nearestPoint: firstPoint)
     }
 
-    /// Returns the newest manifest up to `sequence` that can be read, and the reason if it is not the chain's last.
+    /// Returns the newest readable manifest up to `sequence`. If a later object is missing or unreadable, `damage` is
+    /// that error.
     package func newestIntactManifest(
         of chain: ChainListing, sequence: Int64, damage: BackupError? = nil,
         then: @escaping (ObjectManifest?, _ damage: BackupError?) -> Void
@@ -113,8 +114,8 @@ extension BackupLocation {
         }
     }
 
-    /// Bisects for the last object whose newest point is not after `time`. A damaged object counts as a later object,
-    /// because no point after it can be restored.
+    /// Uses binary search to find the last object whose newest point is not after `time`. A damaged object is treated
+    /// as being after `time`, because no point after it can be restored.
     private func search(
         _ chain: ChainListing, for time: Timestamp, in range: ClosedRange<Int64>,
         damage: BackupError? = nil, then: @escaping Completion<LocatedPoint>

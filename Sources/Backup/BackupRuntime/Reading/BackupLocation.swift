@@ -27,8 +27,8 @@ package struct LoadedObject: Sendable {
     package let chunks: [LogChunk]
 }
 
-/// The place in an object store that holds a backup. Its methods run on `loop`, retry failed requests, and change
-/// nothing in the store.
+/// The location of a backup in an object store. Its methods run on `loop` and retry failed requests. The methods in
+/// this file only read from the store.
 package struct BackupLocation: Sendable {
     package typealias Completion<Value> = (Result<Value, BackupError>) -> Void
     /// A predicate that selects the chunks to read. It may run on any thread.
@@ -38,8 +38,8 @@ package struct BackupLocation: Sendable {
     private static let attemptsMax = 10
     /// The size of the first read of an object, which covers most manifests and all small objects.
     private static let firstReadBytes: Int64 = 128 << 10
-    /// The size limit of a read of several chunks. The allocator maps buffers of 4 MiB afresh, which costs a page fault
-    /// for each page.
+    /// The size limit of a read of several chunks. The allocator maps new memory for each buffer of 4 MiB or more,
+    /// which costs a page fault for each page.
     private static let readBytesMax = 3_900 << 10
 
     let store: any ObjectStorage

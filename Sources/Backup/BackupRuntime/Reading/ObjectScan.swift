@@ -3,7 +3,8 @@ internal import Model
 
 /// A reader of consecutive objects of a chain. It reads ahead, and returns the objects in order.
 package final class ObjectScan {
-    /// The limits of the objects that are being read or wait to be returned. One object is always allowed.
+    /// The limits on the number and total size of the objects that are read ahead. A single object may exceed the size
+    /// limit.
     private static let readAheadCountMax = 16
     private static let readAheadBytesMax: Int64 = 96 << 20
 
@@ -89,7 +90,7 @@ package final class ObjectScan {
 }
 
 extension BackupLocation {
-    /// The number of objects before a damaged object in which `explain` looks for an intact manifest.
+    /// The number of objects before a damaged object that `explain` searches for an intact manifest.
     private static let explainedObjectsMax = 16
 
     /// Adds the newest restore point before a damaged object to the error. Other errors are returned unchanged.

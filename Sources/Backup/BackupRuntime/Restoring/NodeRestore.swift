@@ -18,7 +18,8 @@ package final class NodeRestore {
         let log: PartitionLog
     }
 
-    /// The bytes that are read between two updates of the progress file, which is the most that a resume repeats.
+    /// The number of bytes that are read between two updates of the progress file. A resumed restore repeats at most
+    /// this much work.
     package var checkpointBytes: Int64 = 1 << 30
     /// The partitions that this node stores.
     package let partitions: [RestorePlan.Partition]
@@ -30,7 +31,7 @@ package final class NodeRestore {
     private var replicas: [LogID: Replica] = [:]
     private var locks: [any DirectoryLock] = []
     private var bytesSinceCheckpoint: Int64 = 0
-    /// The first object that has batches beyond the point. A restore to a later point starts there.
+    /// The first object that has batches beyond the restore point. A restore to a later point starts at this object.
     private var firstUnfinishedObject: Int64?
 
     /// Checks the directories and reads the progress of an earlier restore. Changes nothing.
@@ -74,7 +75,7 @@ package final class NodeRestore {
         return (partitions.isEmpty ? end : progress.nextSequence)..<end
     }
 
-    /// A filter for the chunks that the node's logs lack.
+    /// A filter that selects the chunks that the node's logs do not contain yet.
     package var neededChunks: BackupLocation.ChunkFilter {
         var needs: [LogID: (RestorePoint.Partition, from: Offset)] = [:]
         for partition in partitions {
@@ -149,7 +150,7 @@ package final class NodeRestore {
             let end = progress.logs[partition.name.description]?.end ?? .zero
             let replica = try open(partition, durableEnd: end, segmentSizes[partition.name.topic])
             replicas[source.id] = replica
-            // This removes the markers of an earlier point, and the batches that may not have been synced.
+            // Truncation removes the markers that a restore to an earlier point appended, and any unsynced batches.
             try replica.log.truncate(to: end, now: now)
             if replica.log.logEndOffset < source.cut.offsets.lowerBound {
                 try replica.log.truncateFully(andStartAt: source.cut.offsets.lowerBound, now: now)
@@ -202,7 +203,8 @@ package final class NodeRestore {
         if bytesSinceCheckpoint >= checkpointBytes { try checkpoint(nextSequence: sequence + 1) }
     }
 
-    /// A log keeps its files open until they are synced, and a node can have more logs than file descriptors.
+    /// Syncs a log and closes its files if file descriptors are running low. A log keeps its files open until they are
+    /// synced, and a node can have more logs than file descriptors.
     private func releaseFilesIfScarce(of log: PartitionLog) throws {
         guard fileSystem.descriptorPressure > .ample else { return }
         try log.flush()
@@ -211,7 +213,7 @@ package final class NodeRestore {
 
     private func checkpoint(nextSequence: Int64) throws {
         for (id, replica) in replicas.sorted(by: { $0.key < $1.key }) {
-            // Only the name of a segment records the offset of an empty log.
+            // An empty log needs a segment file, because only the file's name records the log's offset.
             if replica.log.size == 0 { try replica.log.createFiles() }
             try replica.log.flush()
             try releaseFilesIfScarce(of: replica.log)

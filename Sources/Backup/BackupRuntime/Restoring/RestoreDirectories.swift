@@ -29,7 +29,7 @@ package struct RestoreDirectories: Sendable {
     /// All directories, with the metadata directory first.
     var all: [String] { [metadataDirectory] + logDirectories.filter { $0 != metadataDirectory } }
 
-    /// Throws unless each directory is missing, empty, or was filled by a restore on which no node has started.
+    /// Throws unless each directory is missing, is empty, or holds a restore on which no node has started yet.
     func checkUnused() throws {
         for directory in all where fileSystem.exists(directory) {
             let names = try fileSystem.list(directory).map(\.name).filter {
@@ -63,13 +63,14 @@ package struct RestoreDirectories: Sendable {
         }
     }
 
-    /// Records that the controller has partition logs although it has never had metadata.
+    /// Writes the marker file that allows a controller to start with partition logs but an empty metadata log.
     func markRestored() throws(FileError) {
         try fileSystem.createDirectory(metadataLog, withParents: true)
         try fileSystem.createMarkerFile(QuorumMarkerName.restored, in: metadataLog)
     }
 
-    /// Locks the directories and makes them unusable for a node. Deletes the logs for which `progress` has no batches.
+    /// Locks the directories, and marks them as incomplete so that no node starts on them. Deletes the logs for which
+    /// `progress` has no batches.
     func begin(_ progress: RestoreProgress) throws -> [any DirectoryLock] {
         var locks: [any DirectoryLock] = []
         for directory in all {

@@ -4,12 +4,12 @@ internal import LogStorage
 internal import Model
 internal import Ports
 
-/// The durable progress of a node's restore, with which it resumes or continues to a later point.
+/// The durable progress of a node's restore. It lets the restore resume, or continue to a later restore point.
 ///
 /// The file has Kafka's checkpoint format. Its entries are `layout pointSequence nextSequence`, then `logs count
 /// nextLogID`, and then `directory logID end` for each log.
 struct RestoreProgress {
-    /// The archived batches that a restored log holds durably.
+    /// The progress of one log: the batches from the backup that have been written and synced.
     struct Log: Equatable {
         let id: LogID
         /// The end of the archived batches. The markers that the restore appends come after it.
@@ -18,14 +18,14 @@ struct RestoreProgress {
 
     static let fileName = ".martlet_restore"
 
-    /// A checksum of everything that decides which logs the node stores where. A restore with another layout starts
-    /// from the beginning.
+    /// A checksum of all inputs that determine which logs the node stores, and in which directories. A restore with a
+    /// different layout starts from the beginning.
     let layout: String
-    /// The object that has the restore point.
+    /// The sequence number of the object that holds the restore point.
     var pointSequence: Int64
-    /// The first object that may have batches which the logs lack.
+    /// The sequence number of the first object that may have batches that are not restored yet.
     var nextSequence: Int64 = 0
-    /// The logs with this ID or a higher ID started after the restore point.
+    /// The backup began to copy the logs with this ID or a higher ID after the restore point.
     var nextLogID = LogID(0)
     /// The restore progress of each partition's log, keyed by the name of the log's directory.
     var logs: [String: Log] = [:]

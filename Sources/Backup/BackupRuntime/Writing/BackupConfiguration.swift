@@ -5,7 +5,7 @@ package import Model
 package struct BackupConfiguration: Sendable {
     /// The time from the start of one round to the start of the next round.
     package var interval = Duration.seconds(5)
-    /// The time for which restore points are kept at least, or nil to keep all points.
+    /// The minimum time for which restore points are kept, or nil to keep all points.
     package var retention: Duration?
     /// The limit of the rate at which records are fetched, or nil for no limit.
     package var bytesPerSecond: Int64?
@@ -29,6 +29,6 @@ package enum BackupEvent: Sendable {
     /// A step has failed and will be repeated.
     case retrying(BackupError)
     case chainStarted(Int64)
-    /// A chain has been deleted, because all its points are older than the retention period.
+    /// A chain has been deleted, because a newer chain covers the whole retention period.
     case chainDeleted(Int64)
 }

@@ -6,7 +6,7 @@ internal import Ports
 /// A running backup. It continues the newest chain of a location, and applies the retention period (decision 0269).
 ///
 /// When the first point of the current chain reaches the retention period, the older chains are deleted and a new
-/// chain starts. The current chain continues until the new chain has its first point, so that points never pause.
+/// chain starts. The current chain continues until the new chain has its first point, so restore points have no gap.
 package final class BackupService {
     private let context: ChainWriter.Context
     private var writers: [Int64: ChainWriter] = [:]
@@ -120,7 +120,8 @@ package final class BackupService {
         }
     }
 
-    /// Deletes chains. A deletion that fails, for example because of an object lock, is repeated a period later.
+    /// Deletes chains. If a deletion fails, for example because of an object lock, it is retried when the next chain
+    /// starts.
     private func delete(_ chains: ArraySlice<ChainListing>, then: @escaping () -> Void) {
         guard let chain = chains.first, onEnd != nil else { return then() }
         location.delete(chain, from: chain.lastSequence) { [self] result in

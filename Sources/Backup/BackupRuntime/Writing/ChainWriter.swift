@@ -45,13 +45,14 @@ final class ChainWriter {
     private static let fetchPartitionsMax = 500
     /// The number of consecutive sets of Fetch requests without progress, after which a copy pass gives up.
     private static let emptyFetchesMax = 5
-    /// A copy pass that took longer is repeated before an attempt, so that group offsets and topics are recent.
+    /// If a copy pass takes at least this long, another pass runs before the attempt, so that the group offsets and the
+    /// topic list are recent.
     private static let shortPass = Duration.seconds(1)
     private static let passesMax = 3
-    /// The number of sweeps that are taken before each search, and the number after which an attempt is abandoned.
+    /// The number of sweeps before each search for a cut, and the number of sweeps after which an attempt is abandoned.
     private static let sweepsPerSearch = 3
     private static let sweepsMax = 36
-    /// The pause before more sweeps, in which the undecided transactions can end.
+    /// The pause before further sweeps, which gives the undecided transactions time to end.
     private static let undecidedPause = Duration.milliseconds(10)
 
     private let context: Context
@@ -145,7 +146,8 @@ final class ChainWriter {
                 + "brokers belong to cluster \(id). Use a separate location for each cluster.")
     }
 
-    /// Adopts changed topics if all brokers report them. Otherwise, the known logs are still copied.
+    /// Passes a changed topic list to the session if all brokers report it. If the brokers disagree, the session keeps
+    /// copying the logs that it already knows.
     private func follow(_ found: ClusterTopology, then: @escaping (BackupError?) -> Void) {
         guard !session.matches(found) else { return then(nil) }
         source.confirm(found) { [self] result in
@@ -169,7 +171,8 @@ final class ChainWriter {
         }
     }
 
-    /// Copies the logs that can be read. An attempt follows only if all logs can be read and `failure` is nil.
+    /// Runs a copy pass over the logs that can be read. The search for a restore point follows only if all logs can be
+    /// read and `failure` is nil.
     private func copy(pass: Int, startTime: Timestamp, failure: BackupError?) {
         let start = loop.now
         var (led, failure): ([TopicPartition], BackupError?) = ([], failure)
@@ -232,7 +235,7 @@ final class ChainWriter {
         }
     }
 
-    /// Returns the next set of fetches, and the partitions after them that have not been examined.
+    /// Returns the next set of fetches, and the remaining partitions that did not fit into the set.
     private func nextFetches(
         of partitions: [TopicPartition], upTo targets: [TopicPartition: Offset]
     ) -> (fetches: [BackupSession.Fetch], waiting: ArraySlice<TopicPartition>) {
@@ -322,8 +325,8 @@ final class ChainWriter {
                         + "Describe permission on all transactional IDs, and run `martlet transactions "
                         + "find-hanging`."))
         case .invalid:
-            let cause = "A log was compacted or truncated, or a connection was opened"
-            retry(after: BackupError("\(cause), while a point was taken."))
+            let cause = "A log was compacted or truncated, or the backup reconnected to a broker"
+            retry(after: BackupError("\(cause), while a restore point was being taken."))
         }
     }
 

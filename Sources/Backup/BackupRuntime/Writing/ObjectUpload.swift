@@ -8,7 +8,7 @@ extension BackupLocation {
     /// Creates an object. Fails with `fenced` if another writer has created it first.
     ///
     /// - Parameter shouldRetry: Receives the failure after each series of attempts. The next object depends on this
-    ///   object, so a backup that continues must not give up.
+    ///   object, so a continuous backup must keep retrying.
     func create(
         _ name: ObjectName, pieces: [SharedBytes], shouldRetry: @escaping (BackupError) -> Bool,
         then: @escaping Completion<Void>
@@ -27,7 +27,8 @@ extension BackupLocation {
                 return error.isRetriable
                     ? retry(after: failure(error)) : then(.failure(failure(error)))
             }
-            // An earlier attempt may have succeeded without a response. Its random salt identifies it.
+            // An earlier attempt may have succeeded although its response was lost. The random salt in the object's
+            // header shows whether this process wrote the object.
             read(name, 0..<Int64(ObjectCodec.prefixSize)) { found in
                 switch found {
                 case .success(let prefix) where prefix == pieces[0]: then(.success(()))
@@ -44,7 +45,8 @@ extension BackupLocation {
                 + "for each location.", kind: .fenced)
     }
 
-    /// Deletes a chain from its last object to its first object, so that what remains is always a valid chain.
+    /// Deletes a chain from its last object to its first object, so that the remaining objects always form a valid
+    /// chain.
     func delete(_ chain: ChainListing, from sequence: Int64, then: @escaping Completion<Void>) {
         guard sequence >= 0 else { return then(.success(())) }
         retrying({ store.delete(chain.name(sequence).description, completion: $0) }) {

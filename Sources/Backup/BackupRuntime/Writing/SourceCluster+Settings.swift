@@ -19,7 +19,8 @@ extension SourceCluster {
         var deniedConfigs: [Identifier] = []
         var failure: BackupError?
 
-        /// Returns the response if it succeeded. Notes an omission if the cluster rejects the request permanently.
+        /// Returns the response if the request succeeded. Records an omission if the cluster rejects the request
+        /// permanently.
         func accept<Response>(
             _ result: Result<Response, ClientError>, _ subject: String,
             errorCode: (Response) -> ErrorCode
@@ -233,7 +234,8 @@ extension SourceCluster {
         } then: { [self] (results: [Result<[TopicPartition: CommittedOffset], ClientError>]) in
             var offsets = earlier
             for (group, result) in zip(current, results) {
-                // A permanent error means that the group has been deleted, or may not be described.
+                // A permanent error means that the group has been deleted, or that the backup lacks the Describe
+                // permission.
                 if let error = result.error, error.isTransient {
                     return then(
                         .failure(BackupError("The offsets of \(group) cannot be read: \(error)")))

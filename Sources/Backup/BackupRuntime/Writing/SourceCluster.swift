@@ -5,8 +5,8 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// The requests with which a backup reads the source cluster. None of them changes the cluster. Each method makes one
-/// attempt, and a failure is a sentence for the log.
+/// The requests with which a backup reads the source cluster. No request changes the cluster. Each method makes one
+/// attempt, and reports a failure as a message for the log.
 final class SourceCluster {
     typealias Completion<Value> = BackupLocation.Completion<Value>
 
@@ -22,14 +22,15 @@ final class SourceCluster {
 
     /// The time limit of one request.
     static let requestTimeout = Duration.seconds(15)
-    /// The size limit of one Fetch response. The allocator maps larger buffers afresh, which costs CPU time.
+    /// The size limit of one Fetch response. The allocator maps new memory for each larger buffer, which costs CPU
+    /// time.
     private static let responseBytesMax = 3 << 20
 
     let admin: LoopAdmin
     private let selection: TopicSelection
-    /// The filter's result for each topic of the last metadata, because matching a pattern is slow.
+    /// Caches whether each topic in the last metadata matches the topic filter, because matching a pattern is slow.
     private var isObserved: [Identifier: Bool] = [:]
-    /// The brokers that have not been the source of the topology since the last failure.
+    /// The brokers to read the topology from. The first broker is used until a round fails, and then the next broker.
     private var untriedBrokers: [BrokerID] = []
     private var knownBrokers: [BrokerID] = []
 
@@ -75,13 +76,15 @@ final class SourceCluster {
         }
     }
 
-    /// Makes `topology(then:)` use another broker, because a broker that is cut off reports an outdated topology.
+    /// Makes `topology(then:)` use another broker, because a broker that is partitioned from the controller reports an
+    /// outdated topology.
     func changeTopologySource() {
         untriedBrokers = untriedBrokers.isEmpty ? knownBrokers : Array(untriedBrokers.dropFirst())
     }
 
-    /// Succeeds if every broker reports `expected`. The leaders in `expected` were then the real leaders until this
-    /// call, and no other selected partition had records, because a new leader knows that it is the leader.
+    /// Succeeds if every broker reports `expected`. A new leader always knows that it is the leader. Success therefore
+    /// proves that the leaders in `expected` were current until this call, and that no other selected partition had
+    /// records.
     func confirm(_ expected: ClusterTopology, then: @escaping Completion<Void>) {
         gather(expected.brokers, { topology(from: .node($0), then: $1) }) { results in
             if let error = results.lazy.compactMap(\.error).first { return then(.failure(error)) }
@@ -178,7 +181,8 @@ final class SourceCluster {
         }
     }
 
-    /// Returns the producers whose coordinator is not writing markers. A producer that is not listed is not settled.
+    /// Returns the producers for which no coordinator is writing markers. A producer that no coordinator lists is not
+    /// returned.
     func settledProducers(in topology: ClusterTopology, then: @escaping (Set<ProducerID>) -> Void) {
         let request = ListTransactionsRequest()
         gather(topology.brokers, { send(request, to: .node($0), then: $1) }) { results in
@@ -196,7 +200,8 @@ final class SourceCluster {
 
     // MARK: Records
 
-    /// Sends one Fetch request to each leader. The responses together have about `bytesMax` bytes, or one batch each.
+    /// Sends one Fetch request to each leader. The responses total about `bytesMax` bytes, but a response can always
+    /// hold one batch.
     func fetch(
         _ fetches: [BackupSession.Fetch], in topology: ClusterTopology, bytesMax: Int,
         then: @escaping (PartitionResults<BackupSession.FetchResult>) -> Void

@@ -18,7 +18,7 @@ extension Admin {
     /// The debugging replica ID, which lets a client query followers as well as the leader.
     private static var debuggingReplicaID: Int32 { -2 }
 
-    /// Returns the range from the first offset on the replica's disk to the high watermark that the replica knows.
+    /// Returns the range from the first offset on the replica's disk to the replica's high watermark.
     public func offsetRange(
         of partition: TopicPartition, at broker: BrokerID, within limit: Duration
     ) async throws(ClientError) -> Range<Offset> {

@@ -42,8 +42,8 @@ public final class LoopAdmin {
 
     public var loop: any EventLoop { driver.runtime.loop }
 
-    /// The number of connections that have become ready so far. While this number stays the same, all responses of a
-    /// broker come from the same process.
+    /// The number of connections that have become ready so far. While this number stays the same, no broker that
+    /// responds can have restarted.
     package var connectionCount: Int { driver.connectionCount }
 
     private var defaultTimeout: Duration {

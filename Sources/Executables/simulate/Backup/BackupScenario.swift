@@ -152,7 +152,7 @@ package final class BackupScenario: @unchecked Sendable {
     private func receive(_ event: BackupEvent) {
         switch event {
         case .restorePoint(let time, _, _):
-            // The points of an idle cluster are all alike.
+            // All restore points of an idle cluster have the same content, so only the first and the last are checked.
             if points.count > 1, points[points.count - 2] > idleSince { points.removeLast() }
             points.append(time)
             log.append("point \(time.rawValue)")
@@ -169,7 +169,7 @@ package final class BackupScenario: @unchecked Sendable {
                 violation = violation ?? "objectsAreImmutable: \(key) changed"
             }
         }
-        // A delayed request spreads a sweep over time, so that whole transactions happen within it.
+        // A delayed request spreads a sweep over time, so that whole transactions can run during the sweep.
         cluster.network.onRequestSent = { [unowned self] _, connection in
             guard (connection.loop as? SimulatedLoop)?.process.host == backupHost.host,
                 cluster.randomInt(0...11) == 0
@@ -190,7 +190,7 @@ package final class BackupScenario: @unchecked Sendable {
             node.start()
         case 1:
             for backup in backups { backup.end() }
-            // Compaction gets ahead of the backup.
+            // While the backup is stopped, compaction can remove records that have not been copied yet.
             cluster.time.advance(.milliseconds(cluster.randomInt(0...1_500)))
             startBackup()
         case 2: startBackup()
@@ -264,7 +264,7 @@ package final class BackupScenario: @unchecked Sendable {
         return logs
     }
 
-    /// Starts a restore, and cuts the power in the middle of it.
+    /// Starts a restore, and simulates a power failure while it runs.
     private func interruptRestore(to time: Timestamp) throws {
         let (process, runtime) = cluster.startClientProcess(on: "restore")
         restoreDisk.losePower(afterOperations: cluster.randomInt(1...300)) { process.end() }

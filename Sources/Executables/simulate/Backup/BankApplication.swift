@@ -63,7 +63,7 @@ final class BankApplication: @unchecked Sendable {
                 return after(100...300, on: producer.loop) { [self] in startTeller(id, on: host) }
             }
             guard !isStopped else { return }
-            // Half of the transfers follow their predecessor at once.
+            // Half of the transfers start immediately after the previous transfer.
             after(cluster.randomInt(0...1) == 0 ? 0...0 : 0...400, on: producer.loop) { [self] in
                 transfer(as: id, with: producer, then: next)
             }

@@ -78,8 +78,8 @@ struct RestoreChecker {
         }
     }
 
-    /// Checks that the auditor's output is exactly the committed input before its offsets, and that the offsets will
-    /// not make it skip input that it has read but that the restore has aborted.
+    /// Checks that the auditor's output matches exactly the committed input records before its committed offsets. This
+    /// also fails if the auditor has processed input that the restore has aborted.
     private func checkAudit() throws {
         var offsets: [TopicPartition: Offset] = [:]
         for (name, log) in restored where name.topic == TopicSelection.offsetsTopic {
