@@ -5,12 +5,14 @@ internal import Ports
 public import ServerCore
 public import TieredStorage
 
-/// The `RemoteLogMetadataClient` that uses the Kafka protocol. It passes each call to the loop of its `ClientRuntime`.
+/// The implementation of `RemoteLogMetadataClient` over the Kafka protocol. It forwards each call to the event loop of
+/// its `ClientRuntime`.
 public final class MetadataTopicClient: RemoteLogMetadataClient {
     private let session: LoopBound<MetadataTopicSession>
 
     /// - Parameter configure: Changes the client's configuration, which initially has the addresses of the brokers and
-    ///   the node's own credentials. It runs whenever the client reconnects, so it sees renewed credentials.
+    ///   the node's own credentials. The closure runs again whenever the client reconnects, so that renewed credentials
+    ///   take effect.
     public init(
         node: Node, settings: MetadataTopicSettings, runtime: ClientRuntime,
         configure: @escaping @Sendable (inout ClientConfiguration) throws -> Void = { _ in }

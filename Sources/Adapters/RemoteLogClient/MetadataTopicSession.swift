@@ -8,10 +8,12 @@ internal import ServerCore
 internal import Telemetry
 internal import TieredStorage
 
-/// The clients of `__remote_log_metadata` and the requests that wait for them. Confined to one event loop.
+/// The producer, consumer and admin client of `__remote_log_metadata`, and the pending requests that use them. Confined
+/// to one event loop.
 ///
-/// Each request first obtains an offset: the end of its partition, or the end of its own records. It completes when the
-/// consumer has reached that offset. A partition has at most a few requests, which limits their number.
+/// Each request first obtains a target offset. For a catch-up, that is the end of the metadata partition. For an
+/// append, it is the end of the appended records. The request completes when the consumer has reached the target. The
+/// number of requests is bounded, because each tiered partition has only a few pending requests at a time.
 final class MetadataTopicSession {
     private final class Request {
         let values: [SharedBytes]
@@ -51,7 +53,7 @@ final class MetadataTopicSession {
     private var brokers: [Endpoint] = []
     private var listener: (any RemoteLogMetadataListener)?
     private var clients: Clients?
-    /// The number of times that the clients were closed. The callbacks of closed clients are ignored.
+    /// The number of times that the clients were closed. A callback from an earlier generation is ignored.
     private var generation = 0
     private var connectTime = Instant.zero
     /// The number of partitions, or nil until the current clients have found the topic.
@@ -164,7 +166,8 @@ final class MetadataTopicSession {
                     })
                 isOpening = false
                 check()
-            // A topic that has had records is not replaced by an empty topic.
+            // If the consumer has already read records, a missing topic was lost. An empty replacement would hide the
+            // loss.
             case .failure(.rejected(.unknownTopicOrPartition, _)) where positions.isEmpty:
                 createTopic(with: clients.admin)
             case let other: (isOpening, lastFailure) = (false, other.error?.description)
@@ -172,7 +175,8 @@ final class MetadataTopicSession {
         }
     }
 
-    /// Creates the topic with deletion protection, or without it if the controller is Apache Kafka and rejects it.
+    /// Creates the topic with deletion protection. If the controller is Apache Kafka and rejects that config, creates
+    /// the topic without it.
     private func createTopic(with admin: LoopAdmin, isProtected: Bool = true) {
         var topic = settings.newTopic(brokerCount: brokers.count)
         if isProtected { topic.configs.append(ConfigSetting("deletion.protection.enable", "true")) }
@@ -213,7 +217,8 @@ final class MetadataTopicSession {
                 }
                 (remaining, end) = (remaining - 1, max(end, written.offset.next))
                 guard remaining == 0 else { return }
-                // The acknowledgement of a retried batch may lack its offset. The end of the partition replaces it.
+                // The acknowledgement of a retried batch may lack its offset. The request then waits for the end of the
+                // partition instead.
                 if written.offset == .none {
                     let lookup = Request(
                         values: [], key: request.key, deadline: request.deadline,
@@ -227,7 +232,7 @@ final class MetadataTopicSession {
         }
     }
 
-    /// Looks up the end offsets for all requests that wait to catch up. They share one ListOffsets request per broker.
+    /// Looks up the end offsets for all pending catch-up requests, with one ListOffsets request per broker.
     private func lookUpEnds() {
         guard !isLookingUpEnds, let admin = clients?.admin else { return }
         let waiting = requests.filter { $0.values.isEmpty && $0.target == nil }
@@ -280,7 +285,7 @@ final class MetadataTopicSession {
         guard !completed.isEmpty else { return }
         requests.removeAll(where: isComplete)
         for request in completed { request.completion(failure) }
-        // New clients recover from a fatal producer error, and load renewed certificates and tokens.
+        // Recreate the clients, which recovers from a fatal producer error and loads renewed certificates and tokens.
         guard failure != nil, loop.now - connectTime >= Self.requestTimeout else { return }
         connectTime = loop.now
         loop.scheduleTimer(at: loop.now) { [self] in

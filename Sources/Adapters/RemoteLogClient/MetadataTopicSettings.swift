@@ -39,7 +39,8 @@ public struct MetadataTopicSettings: Sendable {
         }
     }
 
-    /// Returns the topic to create. Unlike Kafka's default, the default replication factor fits a small cluster.
+    /// Returns the definition of the topic. Unlike in Kafka, the default replication factor is limited to the number of
+    /// brokers.
     func newTopic(brokerCount: Int) -> NewTopic {
         let replicas =
             replicationFactor ?? Int16(min(max(brokerCount, 1), Self.replicationFactorDefault))

@@ -29,7 +29,7 @@ struct TieredStorageSetup {
             throw ConfigError(
                 listenerSetting, value: name, allowed: "one of the broker's listeners")
         }
-        // The back end reads these three settings and the properties with its prefix.
+        // `RemoteStorageSettings` reads these three settings, and the properties that start with the configured prefix.
         var properties = settings.fromFile
         for name in [
             "remote.log.storage.url", "remote.log.storage.manager.class.name",

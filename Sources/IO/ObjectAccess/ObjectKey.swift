@@ -5,7 +5,7 @@ public enum ObjectKey {
     /// The maximum length of a key in UTF-8 bytes, which is the limit of Amazon S3.
     public static let lengthMax = 1_024
 
-    /// Returns the non-empty texts between the slashes of `key`.
+    /// Splits `key` at its slashes, and omits empty components.
     public static func components(of key: String) -> [String] {
         // Split the bytes, because Swift treats a slash that is followed by a combining mark as one `Character`.
         key.utf8.split(separator: UInt8(ascii: "/")).map { String(decoding: $0, as: UTF8.self) }

@@ -27,14 +27,14 @@ public struct S3Location: Hashable, Sendable {
     public static let partSizes = (5 << 20)...Int(Int32.max)
 
     public let bucket: String
-    /// The text before every key, which is empty or ends with a slash.
+    /// The prefix of every key. It is empty or ends with a slash.
     public private(set) var prefix = ""
     /// The region. If nil, `AWS_REGION`, `AWS_DEFAULT_REGION` or `us-east-1` applies, in this order.
     public private(set) var region: String?
     /// The URL of the service. If nil, `AWS_ENDPOINT_URL_S3`, `AWS_ENDPOINT_URL` or Amazon S3 applies, in this order.
     public private(set) var endpoint: String?
-    /// Whether the bucket is in the path of a request rather than in its host. If nil, a custom endpoint or a bucket
-    /// name with a dot selects the path.
+    /// Whether the bucket name is in the path of a request rather than in the host name. If nil, path style is used
+    /// with a custom endpoint or a bucket name that contains a dot.
     public private(set) var usesPathStyle: Bool?
     /// The storage class of new objects, or nil for the bucket's default.
     public private(set) var storageClass: String?

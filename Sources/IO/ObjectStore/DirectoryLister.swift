@@ -10,7 +10,8 @@ internal import Synchronization
 /// A page reads only the folders that can contain its keys. A folder that spans several pages is read and sorted only
 /// once, unless it changes between the pages.
 final class DirectoryLister: Sendable {
-    /// The sorted names in a folder. The name of a subfolder ends with a slash, so that it sorts as its keys do.
+    /// The sorted names in a folder. The name of a subfolder ends with a slash, so that it sorts in the same position
+    /// as the keys below it.
     private struct FolderSnapshot {
         let path: String
         let modificationTime: Timestamp
@@ -31,7 +32,7 @@ final class DirectoryLister: Sendable {
         var names = ObjectKey.components(of: prefix)
         if prefix.utf8.last != UInt8(ascii: "/") { names = names.dropLast() }
         var objects: [ObjectSummary] = []
-        // No key has these components, and following them could leave the root.
+        // No valid key has these components, and resolving them could lead outside the root.
         if Set(names).isDisjoint(with: [".", "..", DirectoryObjectStore.uploadsFolder]),
             !prefix.utf8.contains(0)
         {

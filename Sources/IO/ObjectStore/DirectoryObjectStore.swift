@@ -14,7 +14,8 @@ final class DirectoryObjectStore: BlockingObjectStore {
     static let uploadsFolder = ".martlet-uploads"
     /// The time after its last write at which a temporary file is considered to be left over from a crash.
     private static let abandonedUploadAge = Duration.hours(24)
-    /// The maximum number of attempts to name an object whose empty folder concurrent deletions keep removing.
+    /// The maximum number of attempts to move an upload into its folder. A concurrent deletion can remove the folder
+    /// while it is empty.
     private static let publishAttemptsMax = 16
 
     private let root: String
@@ -193,7 +194,7 @@ final class DirectoryObjectStore: BlockingObjectStore {
     private func storageError(_ error: FileError) -> ObjectStorageError {
         let kind: ObjectStorageError.Kind
         switch error.kind {
-        // If mkdir finds an existing file, another object has the name of the folder.
+        // If mkdir fails because a file exists, another object has the same name as the folder.
         case .alreadyExists: kind = error.operation == "link" ? .alreadyExists : .rejected
         case .notPermitted, .readOnly: kind = .accessDenied
         case .notFound, .noSpace, .tooManyOpenFiles, .locked, .failed:

@@ -3,7 +3,8 @@ internal import Ports
 
 /// Cuts the content of an upload into parts of equal size, as some S3 services require. The last part may be shorter.
 ///
-/// The reader holds at most one part and one further piece. It copies only the parts that consist of several pieces.
+/// The reader holds at most one part and one further piece of the content. It copies a part only if the part spans
+/// several pieces.
 struct PartReader {
     private let content: any ObjectContent
     private let partSize: Int

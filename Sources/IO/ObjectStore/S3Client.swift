@@ -232,7 +232,8 @@ package final class S3Client {
         return writer.finish().base64
     }
 
-    /// Performs the operation that makes an object visible. Returns false if `mode` has prevented the operation.
+    /// Performs the operation that makes an object visible. Returns false if `mode` is `createOnly` and the object
+    /// exists.
     private func createObject(
         _ operation: Operation, mode: ObjectWriteMode, entityTag: (HTTPClientResponse) -> String?
     ) throws(ObjectStoreError) -> Bool {

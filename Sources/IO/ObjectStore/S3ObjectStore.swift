@@ -16,7 +16,7 @@ final class S3ObjectStore: BlockingObjectStore {
     private let configuration: Result<S3Configuration, ObjectStorageError>
     private let environment: any ObjectStoreEnvironment & Sendable
     private let warn: @Sendable (String) -> Void
-    /// The clients that no thread uses. A client is not thread-safe, so each request borrows a client.
+    /// The idle clients. A client is not thread-safe, so each request borrows a client from this pool.
     private let idleClients = ConditionMonitor<[S3Client]>([])
 
     convenience init(
@@ -93,7 +93,8 @@ final class S3ObjectStore: BlockingObjectStore {
         return ObjectListing(objects: objects, isTruncated: page.isTruncated)
     }
 
-    /// Performs a multipart upload, and aborts it unless it succeeds. Returns false if `mode` prevented the upload.
+    /// Performs a multipart upload, and aborts it unless it succeeds. Returns false if `mode` is `createOnly` and the
+    /// object exists.
     private func writeInParts(_ key: String, from parts: inout PartReader, mode: ObjectWriteMode)
         throws(ObjectStorageError) -> Bool
     {
@@ -202,7 +203,7 @@ final class S3ObjectStore: BlockingObjectStore {
     }
 }
 
-/// The clocks of the host, and an HTTP client whose connections all requests of one store share.
+/// The host's clocks and an HTTP client. All requests of one store share the HTTP client's connections.
 private struct SystemEnvironment: ObjectStoreEnvironment, Sendable {
     let http: CurlHTTPClient
     let warn: @Sendable (String) -> Void

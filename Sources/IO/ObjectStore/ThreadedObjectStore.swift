@@ -45,7 +45,7 @@ public final class ThreadedObjectStore: ObjectStorage {
         var failureHandlers: [Int: @Sendable (ObjectStorageError) -> Void] = [:]
     }
 
-    /// The content of an upload that stops at the next piece after a shutdown.
+    /// A wrapper for the content of an upload. After a shutdown, it fails the upload at the next piece.
     private final class InterruptibleContent: ObjectContent {
         private let content: any ObjectContent
         private let store: ThreadedObjectStore
@@ -71,7 +71,8 @@ public final class ThreadedObjectStore: ObjectStorage {
 
     /// Creates a store without performing I/O, starting a thread or loading libcurl.
     ///
-    /// - Parameter warn: Receives, on any thread, the problems that fail no request, such as a failed cleanup.
+    /// - Parameter warn: Receives problems that do not fail a request, such as a failed cleanup. It may run on any
+    ///   thread.
     public convenience init(
         _ location: ObjectStoreLocation, limits: ObjectStoreLimits = ObjectStoreLimits(),
         warn: @escaping @Sendable (String) -> Void

@@ -53,7 +53,7 @@ struct KeyPairRing: Sendable {
             keyPairID: activeID, wrappedDataKey: wrapped, associatedData: cipher.associatedData)
     }
 
-    /// Decrypts the data key in the manifest that has the key `key`. `ring` is nil if encryption is not enabled.
+    /// Decrypts the data key from the manifest whose object key is `key`. `ring` is nil if encryption is not enabled.
     static func unwrap(_ encryption: ManifestDocument.Encryption, of key: String, with ring: Self?)
         throws(RemoteStorageError) -> SegmentCipher
     {

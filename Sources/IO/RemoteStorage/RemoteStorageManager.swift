@@ -125,7 +125,7 @@ public final class RemoteStorageManager: Sendable {
         readManifest(at: stems[...], dataStem: stems[0], completion: completion)
     }
 
-    /// Reads the manifest at the first of `stems` that has a manifest.
+    /// Tries each key stem in order, and reads the first manifest that exists.
     private func readManifest(
         at stems: ArraySlice<String>, dataStem: String,
         completion: @escaping Completion<SegmentManifest>
@@ -200,8 +200,8 @@ public final class RemoteStorageManager: Sendable {
 
     // MARK: Deleting
 
-    /// Deletes the objects of a segment that exist. The manifest is deleted first, so a manifest never refers to
-    /// deleted data.
+    /// Deletes all existing objects of a segment. The manifest is deleted first, so a manifest never refers to deleted
+    /// data.
     public func delete(_ segment: RemoteSegment, completion: @escaping Completion<Void>) {
         let stems: [String]
         do { stems = try keyStems(of: segment) } catch { return completion(.failure(error)) }
@@ -219,10 +219,11 @@ public final class RemoteStorageManager: Sendable {
         }
     }
 
-    /// Returns the keys, up to their suffix, under which a segment's objects can be stored.
+    /// Returns the key stems under which a segment's objects can be stored. A stem is an object key without its suffix.
     ///
-    /// The first stem is the stem of the upload, according to the custom metadata. If the prefix has changed since,
-    /// the current stem follows, because Aiven's plug-in requires operators to move the manifests to the new prefix.
+    /// The first stem is the stem that the upload used, according to the custom metadata. If the prefix has changed
+    /// since then, the second stem has the current prefix, because Aiven's plug-in requires operators to move the
+    /// manifests to the new prefix.
     private func keyStems(of segment: RemoteSegment) throws(RemoteStorageError) -> [String] {
         let metadata = try decoding(keys.key(.manifest, of: segment.name)) {
             () throws(MalformedData) in

@@ -14,8 +14,8 @@ final class ChunkedLogContent: ObjectContent {
         var compressedSizes: [Int]?
     }
 
-    /// The size of the reads of a segment that is stored unchanged. The allocator reuses buffers of this size, whereas
-    /// a buffer of the default chunk size causes a page fault for every page.
+    /// The read size for a segment that is neither compressed nor encrypted. The allocator reuses buffers of this size,
+    /// whereas a buffer of the default chunk size causes a page fault for every page.
     private static let plainPieceSize = 2 << 20
 
     private let source: SegmentUpload.Source
@@ -78,7 +78,7 @@ final class ChunkedLogContent: ObjectContent {
 
 /// The content of an `.indexes` object. It reads and encrypts one index at a time. Indexes are never compressed.
 final class IndexesContent: ObjectContent {
-    /// The bytes that each index has in the object.
+    /// The byte range of each index in the object.
     let ranges: [RemoteIndexKind: Range<Int>]
     private let encryption: UploadEncryption
     private let remaining: Mutex<ArraySlice<SegmentUpload.Source>>

@@ -44,7 +44,8 @@ public struct SegmentUpload: Sendable {
     /// The record batches. The upload verifies the batches of a file, and fails with `unreadableContent` if a batch is
     /// corrupt.
     public let log: Source
-    /// The indexes in Kafka's formats. An index that is absent is stored as empty, except for the transaction index.
+    /// The indexes in Kafka's formats. A missing index is stored as an empty index, except that a missing transaction
+    /// index is omitted.
     public let indexes: [RemoteIndexKind: Source]
 
     public init(

@@ -39,7 +39,8 @@ struct SegmentVerifier {
             let batch = try header(at: position)
             let batchEnd = position + batch.sizeInBytes
             guard batchEnd <= source.size else { throw corruption(at: position, "it is truncated") }
-            // A corrupt length could cause a huge read, so the header after a long batch is checked first.
+            // A corrupt length could cause a huge read. If the batch extends beyond the piece, first check that a valid
+            // header follows it.
             if batchEnd > end, batchEnd < source.size { _ = try header(at: batchEnd) }
             let checked = RecordBatchHeader.FieldOffset.attributes..<batch.sizeInBytes
             guard try bytes(position..<batchEnd).crc32c(checked) == batch.crc else {

@@ -13,7 +13,8 @@ internal import Model
             autocommit = 1, completion_type = 0, sql_select_limit = 18446744073709551615
         """
 
-    /// The maximum capacity that `readPacket` keeps in the caller's buffer, so that one large packet frees its memory.
+    /// The maximum capacity that `readPacket` keeps in the caller's buffer, so that the memory of a large packet is
+    /// freed.
     private static let retainedPacketBytesMax = 1 << 20
 
     /// Parts of the messages with which OpenSSL and GnuTLS report that the peer has closed the connection.

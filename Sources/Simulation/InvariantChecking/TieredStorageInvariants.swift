@@ -18,7 +18,8 @@ package final class TieredStorageInvariants {
     private struct Segment {
         var objects: Set<RemoteObjectKind> = []
         var offsets: Range<Offset>?
-        /// True after the first deletion of an object. A later write leaves an orphan that no broker knows.
+        /// True once any object of the segment has been deleted. A later write leaves an orphan object that no broker
+        /// tracks.
         var wasDeleted = false
     }
 
@@ -49,7 +50,7 @@ package final class TieredStorageInvariants {
         partitions[partition, default: PartitionState()].requestedStart = max(known, offset)
     }
 
-    /// Returns the offsets that some replica of the partition has had only in the bucket.
+    /// Returns the retained offsets that at least one replica has deleted locally, so the bucket must hold them.
     package func remoteOffsets(of partition: TopicPartition) -> Range<Offset> {
         partitions[partition].map { $0.start..<$0.localStart } ?? Offset.zero..<Offset.zero
     }
@@ -127,7 +128,8 @@ package final class TieredStorageInvariants {
                 + "lacks offset \(end.rawValue)")
     }
 
-    /// Checks the step of a consumer from `position` to the record at `offset`, in a topic without transactions.
+    /// Checks that a consumer at `position` skipped no retained record when it received `offset`. The topic must have
+    /// no transactions.
     package func checkRead(of partition: TopicPartition, from position: Offset, at offset: Offset) {
         let start = remoteOffsets(of: partition).lowerBound
         guard offset != position, max(offset, position) > start else { return }
@@ -139,7 +141,8 @@ package final class TieredStorageInvariants {
 
     /// Describes a segment whose objects should have been removed, or returns nil if there is none.
     ///
-    /// - Parameter starts: The current log start offset of each partition. A released topic must have no objects.
+    /// - Parameter starts: The current log start offset of each partition. A topic that was passed to `release` must
+    ///   have no objects at all.
     package func leak(below starts: [TopicPartition: Offset] = [:]) -> String? {
         segments.flatMap { partition, segments in
             let start = topics[partition.topic] == nil ? Offset(.max) : starts[partition] ?? .zero

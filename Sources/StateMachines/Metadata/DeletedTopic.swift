@@ -159,8 +159,8 @@ extension MetadataImage {
         return ids
     }
 
-    /// Returns true if the topic rejects DeleteTopics and DeleteRecords requests. The metadata of tiered storage is
-    /// protected unless its config is set to false, because Apache Kafka creates that topic without the config.
+    /// Returns true if the topic rejects DeleteTopics and DeleteRecords requests. `__remote_log_metadata` is protected
+    /// unless its config is set to false, because Apache Kafka creates that topic without the config.
     public func isProtectedFromDeletion(_ topic: Identifier) -> Bool {
         let value = canonicalConfig("deletion.protection.enable", of: ConfigResource(.topic, topic))
         return value.map { $0 == "true" } ?? (topic == "__remote_log_metadata")

@@ -19,14 +19,15 @@ public struct RemoteRetention: Hashable, Sendable {
 
     public init(age: Duration?, bytes: Int64?) { (self.age, self.bytes) = (age, bytes) }
 
-    /// Uses the same boundary as local retention (KAFKA-20091).
+    /// Returns true if the segment is older than the limit. The boundary is the same as in local retention
+    /// (KAFKA-20091).
     func hasExpired(_ segment: RemoteSegmentMetadata, at now: Timestamp) -> Bool {
         age.map { now - max(segment.maxTimestamp, Timestamp(0)) > $0 } ?? false
     }
 }
 
 extension TieringConfiguration {
-    /// Returns true if the delay of an upload is over (KIP-1241).
+    /// Returns true if a segment has reached the configured copy lag, so that it should be uploaded (KIP-1241).
     ///
     /// - Parameters:
     ///   - age: The time since the segment's largest timestamp.
@@ -41,15 +42,15 @@ extension TieringConfiguration {
 
 /// The decisions of a partition's leader.
 extension RemoteLog {
-    /// Returns the segments that are not completely uploaded. The first segment may overlap the segments of another
-    /// leader. Choosing by base offset instead would leave a gap after a failover.
+    /// Returns the segments that are not completely uploaded. The first segment may overlap segments that another
+    /// leader has uploaded. Selecting segments by their base offset instead would leave a gap after a failover.
     public func segmentsAwaitingCopy(among sealed: [LocalSegment]) -> [LocalSegment] {
         let end = uploadedEnd
         return sealed.filter { $0.offsets.upperBound > end }
     }
 
-    /// Returns the offsets under which `segment`, the first segment that awaits its copy, is uploaded. Returns nil
-    /// while the segment has records that are uncommitted or belong to an open transaction.
+    /// Returns the offset range that the upload of `segment` covers. `segment` must be the first segment that is not
+    /// uploaded. Returns nil while the segment has records that are uncommitted or belong to an open transaction.
     ///
     /// The offsets include any earlier segments that compaction has emptied, so that the uploads leave no gap.
     public func copyOffsets(of segment: LocalSegment, lastStableOffset: Offset) -> Range<Offset>? {
@@ -67,7 +68,7 @@ extension RemoteLog {
         let parts = parts()
         var start = startOffset
         // An earlier leader may have deleted segments before this replica received the new log start offset. Any other
-        // gap is a loss, which must not be hidden from the consumers.
+        // gap means that records were lost, and advancing the start offset would hide that from consumers.
         if let gap = gaps(between: parts).last(where: { $0.lowerBound < list.deletedEnd }) {
             start = min(gap.upperBound, list.deletedEnd)
         }
@@ -87,8 +88,8 @@ extension RemoteLog {
 
     /// Returns the segments that the leader in `leaderEpoch` must delete.
     ///
-    /// An unfinished copy is deleted only after other segments have replaced it. Its former leader could still finish
-    /// it, and the followers would then delete their local records.
+    /// An unfinished copy is deleted only after other segments cover its offsets. Until then, its former leader could
+    /// still finish the copy, and the followers would then delete their local records.
     ///
     /// - Parameter durableStart: The log start offset that survives a crash of this replica.
     public func segmentsToDelete(

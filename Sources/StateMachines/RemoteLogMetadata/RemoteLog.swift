@@ -1,9 +1,9 @@
 public import Model
 
 /// The remote segments of a partition as one replica sees them. The replica's leader epochs determine which remote
-/// records belong to its log, because an unclean election can leave segments of another history in the bucket.
+/// records belong to its log, because an unclean election can leave segments of a diverged log in the bucket.
 public struct RemoteLog: Sendable {
-    /// A finished segment, and the offsets that a reader takes from it.
+    /// A finished segment, and the range of its offsets that belongs to this log.
     public struct Part: Sendable {
         public let segment: RemoteSegmentMetadata
         public let offsets: Range<Offset>
@@ -27,7 +27,8 @@ public struct RemoteLog: Sendable {
         (self.startOffset, self.localOffsets) = (startOffset, localOffsets)
     }
 
-    /// Returns the offset up to which `segment` has the records of this log, or nil if it has no such record.
+    /// Returns the offset up to which the leader epochs of `segment` match this log, or nil if no record of the segment
+    /// matches.
     func matchingEnd(of segment: RemoteSegmentMetadata) -> Offset? {
         var end = segment.offsets.upperBound
         for entry in segment.leaderEpochs.reversed() {
@@ -41,7 +42,7 @@ public struct RemoteLog: Sendable {
         return nil
     }
 
-    /// Returns the segment that continues this log furthest from `offset`, or nil if no segment has that record.
+    /// Returns the part that starts at `offset` and reaches furthest, or nil if no matching segment has that offset.
     public func part(at offset: Offset) -> Part? {
         var best: Part?
         for segment in list.finishedSegments(containing: offset) {
@@ -54,8 +55,8 @@ public struct RemoteLog: Sendable {
         return best
     }
 
-    /// Returns the readable parts from the start of the log on. They end at the first gap in the local offsets, and
-    /// skip gaps below the local offsets.
+    /// Returns the readable parts in order, from the start of the log. Gaps below the local log are skipped. The list
+    /// ends at the first local offset that is not uploaded.
     public func parts() -> [Part] {
         var parts: [Part] = []
         var offset = startOffset
@@ -86,7 +87,7 @@ public struct RemoteLog: Sendable {
 
     /// The first local offset that is not uploaded. A replica may delete its segments below this offset.
     ///
-    /// Only segments that match the log completely count, because a new follower must be able to start behind them.
+    /// Only segments that match the log completely count, because a new follower must be able to start at their end.
     public var uploadedEnd: Offset {
         var end = localOffsets.lowerBound
         for segment in list.segments(reaching: end) {
@@ -115,7 +116,8 @@ public struct RemoteLog: Sendable {
             let candidates = list.finishedSegments(containing: offset).filter {
                 $0.epoch(at: offset).map { $0 <= next.epoch } ?? false
             }
-            // A segment that also has the next record is certain to match. Otherwise the latest history is chosen.
+            // A segment that also contains the next record in the expected epoch is certain to match. Otherwise choose
+            // the segment with the highest epoch.
             let chosen =
                 candidates.first { $0.epoch(at: next.startOffset) == next.epoch }
                 ?? candidates.max { $0.epoch(at: offset) ?? .none < $1.epoch(at: offset) ?? .none }
@@ -130,8 +132,8 @@ public struct RemoteLog: Sendable {
 }
 
 extension RemoteSegmentList {
-    /// Returns the finished segments behind which a follower could continue at or above `offset`, nearest first. The
-    /// follower must confirm with its leader that a segment belongs to the leader's log.
+    /// Returns the finished segments that end at or above `offset`, in ascending order. A follower can start at the end
+    /// of such a segment, after it has confirmed with its leader that the segment belongs to the leader's log.
     public func followerStarts(atOrAbove offset: Offset, countMax: Int) -> [RemoteSegmentMetadata] {
         guard offset > .zero else { return [] }
         let found = segments(reaching: offset - 1).filter {
@@ -143,8 +145,8 @@ extension RemoteSegmentList {
 
 /// The recovery of a replica that has lost local data.
 extension RemoteLog {
-    /// Returns the segment behind which a replica must continue before it leads in `leaderEpoch`. Returns nil if the
-    /// replica's log has all uploaded records, or is newer than the uploaded history.
+    /// Returns the segment at whose end a replica must restart its log before it leads in `leaderEpoch`. Returns nil if
+    /// the replica's log has all uploaded records, or has a higher epoch than the uploaded segments.
     public func leaderStart(in leaderEpoch: LeaderEpoch) -> RemoteSegmentMetadata? {
         let end = localOffsets.upperBound
         let ownEpoch = epochs.last { $0.startOffset < end }?.epoch ?? LeaderEpoch.none
@@ -156,7 +158,8 @@ extension RemoteLog {
         return newest
     }
 
-    /// Returns the segment of this log that has the record before the local offsets, and that ends soonest.
+    /// Returns the matching segment that contains the last record before the local log. If several segments do, returns
+    /// the segment with the lowest end offset.
     public func segmentBeforeLocalLog() -> RemoteSegmentMetadata? {
         guard localOffsets.lowerBound > .zero else { return nil }
         let matching = list.finishedSegments(containing: localOffsets.lowerBound - 1).filter {
@@ -165,8 +168,8 @@ extension RemoteLog {
         return matching.min { $0.endOffset < $1.endOffset }
     }
 
-    /// True if the metadata lacks the first or the last record that is only in tiered storage, and shows no deletion
-    /// that explains it. The evidence is in the replica's own log, so it survives a restart.
+    /// True if the metadata has no segment for the first or the last offset that is only in tiered storage, and no
+    /// deletion explains this. The check relies on the replica's own offsets, so it also works after a restart.
     public var isMetadataLost: Bool {
         guard startOffset < localOffsets.lowerBound else { return false }
         return [startOffset, localOffsets.lowerBound - 1].contains { (offset: Offset) -> Bool in

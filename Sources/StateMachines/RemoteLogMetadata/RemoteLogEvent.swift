@@ -6,8 +6,8 @@ public import Model
 public enum RemoteLogMetadataTopic {
     public static let name: Identifier = "__remote_log_metadata"
 
-    /// Returns the bytes whose Murmur2 hash selects the partition of this topic for the segments of `partition`. They
-    /// are the hash code of Kafka's `RemoteLogMetadataTopicPartitioner`.
+    /// Returns the bytes whose Murmur2 hash selects the metadata partition for the segments of `partition`. The bytes
+    /// are the hash code that Kafka's `RemoteLogMetadataTopicPartitioner` computes.
     public static func partitioningKey(of partition: PartitionKey) -> SharedBytes {
         func folded(_ value: UInt64) -> Int32 { Int32(truncatingIfNeeded: value ^ (value >> 32)) }
         let id = partition.topicID.uuid

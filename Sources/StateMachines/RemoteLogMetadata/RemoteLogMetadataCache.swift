@@ -39,7 +39,8 @@ public struct RemoteSegmentList: Sendable {
         return low
     }
 
-    /// Searches from both ends, because copies finish at the end of the list and deletions happen at its start.
+    /// Returns the index of a segment. Searches from both ends, because copies finish at the end of the list and
+    /// deletions happen at its start.
     private func index(of id: UUID) -> Int? {
         var (low, high) = (segments.startIndex, segments.endIndex - 1)
         while low <= high {
@@ -74,7 +75,8 @@ public struct RemoteSegmentList: Sendable {
         return true
     }
 
-    /// Moves the shorter side of the list, so that deleting the oldest segment takes constant time.
+    /// Removes a segment by shifting the shorter side of the list, so that removing the oldest segment takes constant
+    /// time.
     private mutating func remove(at index: Int) {
         guard index - segments.startIndex < segments.endIndex - index else {
             segments.remove(at: index)
@@ -108,8 +110,8 @@ public struct RemoteLogMetadataCache: Sendable {
     /// Returns the segments of a partition, or nil if the partition never had a segment.
     public subscript(partition: PartitionKey) -> RemoteSegmentList? { lists[partition] }
 
-    /// Applies the next event of its partition. Returns false, and changes nothing, if the segment is unknown or its
-    /// state does not allow the change. A former leader that finishes a copy too late causes such an event.
+    /// Applies the next event of a partition. Returns false, and changes nothing, if the segment is unknown or its
+    /// state does not allow the change. That happens if a former leader finishes a copy too late.
     @discardableResult
     public mutating func apply(_ event: RemoteLogEvent) -> Bool {
         switch event.change {

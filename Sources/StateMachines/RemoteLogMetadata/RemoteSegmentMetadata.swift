@@ -49,7 +49,7 @@ public struct RemoteSegmentMetadata: Sendable {
     /// The leader epoch of the segment's last record.
     public let lastEpoch: LeaderEpoch
     public internal(set) var state = RemoteSegmentState.copyStarted
-    /// False if the segment is known to abort no transaction.
+    /// False if the segment is known to contain no abort markers.
     public let hasTransactionIndex: Bool
 
     /// Creates a segment whose copy has started. Returns nil if the offsets, the size or the epochs are invalid.

@@ -110,7 +110,8 @@ extension BackupSession {
         if !denied.isEmpty {
             state.omissions.append(
                 "The topics \(denied.joined(separator: ", ")) are not in the backup, because the backup "
-                    + "is not allowed to read them. Grant the Read permission, and restart the backup.")
+                    + "is not allowed to read them. Grant the Read permission, and restart the backup."
+            )
         }
         if !readsOffsetsTopic, !state.groupOffsets.isEmpty {
             state.omissions.append(

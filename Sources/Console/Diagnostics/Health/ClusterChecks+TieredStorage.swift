@@ -2,8 +2,8 @@ internal import ClientRuntime
 internal import Model
 
 extension ClusterChecks {
-    /// The age at which a failed read becomes a note. Only a later read of the same partition clears the failure, and
-    /// no consumer may read that partition again.
+    /// The age at which a failed read is reported as a note instead of an error. Only a later successful read of the
+    /// same partition clears the failure, and such a read may never happen.
     private static let recentReadFailureAge = Duration.minutes(5)
 
     /// Reports the failed uploads, reads and deletions of tiered partitions, with one finding for each broker,

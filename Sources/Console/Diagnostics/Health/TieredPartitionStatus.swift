@@ -21,7 +21,8 @@ package struct TieredPartitionStatus: Hashable, Sendable {
     }
 
     package let partition: TopicPartition
-    /// False until the leader has read `__remote_log_metadata`. The remote size and the upload lag are unknown then.
+    /// False until the leader has read `__remote_log_metadata`. Until then, the remote size and the upload lag are
+    /// unknown.
     package let isMetadataLoaded: Bool
     package let localSize: Int64
     package let remoteSize: Int64

@@ -1,6 +1,7 @@
 internal import Model
 
-/// The settings of a topic that uses tiered storage (KIP-405). Values that refer to other settings are resolved.
+/// The settings of a topic that uses tiered storage (KIP-405). Special values such as -2, which mean "use another
+/// setting", are already resolved.
 public struct TieringConfiguration: Hashable, Sendable {
     /// How long a replica keeps an uploaded segment (`local.retention.ms`), or nil for no limit.
     public var localRetention: Duration?
@@ -10,7 +11,7 @@ public struct TieringConfiguration: Hashable, Sendable {
     public var isCopyDisabled = false
     /// The age at which a segment is uploaded (`remote.copy.lag.ms`, KIP-1241), or nil if the age does not matter.
     public var copyLag: Duration? = .zero
-    /// The number of later bytes after which a segment is uploaded (`remote.copy.lag.bytes`), or nil if the size does
+    /// A segment is uploaded once this many bytes follow it in the log (`remote.copy.lag.bytes`). Nil if the size does
     /// not matter.
     public var copyLagBytes: Int64?
 
@@ -25,7 +26,7 @@ extension BrokerSettings {
 }
 
 extension TopicConfiguration {
-    /// Returns the errors in the tiered storage settings. The rules are the rules of Kafka's `LogConfig`.
+    /// Returns the errors in the tiered storage settings, by the same rules as Kafka's `LogConfig`.
     func tieringConflicts(broker: BrokerSettings) -> [ConfigError] {
         guard let tiering else { return [] }
         var errors: [ConfigError] = []
@@ -53,7 +54,8 @@ extension TopicConfiguration {
 }
 
 extension TieringConfiguration {
-    /// Compares the limits that have the same `unit`. Nil means no limit.
+    /// Checks the total retention, the local retention and the copy lag of one `unit` against each other. Nil means no
+    /// limit.
     fileprivate func conflicts(unit: String, total: Int64?, local: Int64?, lag: Int64?)
         -> [ConfigError]
     {

@@ -87,7 +87,7 @@ extension TopicConfiguration {
         }
 
         var tiering: TieringConfiguration {
-            /// Returns the limit `name`, or `fallback` if the limit has the value `reference`.
+            /// Returns the value of the setting `name`, or `fallback` if the setting has the special value `reference`.
             func limit(_ name: String, reference: Int, fallback: Int64?) -> Int64? {
                 let value = int(name) == reference ? fallback ?? -1 : Int64(int(name))
                 return value < 0 ? nil : value

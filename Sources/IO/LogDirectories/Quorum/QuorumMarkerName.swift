@@ -5,6 +5,7 @@ public enum QuorumMarkerName {
     public static let dataLoss = ".martlet_forgotten"
     /// The controller started with an empty metadata log, and has not caught up with a leader yet.
     public static let newVoter = ".martlet_new_voter"
-    /// `martlet restore` has written the node's partition logs, so they do not prove that metadata was lost.
+    /// `martlet restore` has written the node's partition logs, so their presence does not mean that the node has lost
+    /// its metadata.
     public static let restored = ".martlet_restored"
 }

@@ -37,7 +37,7 @@ extension PartitionLog {
         highWatermark: Offset, now: Timestamp
     ) throws(LogError) -> SegmentRemoval? {
         try checkOpen()
-        // Remote segments expire first, because they hold the oldest records.
+        // If the log has remote segments, they must expire first, because they hold the oldest records.
         guard cleaning == nil, remoteStartOffset == nil else { return nil }
         let count = try rollAndCountExpiredSegments(
             age: configuration.retentionAge, bytes: configuration.retentionBytes,
@@ -45,7 +45,8 @@ extension PartitionLog {
         guard count > 0, count < segments.count else { return nil }
         let previous = logStartOffset
         try advanceLogStart(to: max(logStartOffset, segments[count].baseOffset))
-        // After a restart, a tiered log would otherwise expect the deleted records in tiered storage.
+        // Persist the new start. Otherwise a restarted tiered log would assume that the deleted records are in tiered
+        // storage.
         if hasTieredMarker { try persistLogStart(after: previous) }
         return try delete(first: count)
     }

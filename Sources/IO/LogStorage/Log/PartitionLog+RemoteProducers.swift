@@ -4,13 +4,13 @@ internal import Ports
 public import ProducerState
 internal import Records
 
-/// The producer state at the start of a tiered log's local segments (decision 0267).
+/// The methods that preserve the producer state at the start of a tiered log's local segments (decision 0267).
 ///
 /// A replay of the local segments cannot recover that state, because a transaction may have begun in a remote segment.
 /// The log therefore keeps the snapshot at its first segment, and restores a lost snapshot from tiered storage.
 extension PartitionLog {
     /// True while the transaction indexes may lack transactions that began in tiered storage. Until `restoreProducers`
-    /// is called, the log lists no aborted transactions, and neither uploads nor deletes segments.
+    /// is called, the log cannot list aborted transactions, and it neither uploads nor deletes segments.
     public var lacksProducerState: Bool { isStartSnapshotLost && remoteStartOffset != nil }
 
     /// Detects a lost or corrupt snapshot at the first segment, while the log is opened.
@@ -19,7 +19,8 @@ extension PartitionLog {
         if try readSnapshot(segments[0].baseOffset, now) == nil { isStartSnapshotLost = true }
     }
 
-    /// Writes the snapshot at the start of `next` if it is missing, before the earlier segments are deleted.
+    /// Writes the producer snapshot at the start of `next` if it is missing. Call this before deleting the segments
+    /// below `next`.
     func saveProducersBeforeDeletion(below next: Segment, now: Timestamp) throws(LogError) {
         isStartSnapshotLost = false
         let offset = next.baseOffset
@@ -41,8 +42,9 @@ extension PartitionLog {
         try onDisk { () throws(FileError) in try file.replace(with: table.snapshot()).close() }
     }
 
-    /// Rebuilds the transaction indexes, the snapshots and the producer state from the remote segment that has the
-    /// record before the local segments. Does nothing if that segment ends outside the local log. Blocks on disk I/O.
+    /// Rebuilds the transaction indexes, the snapshots and the producer state from a remote segment. That segment must
+    /// contain the last record before the local segments. Does nothing if the segment's end is outside the local log.
+    /// Blocks on disk I/O.
     ///
     /// - Parameters:
     ///   - state: The state at the end of the remote segment.
@@ -71,7 +73,7 @@ extension PartitionLog {
                 try segment.transactionIndex.replace(with: aborted)
             }
         }
-        // This snapshot comes last, so that an interrupted restoration is repeated at the next startup.
+        // This snapshot is written last, so that an interrupted rebuild is repeated at the next startup.
         try writeSnapshot(of: state.producers, at: state.offset)
         snapshots.insert(state.offset, at: 0)
         try loadProducers(upTo: logEndOffset, now: now)

@@ -52,7 +52,7 @@ public struct SegmentUploadSource: Sendable {
     public let leaderEpochs: SharedBytes
 }
 
-/// The support for logs whose first records are only in tiered storage (decision 0256).
+/// The methods for logs whose oldest records are only in tiered storage (decision 0256).
 ///
 /// All other operations of the log see only the local segments. The leader epochs reach back to `earliestOffset`,
 /// because they identify the remote segments that belong to this log.
@@ -71,7 +71,7 @@ extension PartitionLog {
         segments.reduce(0) { $0 + ($1.nextOffset > offset ? Int64($1.size) : 0) }
     }
 
-    /// Returns the time by which retention judges `segment`, which must be one of `sealedSegments`.
+    /// Returns the timestamp that time-based retention uses for `segment`, which must be one of `sealedSegments`.
     public func newestTime(of segment: SealedSegment) throws(LogError) -> Timestamp {
         try segments[segmentIndex(for: segment.offsets.lowerBound)].newestTime()
     }
@@ -129,18 +129,21 @@ extension PartitionLog {
         do throws(LogError) {
             _ = try writeEpochs(isDurable: true)
         } catch {
-            // Deletion must work on a full disk. The remote segments can replace missing epochs, but not stale epochs.
+            // Deletion must work on a full disk, so remove the outdated file instead. Missing epochs are restored from
+            // the remote segments, but outdated epochs would go unnoticed.
             guard error.isNoSpace else { throw error }
             try removeIfPresent(PathName.join(directory, LeaderEpochFile.name))
             flushState.directoryChanges += 1
         }
     }
 
-    /// Durably records that the log may begin before its first segment. Blocks briefly on disk I/O, once per log.
+    /// Writes the marker file which records that the log may begin before its first local segment. Blocks briefly on
+    /// disk I/O, once per log.
     public func writeTieredMarker() throws(LogError) {
         guard !hasTieredMarker else { return }
         try ensureFilesExist()
-        // From now on, the first segment no longer corrects a checkpointed log start offset that is out of date.
+        // With the marker, recovery no longer raises an outdated checkpointed start offset to the first segment's base
+        // offset. The start offset must therefore be durable first.
         try persistLogStart(after: earliestOffset)
         try onDisk { () throws(FileError) in
             try fileSystem.createMarkerFile(Self.tieredMarker, in: directory)
@@ -148,7 +151,7 @@ extension PartitionLog {
         hasTieredMarker = true
     }
 
-    /// Gives up the records that are only in tiered storage, because the topic no longer uses tiered storage.
+    /// Advances the log start offset to the local segments, because the topic no longer uses tiered storage.
     public func forgetRemoteSegments() throws(LogError) {
         guard hasTieredMarker || remoteStartOffset != nil else { return }
         try advanceLogStart(to: logStartOffset)
@@ -191,7 +194,8 @@ extension PartitionLog {
     ) throws(LogError) {
         try checkOpen()
         precondition(state.offset > logEndOffset, "the log must skip forward")
-        // Both files precede the truncation, so that a crash cannot leave a log without its start or its producers.
+        // Write both files before truncating, so that a crash cannot leave a log without its start offset or its
+        // producer state.
         try writeTieredMarker()
         try writeSnapshot(of: state.producers, at: state.offset)
         try truncateFully(
@@ -203,8 +207,8 @@ extension PartitionLog {
         _ = try writeEpochs(isDurable: true)
     }
 
-    /// Makes this copy of `source` begin at the same offset in tiered storage. Call this while the copy is
-    /// empty, and again when it is complete. Blocks briefly on disk I/O.
+    /// Gives this log the same start offset in tiered storage as `source`, of which it is a copy. Call this while the
+    /// copy is empty, and again when it is complete. Blocks briefly on disk I/O.
     public func inheritRemoteSegments(of source: PartitionLog) throws(LogError) {
         guard let start = source.remoteStartOffset, start < logStartOffset else { return }
         try removeLogStartMarker(above: start)

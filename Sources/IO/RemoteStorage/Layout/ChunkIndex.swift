@@ -82,7 +82,8 @@ extension ChunkIndex {
         ])
     }
 
-    /// Decodes an index, and checks that its sizes agree with each other and with the transformations of the segment.
+    /// Decodes an index, and checks that its sizes are consistent with each other and with the segment's compression
+    /// and encryption.
     init(json: JSONValue?, isCompressed: Bool, isEncrypted: Bool) throws(MalformedData) {
         let chunkSize = try manifestSize("originalChunkSize", in: json)
         let segmentSize = try manifestSize("originalFileSize", in: json)
@@ -113,8 +114,8 @@ extension ChunkIndex {
         }
     }
 
-    /// Encodes the count, all sizes but the last as differences from their minimum in as few bytes as possible, and
-    /// the last size.
+    /// Encodes the chunk sizes in three parts: their count, all sizes but the last, and the last size. The sizes in the
+    /// second part are stored as differences from their minimum, in as few bytes as possible.
     private static func encodeSizes(_ sizes: [Int]) -> SharedBytes {
         var writer = ByteWriter()
         writer.int32(Int32(sizes.count))

@@ -38,7 +38,7 @@ public struct RemoteObjectKeys: Sendable {
     static let offsetDigits = 20
     private static let idLength = 22
 
-    /// The text before every key. No slash is added to it.
+    /// The prefix of every key. No slash is appended to it.
     public let prefix: String
 
     public init(prefix: String) { self.prefix = prefix }
@@ -50,12 +50,12 @@ public struct RemoteObjectKeys: Sendable {
         "\(prefix)\(name.path).\(kind.rawValue)"
     }
 
-    /// Returns the text with which the keys of a topic's objects start. It ends with a slash.
+    /// Returns the key prefix of a topic's objects. It ends with a slash.
     public func topicPrefix(topic: String, topicID: UUID) -> String {
         "\(prefix)\(topic)-\(topicID)/"
     }
 
-    /// Returns the text with which the keys of a partition's objects start. It ends with a slash.
+    /// Returns the key prefix of a partition's objects. It ends with a slash.
     public func partitionPrefix(topic: String, topicID: UUID, partition: Int32) -> String {
         "\(topicPrefix(topic: topic, topicID: topicID))\(partition)/"
     }

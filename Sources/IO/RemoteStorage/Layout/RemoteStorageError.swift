@@ -2,7 +2,8 @@ public import Ports
 
 /// The failure of an operation on a remote segment.
 public enum RemoteStorageError: Error, Hashable, Sendable, CustomStringConvertible {
-    /// A request failed. A missing object has the kind `noSuchKey`, and a corrupt local file `unreadableContent`.
+    /// A request failed. The kind is `noSuchKey` for a missing object, and `unreadableContent` for a corrupt local
+    /// file.
     case store(ObjectStorageError)
     /// The object with this key is truncated or cannot be decoded.
     case corrupt(key: String, reason: String)

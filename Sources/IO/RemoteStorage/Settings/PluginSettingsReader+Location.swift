@@ -65,8 +65,8 @@ extension PluginSettingsReader {
         }
     }
 
-    /// Returns nil for the default sources of the AWS SDKs. Throws if the settings select another source, because
-    /// ignoring that source could give the broker another identity.
+    /// Returns the configured access key, or nil to use the default credential sources of the AWS SDKs. Throws if the
+    /// settings select an unsupported source, because ignoring that setting could give the broker the wrong identity.
     private mutating func credentials() throws(RemoteStorageSettingsError) -> S3Location
         .Credentials?
     {

@@ -1,6 +1,6 @@
 public import ObjectAccess
 
-/// The choice of the segments whose chunks are compressed with Zstandard.
+/// The policy that determines which segments are compressed with Zstandard.
 public enum CompressionPolicy: Hashable, Sendable {
     case never, always
     /// A segment is compressed unless its first batch is already compressed.
@@ -28,7 +28,7 @@ public struct RemoteStorageSettings: Hashable, Sendable {
     static let urlKey = "remote.log.storage.url"
 
     public var location: ObjectStoreLocation
-    /// The text before every key, within `location`.
+    /// The prefix of every key, relative to `location`.
     public var keyPrefix = ""
     /// The number of a segment's bytes in each chunk. It must be positive.
     public var chunkSize = 4 << 20
@@ -66,7 +66,7 @@ public struct RemoteStorageSettings: Hashable, Sendable {
 }
 
 extension PluginSettingsReader {
-    /// The remedies for settings of the plug-in that have no effect, by the start of their names.
+    /// The advice for each plug-in setting that has no effect, keyed by the prefix of the setting's name.
     private static let remedies: KeyValuePairs = [
         "fetch.": "The broker manages the caches for remote reads itself.",
         "metrics.": "The broker's own metrics cover tiered storage.",
@@ -154,7 +154,8 @@ extension PluginSettingsReader {
         return Set(fields.compactMap(\.self))
     }
 
-    /// Throws for an unknown encryption setting, because ignoring a misspelled name could upload unencrypted data.
+    /// Returns a warning for each setting that was not read. Throws for an unknown encryption setting, because ignoring
+    /// a misspelled name could upload unencrypted data.
     fileprivate func warningsForUnreadSettings() throws(RemoteStorageSettingsError) -> [String] {
         try unreadNames.map { name throws(RemoteStorageSettingsError) in
             let remedy = Self.remedies.first { name.hasPrefix($0.key) }?.value

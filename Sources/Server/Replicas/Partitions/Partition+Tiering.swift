@@ -8,9 +8,9 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// The replica's part in tiered storage. The shard's `RemoteLogAccess` does the rest.
+/// The replica's operations for tiered storage. The shard's `RemoteLogAccess` performs the transfers.
 extension Partition {
-    /// The comparison of the log with the remote segments, for the leader epoch in which this replica was elected.
+    /// The state of the check that a newly elected leader's log does not end below the remote segments.
     enum RemoteEndCheck: Equatable {
         case pending(LeaderEpoch)
         case finished(LeaderEpoch)
@@ -56,7 +56,7 @@ extension Partition {
         return result
     }
 
-    /// Returns true if `result` lacks records from tiered storage that are still being downloaded.
+    /// Returns true if `result` is incomplete because its records are still being downloaded from tiered storage.
     func isRemoteReadPending(for result: FetchPartitionResult) -> Bool {
         result.readableEnd == .none && replicaManager.remoteLogs?.isReadPending(in: self) == true
     }
@@ -76,7 +76,8 @@ extension Partition {
         }
     }
 
-    /// True while this replica is the elected leader, but has not started to lead.
+    /// True while this replica has been elected leader, but still waits for the check of its log against the remote
+    /// segments.
     package var isWaitingToLead: Bool {
         remoteEndCheck == .pending(assigned.leaderEpoch) && role == .idle && !isOffline
             && assigned.leader == context.nodeID
@@ -93,7 +94,7 @@ extension Partition {
         return !isNewPartition && (!isLogEndConfirmed || state.isRecovering)
     }
 
-    /// Starts to lead after `RemoteLogAccess.prepareToLead`.
+    /// Makes this replica the leader, once `RemoteLogAccess.prepareToLead` has checked its log.
     package func startLeading() {
         guard isWaitingToLead else { return }
         remoteEndCheck = .finished(assigned.leaderEpoch)
@@ -121,7 +122,7 @@ extension Partition {
                 movingSegmentsTo: destination)
         }
         guard follower != nil else { return }
-        // Following again ends the fetcher's backoff, during which the leader could delete the next segment too.
+        // Restart the fetcher to end its backoff, during which the leader could delete the next segment too.
         replicaManager.followerListener?.followingEnded(self)
         replicaManager.followerListener?.followingBegan(self)
     }

@@ -46,7 +46,7 @@ package final class Partition {
     var tailBatchHandle: TailBatchCache.Handle?
     /// The high watermark while the replica is neither leader nor follower.
     var idleHighWatermark: Offset
-    /// True once this process has evidence that the log does not end below the records in tiered storage.
+    /// True once this process has confirmed that the local log does not end below the records in tiered storage.
     var isLogEndConfirmed = false
     var remoteEndCheck: RemoteEndCheck?
 

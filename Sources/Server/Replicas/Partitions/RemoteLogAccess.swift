@@ -17,17 +17,18 @@ package protocol RemoteLogAccess: AnyObject {
     func search(
         _ target: Timestamp, from start: Offset, in partition: Partition,
         then: @escaping (RemoteSearchResult) -> Void)
-    /// Returns a summary of the remote segments, or nil while their metadata is being loaded or is incomplete.
+    /// Returns the first offset and the largest timestamp of each remote segment, or nil while the segments' metadata
+    /// is being loaded or is incomplete.
     func timestamps(of partition: Partition) -> [(offset: Offset, maxTimestamp: Timestamp)]?
     /// Returns the offset below which all records are uploaded, or nil while the metadata is being loaded.
     func uploadedEnd(of partition: Partition) -> Offset?
-    /// Restarts a follower behind the remote segments, because its leader no longer has the next records locally.
-    /// Does nothing while an earlier attempt is in progress.
+    /// Restarts a follower's log at the end of a remote segment, because its leader no longer has the next records
+    /// locally. Does nothing while an earlier attempt is in progress.
     func startFollower(_ partition: Partition, leaderStart: Offset)
-    /// Continues the log of an elected leader behind the remote segments if it ends below them, and then calls
-    /// `Partition.startLeading`. That call never happens before this method returns.
+    /// Prepares an elected leader. If its log ends below the remote segments, the log restarts at their end.
+    /// `Partition.startLeading` is called afterwards, and never before this method returns.
     func prepareToLead(_ partition: Partition)
-    /// Lets an empty follower start behind the segments that its leader has uploaded (KIP-1023). Returns true while the
+    /// Lets an empty follower skip the segments that its leader has uploaded (KIP-1023). Returns true while the
     /// follower must discard the records that it fetches.
     func skipUploadedRecords(of partition: Partition, leaderStart: Offset) -> Bool
     /// Deletes the local segments that are uploaded and exceed the local retention.
@@ -40,7 +41,7 @@ package protocol RemoteLogAccess: AnyObject {
 
 /// The parameters of a read from tiered storage.
 package struct RemoteReadRequest: Sendable {
-    /// The first offset to read, and the offset that the reader must not reach.
+    /// The offsets that may be read. The read starts at the lower bound.
     package var offsets: Range<Offset>
     package var maxBytes: Int
     /// True if the first batch is returned even if it exceeds `maxBytes` (KIP-74).
@@ -84,7 +85,7 @@ package struct RemoteLogFailure: Error, Hashable, Sendable {
         case store(ObjectStorageError.Kind)
         /// An object is truncated or has invalid contents.
         case corrupt
-        /// A key is missing or wrong.
+        /// An encryption key is missing or wrong.
         case encryption
         /// Another cluster writes to the bucket.
         case foreignBucket

@@ -29,7 +29,7 @@ package final class TopicSettingsCache {
             schemas: TopicSchemaVerifier(
                 configuration.schemaValidation, topic: topic,
                 directory: context.node.world.schemaDirectory))
-        // As in Kafka, the topics of the brokers themselves are never tiered.
+        // As in Kafka, internal topics are never tiered.
         if InternalTopics.contains(topic) || topic == "__remote_log_metadata" {
             topicSettings.tiering = nil
         }
@@ -45,8 +45,8 @@ package final class TopicSettingsCache {
         return topicSettings
     }
 
-    /// Reports a tiered topic on a broker without tiered storage. Its replicas on this broker ignore the local
-    /// retention and keep their log start offsets, so they are safe as leaders (decision 0089).
+    /// Logs a warning for a tiered topic on a broker without tiered storage. The topic's replicas on this broker ignore
+    /// the local retention and keep their log start offsets, so they can safely become leaders (decision 0089).
     private func warnOfTieredStorage(_ topic: Identifier) {
         context.node.log.write(
             .warn, "tieredTopicStoredLocally", peer: topic.text,

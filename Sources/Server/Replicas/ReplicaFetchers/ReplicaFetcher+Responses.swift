@@ -83,7 +83,8 @@ extension ReplicaFetcher {
         context.loop.scheduleTimer(at: backoffUntil) { self.scheduleFetch() }
     }
 
-    /// Applies the last offsets of the partitions that a response omits because these offsets are still current.
+    /// Applies the saved offsets of the partitions that a response omits. The leader omits a partition if its offsets
+    /// have not changed.
     private func applyOffsets(
         ofOmitted omitted: [PartitionKey: FetchResponse.PartitionData], to number: UInt64
     ) {

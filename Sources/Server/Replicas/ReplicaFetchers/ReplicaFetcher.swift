@@ -42,8 +42,8 @@ final class ReplicaFetcher {
     var changed: [PartitionKey] = []
     /// The partitions to remove from the session in the next request.
     var forgotten: [PartitionKey] = []
-    /// The offsets of responses that were not applied. A session sends unchanged offsets only once (KIP-227), so the
-    /// follower applies them when a later response omits the partition.
+    /// The high watermarks and log start offsets from responses that the follower did not apply. A fetch session sends
+    /// unchanged offsets only once (KIP-227), so the follower applies them when a later response omits the partition.
     var unappliedOffsets: [PartitionKey: FetchResponse.PartitionData] = [:]
     /// The number of partitions waiting for a sync. No request is sent until they are durable.
     var syncing = 0

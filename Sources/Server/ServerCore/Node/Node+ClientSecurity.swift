@@ -3,8 +3,8 @@ public import Model
 public import SASL
 
 extension Node {
-    /// Returns the TLS settings and the SASL credentials with which this node connects to `listener`, for a Kafka
-    /// client inside the broker process. A value is nil if the listener does not need it or the node has none for it.
+    /// Returns the TLS settings and the SASL credentials with which a Kafka client inside this process connects to
+    /// `listener`. Each value is nil if the listener does not need it, or if it is not configured.
     public func clientSecurity(on listener: String) throws -> (
         tls: TLSSettings?, credentials: ClientCredentials?
     ) {

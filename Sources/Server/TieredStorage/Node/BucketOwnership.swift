@@ -5,16 +5,17 @@ internal import RemoteLogMetadata
 internal import RemoteStorage
 internal import Replicas
 
-/// The check that the store is this cluster's store. The first cluster that uploads stores its ID in an object.
+/// The check that the object store belongs to this cluster. The first cluster that uploads writes its ID to the *owner
+/// object*.
 ///
-/// Two clusters do not overwrite each other's segments, but each cluster would take the other's objects for orphans.
-/// The object is read before every change, because an empty store may have taken the place of the real store, as
-/// happens when a file system is unmounted.
+/// Two clusters never overwrite each other's segments, but each cluster would mistake the other's objects for orphans.
+/// The owner object is read before every upload and deletion, because an empty store may have replaced the real store,
+/// for example when a file system is unmounted.
 final class BucketOwnership: Sendable {
     typealias Completion = @Sendable (RemoteLogFailure?) -> Void
 
     private static let objectBytesMax: Int64 = 256
-    /// The number of uploaded segments that are looked for in a store that has no owner.
+    /// The maximum number of uploaded segments that the broker looks for in a store without an owner object.
     private static let probesMax = 8
 
     private let storage: RemoteStorageManager
@@ -29,9 +30,10 @@ final class BucketOwnership: Sendable {
         key = storage.keys.ownerKey
     }
 
-    /// Passes nil to `completion`, on any thread, if this cluster owns the store.
+    /// Checks the owner object. `completion` runs on any thread, and receives nil if this cluster owns the store.
     ///
-    /// - Parameter mayClaim: True to claim a store that has no owner, unless it lacks the cluster's segments.
+    /// - Parameter mayClaim: Whether to create a missing owner object. A store is not claimed if it lacks the segments
+    ///   that this cluster has uploaded.
     func confirm(mayClaim: Bool = true, _ completion: @escaping Completion) {
         store.read(key, range: 0..<Self.objectBytesMax) { [self] result in
             switch result {
@@ -47,7 +49,7 @@ final class BucketOwnership: Sendable {
         }
     }
 
-    /// Returns the newest finished segments of some partitions.
+    /// Returns the newest finished segment of each of up to `probesMax` partitions.
     private func uploadedSegments() -> [RemoteSegment] {
         var found: [RemoteSegment] = []
         for key in metadata.partitions where found.count < Self.probesMax {
@@ -59,7 +61,8 @@ final class BucketOwnership: Sendable {
         return found
     }
 
-    /// Claims the store if it has one of `segments`, as the store of a cluster that has run Apache Kafka does.
+    /// Claims the store if it contains any of `segments`. A store that Apache Kafka has written contains segments but
+    /// no owner object.
     private func probe(_ segments: ArraySlice<RemoteSegment>, _ completion: @escaping Completion) {
         guard let segment = segments.first else {
             let message =

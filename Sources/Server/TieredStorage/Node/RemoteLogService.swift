@@ -15,7 +15,8 @@ package final class RemoteLogService: Sendable {
     let metadata: RemoteMetadataStore
     let readCache: RemoteReadCache
     let ownership: BucketOwnership
-    /// The limiters for `remote.log.manager.copy.max.bytes.per.second` and its counterpart for fetches.
+    /// The rate limiters for `remote.log.manager.copy.max.bytes.per.second` and
+    /// `remote.log.manager.fetch.max.bytes.per.second`.
     let copyQuota = IOThrottler()
     let fetchQuota = IOThrottler()
 
@@ -66,7 +67,7 @@ extension RemoteLogFailure {
     }
 }
 
-/// A partition as the keys of its objects and its metadata records identify it.
+/// A partition's topic name, topic ID and index, which its object keys and its metadata records contain.
 struct RemotePartitionName: Sendable {
     let topic: Identifier
     let key: PartitionKey

@@ -9,7 +9,7 @@ public import ServerCore
 internal import Synchronization
 internal import Telemetry
 
-/// The broker's replay of `__remote_log_metadata`, and its way to write there (Kafka's
+/// The broker's in-memory copy of `__remote_log_metadata`, with methods that append to the topic (Kafka's
 /// `TopicBasedRemoteLogMetadataManager`). Every broker replays all partitions of the topic.
 final class RemoteMetadataStore: RemoteLogMetadataListener {
     typealias Completion = (RemoteLogFailure?) -> Void
@@ -24,7 +24,8 @@ final class RemoteMetadataStore: RemoteLogMetadataListener {
         (self.client, self.log) = (client, log)
     }
 
-    /// The reason why the replayed metadata is unreliable, or nil. No data is deleted while there is such a reason.
+    /// The failure that makes the replayed metadata unreliable, or nil. While it is set, the broker deletes no
+    /// segments.
     var loss: RemoteLogFailure? {
         lossCause.withLock { $0 }.map { RemoteLogFailure(.metadata, $0) }
     }
@@ -47,7 +48,8 @@ final class RemoteMetadataStore: RemoteLogMetadataListener {
 
     func close() { client.close() }
 
-    /// Calls `then` on the loop of `context` when all metadata that the partition had before this call is replayed.
+    /// Calls `then` on the loop of `context` once the broker has replayed all metadata that the partition had before
+    /// this call.
     func catchUp(_ key: PartitionKey, in context: ShardContext, then: @escaping Completion) {
         start(in: context)
         client.catchUp(

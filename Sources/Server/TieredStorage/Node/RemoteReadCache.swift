@@ -5,7 +5,8 @@ internal import Replicas
 internal import Synchronization
 internal import Telemetry
 
-/// A function that repeats the reads of one partition. It is a class, so that a download notifies it only once.
+/// A callback that retries the pending reads of one partition. It is a class so that the cache can compare identities,
+/// and wakes each waiter only once per download.
 final class ReadWaiter: Sendable {
     let wake: @Sendable () -> Void
 
@@ -56,7 +57,8 @@ final class RemoteReadCache: Sendable {
         var result: Result<Value, RemoteLogFailure>?
         var size: Int
         var waiters: [ReadWaiter] = []
-        /// The time until which the entry is not evicted. A failure is reported until then, and retried afterwards.
+        /// The time until which the entry cannot be evicted. If the download failed, readers receive the failure until
+        /// this time, and the download is retried afterwards.
         var protectedUntil = Instant.distantFuture
         var lastUse = 0
     }
@@ -81,9 +83,9 @@ final class RemoteReadCache: Sendable {
 
     private static let protectionTime = Duration.seconds(2)
     private static let failureTime = Duration.milliseconds(500)
-    /// The least size that is charged for an entry, which limits the number of entries.
+    /// The minimum size that an entry counts for, which limits the number of entries.
     static let entryBytesMin = 8 << 10
-    /// The number of entries that are admitted whatever their size, so that a single reader always makes progress.
+    /// The number of entries that are admitted regardless of their size, so that a single reader always makes progress.
     private static let entriesMin = 8
 
     let bytesMax: Int
@@ -133,7 +135,7 @@ final class RemoteReadCache: Sendable {
     private func reserve(_ size: Int, isReadAhead: Bool, in state: inout State, now: Instant)
         -> Bool
     {
-        // Reading ahead leaves a quarter of the memory, and most of the queue, to the readers that are waiting.
+        // Read-ahead leaves a quarter of the memory, and most of the download queue, to readers that are waiting.
         let limit = isReadAhead ? bytesMax / 4 * 3 : bytesMax
         let loadsMax = readerCount + (isReadAhead ? readerCount : queuedLoadsMax)
         guard state.loadCount < loadsMax else { return false }
@@ -167,7 +169,7 @@ final class RemoteReadCache: Sendable {
         for waiter in waiters { waiter.wake() }
     }
 
-    /// Ends the protection of an entry that its reader no longer needs.
+    /// Allows the eviction of an entry that its reader no longer needs.
     func release(_ key: Key) {
         state.withLock { state in
             if case .success? = state.entries[key]?.result {

@@ -5,7 +5,7 @@ public import ServerCore
 
 /// A broker's access to the topic `__remote_log_metadata`. Its methods are thread-safe and do not block.
 ///
-/// A `key` selects a partition of the topic as a record's key would, but the records have no keys.
+/// A `key` is hashed like a record key to select a partition of the topic. The records themselves have no keys.
 public protocol RemoteLogMetadataClient: AnyObject, Sendable {
     /// A completion runs exactly once, on any thread. It receives nil, or the cause of a failure.
     typealias Completion = @Sendable (_ failure: String?) -> Void
@@ -35,7 +35,7 @@ public protocol RemoteLogMetadataListener: AnyObject, Sendable {
     func recordsLost(cause: String)
 }
 
-/// The parts of tiered storage that the environment of a broker supplies.
+/// The dependencies of tiered storage that a broker receives from outside: the object store and the metadata client.
 public struct TieredStorageBackend: Sendable {
     let storage: RemoteStorageManager
     let makeMetadataClient: @Sendable (Node) -> any RemoteLogMetadataClient

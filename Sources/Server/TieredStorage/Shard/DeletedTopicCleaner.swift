@@ -9,19 +9,21 @@ internal import Telemetry
 
 /// Deletes the remote segments of topics that were deleted and can no longer be undeleted (decision 0259).
 ///
-/// Every broker that has seen the deletion can do this work, so it does not depend on the topic's former leaders. A
-/// topic that is merely unknown is left alone, because the broker's metadata may be stale or incomplete.
+/// Any broker that has seen the deletion can do this work, so the cleanup does not depend on the topic's former
+/// leaders. The segments of a topic that is merely unknown are kept, because the broker's metadata may be stale or
+/// incomplete.
 final class DeletedTopicCleaner {
-    /// The number of task intervals for which a broker leaves the work to each live broker with a lower ID.
+    /// The delay, in task intervals, that a broker adds for each live broker with a lower ID. The delay lets the broker
+    /// with the lowest ID do the work first.
     private static let intervalsPerRank = 10
-    /// The number of deleted topics that the broker remembers, and the time for which it remembers a topic that has no
+    /// The maximum number of deleted topics that the broker tracks, and how long it tracks a deleted topic without
     /// segments. A former leader may still add a segment during that time.
     private static let topicsMax = 100_000
     private static let memoryTime = Duration.hours(1)
 
     private let service: RemoteLogService
     private let context: ShardContext
-    /// The time at which this broker saw each topic disappear for good.
+    /// The time at which this broker saw that each topic was deleted permanently.
     private var deletionTimes: [TopicID: Instant] = [:]
     private var isRunning = false
 

@@ -1,5 +1,5 @@
-/// A limit on the number of operations that run at the same time. The other operations wait in order. Each partition
-/// has at most one operation in a queue. Confined to one event loop.
+/// A queue that limits the number of operations that run at the same time. Further operations wait in order. Each
+/// partition has at most one operation in a queue. Confined to one event loop.
 final class OperationQueue {
     /// An asynchronous operation. The operation must call `done` exactly once, when it has finished.
     typealias Operation = (_ done: @escaping () -> Void) -> Void
@@ -15,7 +15,7 @@ final class OperationQueue {
     }
 
     private func startOperations() {
-        // An operation may end at once, and must not start the next operation recursively.
+        // An operation may finish synchronously. It must not start the next operation recursively.
         guard !isStarting else { return }
         isStarting = true
         defer { isStarting = false }

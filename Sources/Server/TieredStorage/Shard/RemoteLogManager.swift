@@ -8,12 +8,12 @@ package import Replicas
 internal import ServerCore
 internal import Telemetry
 
-/// The tiered storage of one shard's replicas. It runs their tasks every `remote.log.manager.task.interval.ms`, and
-/// serves their remote reads. Confined to the shard's loop.
+/// The manager of tiered storage for one shard's replicas. It runs their tasks every
+/// `remote.log.manager.task.interval.ms`, and serves their remote reads. Confined to the shard's loop.
 package final class RemoteLogManager: RemoteLogAccess {
-    /// The number of followers that start from tiered storage at the same time.
+    /// The maximum number of followers that start from tiered storage at the same time.
     private static let followerStartsMax = 16
-    /// The most bytes of remote records that one loop iteration verifies and copies.
+    /// The maximum number of bytes of remote records that one loop iteration verifies and copies.
     private static let iterationBytesMax = 8 << 20
 
     unowned let replicaManager: ReplicaManager
@@ -164,7 +164,7 @@ package final class RemoteLogManager: RemoteLogAccess {
     }
 
     package func prepareToLead(_ partition: Partition) {
-        // The new state loads the metadata, and then runs its tasks.
+        // Creating the `TieredPartition` loads the metadata and then runs its tasks, which include the check.
         _ = tiered(partition)
     }
 

@@ -57,7 +57,7 @@ final class RemoteTimestampSearch {
         }
     }
 
-    /// Returns the next batch whose largest timestamp reaches the target, or nil if the local log follows.
+    /// Returns the next batch whose largest timestamp is at or after the target, or nil if no remote batch matches.
     private func nextCandidate() throws(ReadInterruption) -> RecordBatchView? {
         let remote = tiered.remoteLog()
         offset = max(offset, remote.startOffset)

@@ -122,7 +122,7 @@ extension TieredPartition {
     func expireSegments() {
         guard mayLead, partition.settings.tiering != nil else { return }
         let remote = remoteLog()
-        // Uncommitted records may still be truncated, so they must not displace committed records.
+        // Uncommitted records may still be truncated, so they must not count toward `retention.bytes`.
         let committed =
             localBytes(above: remote.uploadedEnd) - localBytes(above: partition.highWatermark)
         let start = remote.retainedStart(
@@ -133,7 +133,8 @@ extension TieredPartition {
     func segmentsToDelete() -> [RemoteSegmentMetadata] {
         let (log, remote) = (partition.log, remoteLog())
         guard partition.settings.tiering != nil else {
-            // Tiered storage was disabled (KIP-950). The log must durably start at its local segments first.
+            // Tiered storage was disabled (KIP-950). Delete the remote segments only after the log start offset has
+            // durably advanced to the local segments.
             let isLocal = log.durableLogStartOffset == log.logStartOffset
             return isLocal ? remote.list.segments.filter { $0.lastEpoch <= leaderEpoch } : []
         }
@@ -143,8 +144,8 @@ extension TieredPartition {
                 now: context.loop.wallTime))
     }
 
-    /// Delays the deletion of unfinished copies. A request of such a copy may still be on its way to the store, and
-    /// would leave an orphaned object if it arrived after the deletion.
+    /// Returns `due` without the unfinished copies that became due recently. An upload request of such a copy may still
+    /// be in flight, and would leave an orphaned object if it arrived after the deletion.
     private func omittingRecentCopies(_ due: [RemoteSegmentMetadata]) -> [RemoteSegmentMetadata] {
         let now = context.loop.now
         let interval = context.brokerSettings.duration("remote.log.manager.task.interval.ms")

@@ -13,9 +13,9 @@ internal import Telemetry
 /// returns, and the reader repeats the read when it is woken. One fetch can therefore wait for many partitions.
 extension TieredPartition {
     private static let quotaSetting = "remote.log.manager.fetch.max.bytes.per.second"
-    /// The number of readers whose places in the segments are remembered.
+    /// The maximum number of read positions that the partition remembers.
     private static let cursorsMax = 1_024
-    /// The number of segments that reading ahead may reach.
+    /// The maximum number of segments that read-ahead covers.
     private static let readAheadSegmentsMax = 16
 
     func read(_ request: RemoteReadRequest) -> RemoteReadResult {
@@ -38,7 +38,8 @@ extension TieredPartition {
         }
     }
 
-    /// Arranges for the readers to be woken. Returns false, and reports the failure, if the read has failed.
+    /// Arranges for the readers to be woken when they can continue. If the interruption is a failure, reports it and
+    /// returns false.
     func wait(after interruption: ReadInterruption) -> Bool {
         switch interruption {
         case .failed(let failure):
@@ -91,7 +92,7 @@ extension TieredPartition {
         while offset < remote.localOffsets.lowerBound {
             let part = try part(at: offset, in: remote)
             if let records = try records(of: part, in: remote, for: request) { return records }
-            // Compaction has removed the last offsets of the segment, before the topic became tiered.
+            // Compaction removed the last offsets of this segment before the topic became tiered.
             offset = part.offsets.upperBound
         }
         return try readingLocalLog { () throws(LogError) in
@@ -151,7 +152,7 @@ extension TieredPartition {
             cursor = try segment.cursor(before: offset)
             cursor.isSequential = cursors[offset]?.isSequential ?? false
         }
-        // An interrupted seek continues where it stopped.
+        // Save the cursor, so that an interrupted seek continues where it stopped.
         defer { remember(cursor, for: offset) }
         while true {
             guard manager.readAllowance > 0 else { throw .throttled(until: context.loop.now) }
@@ -168,7 +169,8 @@ extension TieredPartition {
         cursors[offset] = cursor
     }
 
-    /// Returns the batches from `cursor` on that are cached and fit the request. Throws only for the first batch.
+    /// Returns the cached batches from `cursor` on that fit the request. Throws only if the first batch is not
+    /// available.
     private func batches(
         of segment: inout CachedSegment, at cursor: inout SegmentCursor, below bound: Offset,
         for request: RemoteReadRequest
@@ -208,7 +210,7 @@ extension TieredPartition {
     }
 
     /// Returns the aborted transactions that overlap `offsets`. Their markers may be in any later segment, remote or
-    /// local. The search ends at the first marker at which all these transactions had ended (KAFKA-17801).
+    /// local. The search stops at the first marker whose last stable offset is beyond `offsets` (KAFKA-17801).
     private func abortedTransactions(in offsets: Range<Offset>, _ remote: RemoteLog)
         throws(ReadInterruption) -> [AbortedTransaction]
     {

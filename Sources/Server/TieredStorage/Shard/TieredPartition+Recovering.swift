@@ -26,13 +26,14 @@ extension TieredPartition {
         return RemoteLogFailure(.metadata, message)
     }
 
-    /// Lets an elected leader start once its log is known to reach the end of the remote segments.
+    /// Makes an elected replica the leader once its log is known to reach the end of the remote segments.
     func prepareToLead() {
         guard isCurrent, partition.isWaitingToLead, recovering.mayStart(at: context.loop.now)
         else { return }
         guard partition.settings.tiering != nil else { return partition.startLeading() }
         guard isLoaded || service.metadata.loss != nil else {
-            // A log without any sign of a loss must not stay unavailable together with the metadata topic.
+            // If the metadata topic is unavailable, a log that shows no sign of data loss becomes leader without the
+            // check. Otherwise the partition would be unavailable too.
             let log = partition.log
             let looksIntact = log.size > 0 && !log.recoveryReport.hasLostSyncedData
             if loading.failure != nil, looksIntact { partition.startLeading() }
@@ -63,11 +64,12 @@ extension TieredPartition {
             recovering.mayStart(at: context.loop.now),
             let segment = remoteLog().segmentBeforeLocalLog()
         else { return }
-        // The next pass of the tasks makes the next attempt.
+        // If this attempt fails, the next run of the periodic tasks retries it.
         download(segment, "restoreProducers", next: {}).restoreProducers()
     }
 
-    /// Begins a recovery from `segment`. `next` runs at once after a success, or after a backoff following a failure.
+    /// Begins a recovery from `segment`. `next` runs immediately after a success, or after a backoff if the download
+    /// fails.
     private func download(
         _ segment: RemoteSegmentMetadata, _ operation: String, next: @escaping () -> Void
     ) -> SegmentStateDownload {

@@ -8,10 +8,11 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// The tiered storage of one replica, for one role and leader epoch (Kafka's `RLMTask`). Confined to the partition's
-/// loop. The `RemoteLogManager` replaces this object when the role, the epoch or `remote.storage.enable` changes.
+/// The tiered storage state of one replica, for one role and leader epoch (Kafka's `RLMTask`). Confined to the
+/// partition's loop. The `RemoteLogManager` replaces this object when the role, the epoch or `remote.storage.enable`
+/// changes.
 final class TieredPartition {
-    /// The progress of one kind of operation, of which at most one runs at a time.
+    /// The state of one kind of operation, such as uploads. At most one operation of each kind runs at a time.
     struct Activity {
         var isRunning = false
         /// The failure of the last operation, or nil if it succeeded.
@@ -41,7 +42,7 @@ final class TieredPartition {
     private var hasTriedToSkip = false
     /// The time at which each unfinished copy first became due for deletion.
     var unfinishedCopyTimes: [UUID: Instant] = [:]
-    /// The values of the gauges at the last pass.
+    /// The values of the gauges at the last run of the periodic tasks.
     var gaugeSamples: [(metric: MetricDefinition, value: Int64)] = []
 
     var readFailure: RemoteLogFailure?
@@ -49,7 +50,7 @@ final class TieredPartition {
     var isReadPending = false
     /// The time of the earliest timer that wakes the readers.
     var wakeTime = Instant.distantFuture
-    /// The places at which recent reads have stopped, by the offset that their readers will request.
+    /// The positions at which recent reads stopped, keyed by the offset that each reader will request next.
     var cursors: [Offset: SegmentCursor] = [:]
     /// The searches by timestamp that wait for a download.
     var waitingSearches: [() -> Void] = []
@@ -78,7 +79,8 @@ final class TieredPartition {
             && (partition.settings.tiering != nil) == isTiered
     }
 
-    /// True if this replica may upload and delete segments. A leader without a lease may have been replaced.
+    /// True if this replica may upload and delete segments. A leader whose broker no longer renews its lease may
+    /// already have been replaced.
     var mayLead: Bool {
         isCurrent && isLoaded && role == .leader && service.metadata.loss == nil
             && context.node.lease.isRenewing(at: context.loop.clock)
@@ -107,8 +109,8 @@ final class TieredPartition {
         }
     }
 
-    /// Reports a leader whose log ends before the uploaded records. The leader has lost committed records, and will
-    /// reuse their offsets.
+    /// Logs an error if the leader's log ends before the uploaded records. Such a leader has lost committed records,
+    /// and will reuse their offsets.
     private func reportLostRecords() {
         let end = partition.log.logEndOffset
         guard isCurrent, role == .leader, isTiered,
@@ -153,7 +155,7 @@ final class TieredPartition {
         updateGauges(dueForDeletion: due)
     }
 
-    /// Ends an operation, and calls `next` at once after a success or after a backoff following a failure.
+    /// Ends an operation. Calls `next` immediately after a success, or after a backoff if the operation failed.
     func finish(
         _ activity: ReferenceWritableKeyPath<TieredPartition, Activity>, _ operation: String,
         _ failure: RemoteLogFailure?, next: @escaping () -> Void
@@ -188,7 +190,8 @@ final class TieredPartition {
             !tiering.isCopyDisabled, !partition.areAppendsBlocked
         else { return }
         do throws(LogError) {
-            // With the marker, the log also persists each start offset that its total retention chooses.
+            // Write the marker now, so that the log also persists the start offset when total retention deletes local
+            // segments.
             if partition.log.isOnDisk { try partition.log.writeTieredMarker() }
             let removal = try partition.log.deleteUploadedSegments(
                 below: remoteLog().uploadedEnd, age: tiering.localRetention,
@@ -201,7 +204,8 @@ final class TieredPartition {
         }
     }
 
-    /// Makes one attempt to start a new, empty follower behind the uploaded segments. Returns true during the attempt.
+    /// Makes one attempt to start a new, empty follower at the end of the uploaded segments. Returns true while the
+    /// attempt runs.
     func skipUploadedRecords(leaderStart: Offset) -> Bool {
         guard FollowerStart.maySkipUploadedRecords(partition),
             !partition.assigned.inSyncReplicas.contains(context.nodeID)

@@ -6,7 +6,7 @@ internal import RemoteLogMetadata
 internal import RemoteStorage
 internal import Replicas
 
-/// The place of a reader in a remote segment.
+/// The position of a reader in a remote segment.
 struct SegmentCursor {
     let segment: UUID
     /// The position of the next batch.
@@ -79,8 +79,8 @@ extension CachedSegment {
         return low == 0 ? nil : (low - 1) * size
     }
 
-    /// Returns the verified batch at `cursor`, or nil at the end of the segment. If the offset index has led the cursor
-    /// to an invalid position, the cursor moves to the start of the segment.
+    /// Returns the verified batch at `cursor`, or nil at the end of the segment. If the cursor came from an invalid
+    /// entry of the offset index, the cursor is reset to the start of the segment.
     mutating func batch(at cursor: inout SegmentCursor) throws(ReadInterruption) -> RecordBatchView?
     {
         guard cursor.position < size else { return nil }
@@ -102,7 +102,8 @@ extension CachedSegment {
         var isInOrder =
             header.baseOffset >= cursor.nextOffset && header.lastOffset <= metadata.endOffset
             && header.partitionLeaderEpoch <= metadata.lastEpoch
-        // A gap is valid in a topic that was compacted earlier (KAFKA-15388), unless the next batch contradicts it.
+        // A gap in the offsets is valid in a topic that was compacted earlier (KAFKA-15388). It indicates corruption
+        // only if the next batch overlaps this batch.
         if isInOrder, header.baseOffset > cursor.nextOffset, positions.upperBound < size {
             isInOrder = try self.header(at: positions.upperBound).baseOffset >= header.nextOffset
         }

@@ -15,8 +15,8 @@ enum ReadInterruption: Error {
     case failed(RemoteLogFailure)
 }
 
-/// The contents of a remote segment, as far as the `RemoteReadCache` has them. Each method returns immediately. If
-/// data is missing, the method starts its download and throws.
+/// A view of a remote segment through the `RemoteReadCache`. Each method returns immediately. If data is not cached,
+/// the method starts its download and throws.
 struct CachedSegment {
     /// The delay before a reader tries again after the cache was full.
     private static let fullCacheBackoff = Duration.milliseconds(20)
@@ -167,7 +167,7 @@ struct CachedSegment {
         return true
     }
 
-    /// Allows the eviction of the blocks that a reader has passed by reading `positions`.
+    /// Allows the eviction of the blocks that a reader has finished with after reading `positions`.
     func release(_ positions: Range<Int>) throws(ReadInterruption) {
         let step = blockSize(try manifest())
         let end = (positions.upperBound + (positions.upperBound == size ? step - 1 : 0)) / step

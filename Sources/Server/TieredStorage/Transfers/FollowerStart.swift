@@ -10,14 +10,15 @@ internal import ServerCore
 internal import Wire
 internal import WireMessages
 
-/// One attempt to restart a follower behind a remote segment (Kafka's `TierStateMachine`). Confined to the
+/// One attempt to restart a follower's log at the end of a remote segment (Kafka's `TierStateMachine`). Confined to the
 /// partition's loop.
 ///
-/// The follower requests the start of its leader's local log. It chooses a segment that ends there or later,
-/// confirms that the leader's log contains the segment, and takes the leader epochs and the producers from the segment.
+/// The follower requests the start of its leader's local log. It chooses a segment that ends there or later, confirms
+/// that the leader's log contains the segment, and loads the leader epochs and the producer state from the segment.
 struct FollowerStart {
     private static let requestTimeout = Duration.seconds(30)
-    /// The number of segments that one attempt offers to the leader. The first fails only after an unclean election.
+    /// The maximum number of segments that one attempt checks against the leader's log. The first segment matches
+    /// unless there was an unclean election.
     private static let candidatesMax = 16
 
     let partition: Partition
@@ -78,7 +79,8 @@ struct FollowerStart {
         }
     }
 
-    /// Finds the first segment whose last record the leader has in the same epoch. The leader then has all its records.
+    /// Finds the first segment whose last record has the same epoch in the leader's log. All records of that segment
+    /// then match the leader's log.
     private func confirm(_ candidates: ArraySlice<RemoteSegmentMetadata>, reaching offset: Offset) {
         guard let segment = candidates.first, isWanted() else {
             return fail("No remote segment of the leader's log reaches offset \(offset.rawValue).")

@@ -51,7 +51,7 @@ final class SegmentCopy {
                 indexInterval: partition.log.configuration.indexIntervalBytes))
     }
 
-    /// Verifies the segment in steps on the directory's background thread. The copy quota paces the steps.
+    /// Verifies the segment in steps on the directory's background thread. The copy quota limits the rate of the steps.
     private func verify(_ progress: SegmentVerification) {
         guard isWanted() else { return completion(nil) }
         guard !progress.isComplete else { return recordStart(progress) }
@@ -141,7 +141,7 @@ final class SegmentCopy {
                     "The custom metadata has \(size) bytes. Raise \(Self.customMetadataSetting)."
                 return abandon(RemoteLogFailure(.metadata, message))
             }
-            // The store may have been replaced during the upload.
+            // Check the owner again, because the store may have been replaced during the upload.
             let resume: BucketOwnership.Completion = context.callback { [self] failure in
                 guard failure == nil, isWanted() else { return abandon(failure) }
                 recordEnd(customMetadata: uploaded.customMetadata)
@@ -154,7 +154,7 @@ final class SegmentCopy {
         let change = RemoteLogEvent.Change.updated(
             id: metadata.id, state: .copyFinished, customMetadata: customMetadata)
         service.metadata.append([change], of: name, in: context) { [self] failure in
-            // After a failure the record may still arrive, so the objects must stay.
+            // After a failure, the metadata record may still be committed, so the objects must be kept.
             guard failure == nil else { return completion(failure) }
             guard service.metadata[partition.key]?.state(of: metadata.id) == .copyFinished else {
                 // The segment was deleted during the upload, possibly before its objects existed.
@@ -164,8 +164,8 @@ final class SegmentCopy {
         }
     }
 
-    /// Deletes the objects of a copy that can never finish. A leader deletes its metadata later, and repeats this
-    /// deletion then.
+    /// Deletes the objects of a copy that can never finish. A leader later deletes the copy's metadata, and then
+    /// deletes the objects again.
     private func abandon(_ failure: RemoteLogFailure?) {
         let resume = context.callback { [self] (result: Result<Void, RemoteStorageError>) in
             if case .failure(let error) = result {

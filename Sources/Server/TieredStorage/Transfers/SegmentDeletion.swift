@@ -15,7 +15,7 @@ struct SegmentDeletion {
     private let service: RemoteLogService
     private let context: ShardContext
 
-    /// Creates the deletion of the first segments among `due`.
+    /// Creates a deletion of the first `segmentsMax` segments of `due`.
     init(
         _ due: some Sequence<RemoteSegmentMetadata>, of name: RemotePartitionName,
         service: RemoteLogService, context: ShardContext

@@ -9,8 +9,8 @@ internal import RemoteStorage
 internal import Replicas
 internal import ServerCore
 
-/// One attempt to download the leader epochs and the producers at the end of a remote segment, and to apply them to a
-/// replica. Confined to the partition's loop.
+/// One attempt to download the leader epochs and the producer state at the end of a remote segment, and to apply them
+/// to a replica. Confined to the partition's loop.
 struct SegmentStateDownload {
     let segment: RemoteSegmentMetadata
     let partition: Partition
@@ -22,7 +22,7 @@ struct SegmentStateDownload {
 
     private var context: ShardContext { partition.context }
 
-    /// Empties the local log, and continues it behind the segment. `start` becomes the log start offset.
+    /// Empties the local log, and restarts it at the end of the segment. `start` becomes the log start offset.
     func restartLog(startingAt start: Offset) {
         downloadState { state, _ in
             changeLog { () throws(LogError) in
@@ -32,7 +32,7 @@ struct SegmentStateDownload {
         }
     }
 
-    /// Restores the producer state of the local log, which begins inside the segment or directly behind it.
+    /// Restores the producer state of the local log, which begins inside the segment or directly after it.
     func restoreProducers() {
         downloadState { state, manifest in
             service.storage.readIndex(

@@ -4,8 +4,8 @@ public import Ports
 
 /// A bucket in virtual time, which several simulated processes share.
 ///
-/// A request travels to the store, takes effect atomically, and its response travels back. A request that has left its
-/// process takes effect even if the process ends. All delays and faults derive from the store's seed.
+/// Each request has a delay, then takes effect atomically, and its response has another delay. A request that was sent
+/// takes effect even if its process ends. All delays and faults derive from the store's seed.
 public final class SimulatedObjectStore: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
@@ -64,7 +64,7 @@ public final class SimulatedObjectStore: @unchecked Sendable {
 
     // MARK: Requests
 
-    /// Returns the time that a request or a response travels.
+    /// Returns the one-way network delay of a request or a response.
     func randomTravelTime() -> Duration {
         .microseconds(Int.random(in: faults.latency, using: &random) / 2)
     }

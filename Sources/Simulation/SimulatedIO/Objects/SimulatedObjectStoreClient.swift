@@ -2,7 +2,7 @@ internal import Bytes
 internal import Model
 internal import Ports
 
-/// The access of one simulated process to a `SimulatedObjectStore`. It stands for the client's worker threads.
+/// One simulated process's client of a `SimulatedObjectStore`. It simulates the worker threads of the real client.
 final class SimulatedObjectStoreClient: ObjectStorage, @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 

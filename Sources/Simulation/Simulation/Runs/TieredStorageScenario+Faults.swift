@@ -49,7 +49,8 @@ extension TieredStorageScenario {
         damagedObjects = []
     }
 
-    /// Truncates some segments or flips a bit in them, until the store heals, and starts a consumer that reads them.
+    /// Corrupts some segments by truncating them or flipping a bit, and starts a consumer that reads them. `healStore`
+    /// repairs the segments.
     private func damageObjects() {
         guard damagedObjects.isEmpty else { return }
         for key in store.keys where key.hasPrefix("orders") && key.hasSuffix(".log") {
@@ -58,7 +59,7 @@ extension TieredStorageScenario {
             var bytes = content.array
             switch cluster.randomInt(0...2) {
             case 0: bytes.removeLast(cluster.randomInt(1...bytes.count))
-            // The checksum does not cover the base offset, whose lowest byte has this position.
+            // Byte 7 is the lowest byte of the base offset, which the batch's checksum does not cover.
             case 1: bytes[7] ^= 1 << UInt8(cluster.randomInt(0...2))
             default: bytes[bytes.count - 1] ^= 1
             }

@@ -7,8 +7,8 @@ internal import SimulatedIO
 /// The tiered storage simulation for one seed. Three topics with small segments are tiered while brokers fail,
 /// replicas move, and the object store is slow, fails and is down. Consumers repeatedly read from the bucket.
 ///
-/// After the faults, every retained record must be readable. The topics are then deleted or made local while a broker
-/// is dead, and their objects must disappear.
+/// After the faults, every retained record must be readable. Then, while a broker is down, the topics are deleted or
+/// have tiered storage disabled, and their objects must disappear.
 public final class TieredStorageScenario {
     private static let faultTime = Duration.seconds(12)
     private static let settlingTime = Duration.seconds(90)
@@ -120,7 +120,8 @@ public final class TieredStorageScenario {
         cluster.time.advance(.seconds(2))
     }
 
-    /// Checks that the brokers leave another cluster's bucket alone, and then hands the bucket to them.
+    /// Checks that the brokers have not written to a bucket that another cluster owns. Then removes the owner object,
+    /// so that this cluster can claim the bucket.
     private func takeOverBucket() {
         if store.keys != [Self.ownerKey] {
             cluster.checker.report(
@@ -238,7 +239,8 @@ public final class TieredStorageScenario {
     }
 
     private func verifyExpiredObjectsAreGone() -> Bool {
-        // The leader's log start offset may be lower than a former leader's, so the consumer's first offset is used.
+        // The current leader's log start offset may be lower than a former leader's, so this check uses the first
+        // offset that the consumer received.
         var starts: [TopicPartition: Offset] = [:]
         for reader in readers.values {
             starts.merge(reader.records.compactMapValues(\.first?.offset)) { first, _ in first }

@@ -12,8 +12,8 @@ struct RemoteLogVerification {
     struct Target: Sendable {
         let partition: TopicPartition
         let key: PartitionKey
-        /// The offset from which all replicas had their records on disk before the metadata was read. Remote segments
-        /// must cover the offsets from the log start up to this offset.
+        /// The highest local log start offset of the replicas, read before the metadata. Remote segments must cover the
+        /// offsets from the log start up to this offset.
         let localStart: Offset
     }
 
@@ -79,7 +79,7 @@ struct RemoteLogVerification {
     /// Returns the parts of `range` that no segment covers. The segments are sorted by start offset, and may overlap.
     ///
     /// - Parameter epochEnds: The end offset of each epoch in the leader's log. A segment covers only the offsets at
-    ///   which it matches that log, because an unclean election can leave another history in the bucket.
+    ///   which it matches that log, because an unclean election can leave segments of a diverged log in the bucket.
     static func gaps(
         between segments: [RemoteSegmentMetadata], in range: Range<Offset>,
         epochEnds: [LeaderEpoch: Offset]

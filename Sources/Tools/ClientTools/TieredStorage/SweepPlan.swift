@@ -5,9 +5,10 @@ internal import RemoteStorage
 
 /// The classification of a bucket's objects by `martlet sweep` (decision 0266).
 ///
-/// An object is an orphan only if this cluster's metadata has its segment. A broker commits a segment's first record
-/// before it uploads the segment's objects. If the metadata is read after the listing, an upload in progress therefore
-/// belongs to a segment that is known and not deleted. The objects of another cluster belong to no known segment.
+/// An object can be an orphan only if its segment appears in this cluster's metadata. A broker commits a segment's
+/// first metadata record before it uploads the segment's objects. Because the metadata is read after the listing, an
+/// upload in progress always belongs to a segment that is known and not deleted. The objects of another cluster belong
+/// to no known segment.
 struct SweepPlan {
     /// The objects of one topic's segments that the metadata does not mark as deleted.
     struct TopicObjects {
@@ -16,7 +17,8 @@ struct SweepPlan {
         var objects: [ObjectSummary] = []
     }
 
-    /// The time without a new object after which no broker is assumed to upload segments of a deleted topic.
+    /// If a deleted topic has received no object for this long, the tool assumes that no broker still uploads its
+    /// segments.
     static let quietPeriod = Duration.minutes(60)
 
     /// The objects of segments whose deletion has finished. A delayed upload creates such objects.

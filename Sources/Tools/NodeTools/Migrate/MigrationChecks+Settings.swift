@@ -58,7 +58,7 @@ extension MigrationChecks {
             PlugIn(name: $0, severity: .warning, remedy: "use the built-in assignors")
         }
 
-    /// The only plug-in of tiered storage that Martlet implements for each of these settings.
+    /// For each plug-in setting of tiered storage, the only class that Martlet implements.
     private static let tieredStorageClasses = [
         "remote.log.storage.manager.class.name": RemoteStorageSettings.aivenClassName,
         "remote.log.metadata.manager.class.name":

@@ -122,7 +122,7 @@ package struct StorageFormatter: Sendable {
 
     /// Formats directories that a restore has filled. The controller writes `records` at the cluster's first start.
     ///
-    /// The metadata directory is formatted last, because a node can start without another directory.
+    /// The metadata directory is formatted last, because a node can start as soon as that directory is formatted.
     package func completeRestore(
         with records: [MetadataRecord], on fileSystem: any FileSystem, entropy: any RandomSource,
         now: Timestamp
