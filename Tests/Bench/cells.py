@@ -32,6 +32,8 @@ class Load:
     tls: bool = False
     # The duration of each transaction in milliseconds, or 0 for none. Only Martlet's perf tools support this.
     transaction_ms: int = 0
+    # More `name=value` arguments for client.c.
+    arguments: tuple = ()
 
     @property
     def volume(self):

@@ -1,11 +1,12 @@
 // A librdkafka load generator for any Kafka-compatible cluster, used by `make bench`.
 //
-//   client produce|fetch|echo topic=T records=N [size=BYTES] [rate=N] [clients=N] [librdkafka's property=value…]
+//   client produce|fetch|echo topic=T records=N [size=BYTES] [rate=N] [clients=N] [stride=N] [property=value…]
 //
 // produce: sends N records across all clients, and measures from the call to the acknowledgement. fetch: each client
-// reads N records from the beginning. echo: measures end-to-end latency with a consumer at the log end. With a rate,
-// latency counts from each record's scheduled time, which avoids coordinated omission, and every partition is warmed up
-// first. Prints one line of JSON. Exits with 1 if a record fails or after two minutes.
+// reads N records from the beginning, or from the offset that is its number times the stride. echo: measures end-to-end
+// latency with a consumer at the log end. With a rate, latency counts from each record's scheduled time, which avoids
+// coordinated omission, and every partition is warmed up first. The properties are librdkafka's. Prints one line of
+// JSON. Exits with 1 if a record fails or after two minutes.
 #include <librdkafka/rdkafka.h>
 #include <pthread.h>
 #include <stdarg.h>
@@ -20,7 +21,7 @@ enum { CLIENTS_MAX = 1000, PARTITIONS_MAX = 10000, SECONDS_MAX = 120, SLOT_US = 
 enum { SLOTS = SECONDS_MAX * 10 + 1, BUCKETS = 64 * 32, PULL = 10000 };
 
 static const char *topic;
-static int64_t records, size = 1024, rate, clients = 1;
+static int64_t records, size = 1024, rate, clients = 1, stride;
 static rd_kafka_conf_t *properties;
 static int64_t began;
 static _Atomic int64_t settled, bytes, last_us, is_done;
@@ -149,13 +150,13 @@ static void touch(rd_kafka_t *client, int partitions) {
     rd_kafka_topic_destroy(handle);
 }
 
-// Assigns all partitions, from the beginning or from the current end.
-static void assign(rd_kafka_t *client, int is_at_end) {
+// Assigns all partitions, from the offset `start`. RD_KAFKA_OFFSET_END is resolved before this function returns.
+static void assign(rd_kafka_t *client, int64_t start) {
     int number = partition_count(client);
     rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(number);
     for (int partition = 0; partition < number; partition++) {
-        int64_t low, high = RD_KAFKA_OFFSET_BEGINNING;
-        if (is_at_end && rd_kafka_query_watermark_offsets(client, topic, partition, &low, &high, 10000))
+        int64_t low, high = start;
+        if (start == RD_KAFKA_OFFSET_END && rd_kafka_query_watermark_offsets(client, topic, partition, &low, &high, 10000))
             fail("the end of partition %d is not known", partition);
         rd_kafka_topic_partition_list_add(list, topic, partition)->offset = high;
     }
@@ -221,7 +222,7 @@ static void read_word(char *word) {
     if (!value) fail("%s: name=value is needed", word);
     *value++ = 0;
     struct { const char *name; int64_t *number; } numbers[] = {
-        {"records", &records}, {"size", &size}, {"rate", &rate}, {"clients", &clients}};
+        {"records", &records}, {"size", &size}, {"rate", &rate}, {"clients", &clients}, {"stride", &stride}};
     for (size_t n = 0; n < sizeof numbers / sizeof *numbers; n++) {
         if (!strcmp(word, numbers[n].name)) { *numbers[n].number = atoll(value); return; }
     }
@@ -252,11 +253,11 @@ int main(int arguments, char **words) {
         int partitions = partition_count(all[n]);
         if (rate > 0) touch(all[n], partitions);
     }
-    if (is_echo) assign(listener = make(RD_KAFKA_CONSUMER), 1);
+    if (is_echo) assign(listener = make(RD_KAFKA_CONSUMER), RD_KAFKA_OFFSET_END);
     began = now_us();
     if (is_echo) start_thread(consume_echo, listener, &listening);
     for (int64_t n = 0; n < clients; n++) {
-        if (is_consumer) assign(all[n], 0);
+        if (is_consumer) assign(all[n], stride ? n * stride : RD_KAFKA_OFFSET_BEGINNING);
         start_thread(is_consumer ? consume_all : serve, all[n], &threads[n]);
     }
     if (!is_consumer) produce(all);

@@ -161,6 +161,7 @@ def _by_librdkafka(load, servers, topic, programs):
         f"clients={load.clients}",
         f"rate={load.rate}",
         "log_level=0",
+        *load.arguments,
     ]
     if load.way != "fetch":
         words += [

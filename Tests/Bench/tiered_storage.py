@@ -26,7 +26,7 @@ from loads import send  # noqa: E402
 from mixed_cluster import KAFKA, MARTLET, DefaultSettingsCluster  # noqa: E402
 from object_store import BUCKET, CREDENTIALS, WEED, SeaweedFS  # noqa: E402
 from tiering import METADATA_TOPIC, TieredCluster, finished_segment_records, local_segments  # noqa: E402
-from usage import cpu, reset_peak, resident, status  # noqa: E402
+from usage import cpu, reset_peak, resident, status, value  # noqa: E402
 
 # The time that is added to each request to the S3 server, which is typical of a cloud's object store.
 DELAY = 0.030
@@ -35,7 +35,8 @@ DOWNLOAD_CONNECTIONS, DOWNLOAD_RANGE = 10, 8 << 20
 ARCHIVE = Load(client="librdkafka", records=1_000_000, partitions=1)
 STEADY = Load(client="librdkafka", records=200_000, partitions=1, rate=10_000, linger=0)
 CONSUMERS, REMOTE_SEGMENTS = 200, 1_000_000
-SEGMENT_BYTES = 64 << 20
+SEGMENT_BYTES, CACHE_BYTES = 64 << 20, 256 << 20
+METADATA_COUNT = "kafka_server_brokertopicmetrics_remotelogmetadatacount"
 # The warm-up rounds after which the JIT compiler has optimized Kafka's read path.
 KAFKA_WARM_UP_READS = 5
 
@@ -154,6 +155,20 @@ def measure_latency(table, runs, cluster, archive, steady, programs):
     table.row("tiered: produce p99 during remote reads", reading, "x")
 
 
+def measure_consumer_memory(table, cluster, archive, programs):
+    """Each consumer reads another part of the archive, so that together they need more blocks than the cache holds."""
+    cluster.kill_and_restart()
+    pid, share = cluster.nodes[1].process.pid, archive.records // CONSUMERS
+    idle = resident(pid)
+    reset_peak(pid)
+    # Without a limit, each client would prefetch 64 MB.
+    arguments = (f"stride={share}", "queued.max.messages.kbytes=4096")
+    read_archive(cluster, replace(archive, clients=CONSUMERS, records=share, arguments=arguments), programs)
+    table.row("tiered: memory before remote reads", idle, "MB", digits=0)
+    table.row("tiered: remote.log.reader.cache.bytes", CACHE_BYTES >> 20, "MB", digits=0)
+    table.row(f"tiered: peak memory with {CONSUMERS} remote consumers", status(pid, "VmHWM"), "MB", digits=0)
+
+
 def measure_on_s3(table, runs, archive, steady, programs):
     with contextlib.ExitStack() as stack:
         store = SeaweedFS(PORT_BASE + 50, identities=[{"name": "anonymous", "actions": ["Read"]}])
@@ -162,7 +177,8 @@ def measure_on_s3(table, runs, archive, steady, programs):
         relay = stack.enter_context(contextlib.closing(DelayingRelay(store.port)))
         stack.enter_context(mock.patch.dict(os.environ, CREDENTIALS))
         url = f"s3://{BUCKET}/bench?endpoint=http://127.0.0.1:{relay.port}&path-style=true"
-        cluster = stack.enter_context(TieredCluster(1, url, deleted_topic_retention_ms=0, log_flush_before_ack="false"))
+        settings = {"log_flush_before_ack": "false", "remote_log_reader_cache_bytes": CACHE_BYTES}
+        cluster = stack.enter_context(TieredCluster(1, url, deleted_topic_retention_ms=0, **settings))
         create_archive(cluster.start(), archive, programs)
         logs = {key: len(store.get(key)) for key in store.keys("bench") if key.endswith(".log")}
         plain, consumed = [], []
@@ -175,10 +191,7 @@ def measure_on_s3(table, runs, archive, steady, programs):
         table.row("tiered: one consumer, 30 ms per request", consumed, "MB/s", digits=0)
         table.row("tiered: one consumer / parallel download", [a / b for a, b in zip(consumed, plain)], "x")
         measure_latency(table, runs, cluster, archive, steady, programs)
-
-        reset_peak(pid := cluster.nodes[1].process.pid)
-        read_archive(cluster, replace(archive, clients=CONSUMERS, records=archive.records // 50), programs)
-        table.row(f"tiered: peak memory with {CONSUMERS} remote consumers", status(pid, "VmHWM"), "MB", digits=0)
+        measure_consumer_memory(table, cluster, archive, programs)
 
 
 def cpu_per_gigabyte(implementation, runs, archive, programs):
@@ -208,20 +221,25 @@ def measure_cpu(table, runs, archive, programs):
 
 
 def measure_metadata_memory(table, count):
-    """Writes the metadata of `count` remote segments, which have no objects, and measures a restarted broker."""
+    """Writes the metadata of `count` remote segments, which have no objects, and measures a restarted broker.
+
+    The segments have a later leader epoch than the partition, so that the broker neither reads nor deletes them.
+    """
     with tempfile.TemporaryDirectory(prefix="martlet-bucket-") as bucket:
         with TieredCluster(1, f"file://{bucket}", **{METADATA_TOPIC + "num.partitions": 1}) as cluster:
             cluster.start().create_tiered_topic("many", 30)
             topic_id, producer = cluster.describe("many")["topicId"], Producer(cluster.client)
             for number in range(count):
-                for record in finished_segment_records("many", topic_id, 1000 + number, os.urandom(16)):
+                for record in finished_segment_records("many", topic_id, 1000 + number, os.urandom(16), epoch=1000):
                     producer.produce("__remote_log_metadata", record)
                 if number % 10_000 == 0:
                     producer.flush()
             assert producer.flush(600) == 0
             cluster.kill_and_restart()
-            eventually(lambda: (cluster.remote_log("many") or {}).get("remoteSegments"), "the metadata", 600)
-            table.row(f"tiered: memory with {count:,} remote segments", resident(cluster.nodes[1].process.pid), "MB")
+            node = cluster.nodes[1]
+            eventually(lambda: value(node, METADATA_COUNT) > count, "the replay of the metadata", 600)
+            for name, field in ("memory", "VmRSS"), ("peak memory", "VmHWM"):
+                table.row(f"tiered: {name} with {count:,} remote segments", status(node.process.pid, field), "MB")
 
 
 def measure(table, runs, programs, scale=1):

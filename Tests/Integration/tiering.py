@@ -117,12 +117,12 @@ def list_offset(port, topic, timestamp, partition=0):
     return response["Topics"][0]["Partitions"][0]
 
 
-def finished_segment_records(topic, topic_id, offset, segment_id):
+def finished_segment_records(topic, topic_id, offset, segment_id, epoch=0):
     """Returns the two values of `__remote_log_metadata` that describe an uploaded segment with one offset."""
     partition = compact_string(topic) + base64.urlsafe_b64decode(topic_id + "==") + struct.pack(">ib", 0, 0)
     segment = partition + segment_id + b"\0"
     # The offsets, the broker, two times, one leader epoch, the size, no custom metadata, and the state.
-    started = struct.pack(">qqiqqbiqbibbb", offset, offset, 1, 1, 1, 2, 0, offset, 0, 1000, 0, 0, 0)
+    started = struct.pack(">qqiqqbiqbibbb", offset, offset, 1, 1, 1, 2, epoch, offset, 0, 1000, 0, 0, 0)
     finished = struct.pack(">iqbbb", 1, 1, 0, 1, 0)
     return b"\1\0\0" + segment + started, b"\1\1\0" + segment + finished
 
