@@ -18,7 +18,8 @@ package final class TaskWarnings {
     private static let subjectsMax = 1_000
 
     package let log: PluginLog
-    /// The number of calls of `removeAll`. A caller that sets a warning only once must set it again after each call.
+    /// The number of calls of `removeAll`. A caller that sets a warning only once uses this count to detect that it
+    /// must set the warning again.
     package private(set) var removalCount = 0
     private let report: ([String]) -> Void
     private var kinds: [WarningGroup] = []

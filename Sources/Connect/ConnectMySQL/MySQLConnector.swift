@@ -39,8 +39,8 @@ final class MariaDBConnector: BinlogConnector {
     }
 }
 
-/// The behaviour of both connectors. They differ only in their names and in the default TLS mode, because the task
-/// detects the kind of its server.
+/// The shared implementation of both connectors. They differ only in their names and in the default TLS mode, because
+/// the task detects whether its server is MySQL or MariaDB.
 protocol BinlogConnector: VerifiableSource {
     static var variant: ConnectorVariant { get }
     var config: Config { get }
@@ -65,7 +65,8 @@ extension BinlogConnector {
 
     var supportsExactlyOnce: Bool { true }
 
-    /// Validation accepts an unreachable server, because the task retries and shows the error in its status.
+    /// Validates the settings and the server. An unreachable server is accepted, because the task retries and shows the
+    /// error in its status.
     func validate() -> [ConfigProblem] {
         let settings = MySQLSettings(config, variant: Self.variant)
         guard settings.common.problems.isEmpty else { return settings.common.problems }

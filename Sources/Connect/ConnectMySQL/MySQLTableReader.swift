@@ -28,7 +28,7 @@ final class MySQLTableReader: CapturedTableReader {
         let historyID = try context.offsets(for: [writer.events.partition])[
             writer.events.partition]?["history_id"]?.integer
         source = try context.interruption.runCancellable(cancellation) { [cancellation, warnings] in
-            // Without the history, only the names of a few types are missing, such as BOOLEAN.
+            // The history is optional here. It only supplies the original names of a few types, such as BOOLEAN.
             _ = try historyID.map(history.recover)
             let catalog = try MySQLCatalog(settings, cancellation: cancellation)
             let environment = TableEnvironment(

@@ -8,13 +8,13 @@ package protocol TopicJournal: AnyObject {
     func append(_ texts: [String]) throws(ConnectError)
 }
 
-/// A context that can open journals. The worker's contexts of connectors and of source tasks have this ability.
+/// A context that can open journals. The contexts that the worker passes to connectors and to source tasks conform.
 package protocol JournalContext: PluginContext {
     /// Opens a journal without contacting Kafka.
     ///
-    /// The journal's clients connect as the connector's producer does. `readerSettings` and `writerSettings` replace
-    /// settings of that producer, as far as the worker's `connector.client.config.override.policy` allows.
-    /// `serversSetting` is the name of the connector's setting for the journal's brokers, which errors mention.
+    /// The journal's clients use the settings of the connector's producer. `readerSettings` and `writerSettings`
+    /// override these settings if the worker's `connector.client.config.override.policy` allows it. `serversSetting` is
+    /// the name of the connector setting that lists the journal's brokers, for use in error messages.
     func openJournal(
         topic: String, readerSettings: [String: String], writerSettings: [String: String],
         serversSetting: String

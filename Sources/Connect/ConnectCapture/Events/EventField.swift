@@ -1,11 +1,11 @@
 package import ConnectAPI
 
-/// The SQL type of a column, as far as the settings of columns depend on it.
+/// The properties of a column's SQL type that column settings, such as masks and type propagation, need.
 package struct SourceType {
     let name: String
-    /// The type's length and scale, as far as the type has them.
+    /// The type's length and scale, if the type has them.
     let sizes: [Int]
-    /// The maximum length of a text column, to which a hash of the column's value is shortened.
+    /// The maximum length of a text column. A hash of the column's value is shortened to this length.
     let charactersMax: Int?
 
     package init(name: String, sizes: [Int], charactersMax: Int?) {

@@ -56,7 +56,7 @@ package enum SnapshotMarker: String, CaseIterable {
     case streamed = "false"
     case incremental
 
-    /// The value of the field. Null stands for the field's default, which is `false`.
+    /// The value of the field. Null selects the field's default, which is `false`.
     package var value: Value { self == .streamed ? .null : .string(rawValue) }
 
     /// Creates the marker of a row of a snapshot that is not incremental.

@@ -14,10 +14,11 @@ package final class EventTable {
     private let sourceSchema: Schema
     private let settings: CaptureSettings
     private let warnings: TaskWarnings
-    /// The columns for which an unrepresentable value has been reported, with the warnings' `removalCount` then.
+    /// The columns for which an unrepresentable value has been reported. Each entry holds `warnings.removalCount` at
+    /// the time of the report, so that the warning is set again after the warnings were cleared.
     private var reportedColumns: [Int: Int] = [:]
 
-    /// Applies the filters, masks and other settings of columns to `fields`.
+    /// Creates the schemas, and applies the column filters, masks and other column settings to `fields`.
     ///
     /// - Parameter key: The names of the columns that form the record key, in order.
     /// - Parameter sourceSchema: The schema of the events' field `source`.

@@ -2,7 +2,7 @@ package import ConnectAPI
 package import ConnectDatabase
 internal import SQLClient
 
-/// The place of a streamed change in the database's log.
+/// The origin of a streamed change in the database's log.
 package struct ChangeOrigin {
     /// The event's field `source`.
     package let source: Value
@@ -135,7 +135,8 @@ package final class EventWriter {
                 + createHeaders)
     }
 
-    /// Writes a truncate event. If the default of `skipped.operations` skips the event, this method sets a warning.
+    /// Writes a truncate event. If `skipped.operations` is not set, its default skips the event, and this method sets a
+    /// warning.
     package func writeTruncation(of table: EventTable, origin: ChangeOrigin, warnings: TaskWarnings)
     {
         writeChange(.truncate, to: table, rows: (nil, nil), origin: origin)

@@ -2,7 +2,7 @@ package import ConnectAPI
 package import ConnectDatabase
 
 /// The settings that all change data capture connectors have, with Debezium's names and defaults. In MySQL and MariaDB,
-/// the schema of a table is its database.
+/// "schema" means the table's database.
 package enum CaptureKeys {
     package static let host = ConfigKey.string("database.hostname", "The database server's host.")
         .nonEmpty()

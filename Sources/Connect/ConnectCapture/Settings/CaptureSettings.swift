@@ -17,7 +17,8 @@ package final class CaptureSettings {
     /// The problems that validation found in the settings. A task starts only if this list is empty.
     package private(set) var problems: [ConfigProblem] = []
 
-    /// - Parameter rejected: The settings of Debezium that the connector rejects, each with its accepted values.
+    /// - Parameter rejected: The Debezium settings that the connector does not support. Each entry lists the values
+    ///   that the connector still accepts.
     package init(
         _ original: Config, definition: ConfigDefinition, earlier: Debezium1Settings,
         rejected: KeyValuePairs<String, [String]>,

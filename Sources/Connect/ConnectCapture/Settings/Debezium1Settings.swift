@@ -2,7 +2,7 @@ internal import ConnectAPI
 
 /// The translation of a configuration for Debezium 1.x, which has `database.server.name` instead of `topic.prefix`.
 ///
-/// Debezium 2.0 and later ignore the earlier names. A configuration with `topic.prefix` is therefore not translated,
+/// Debezium 2.0 and later ignore the 1.x names. A configuration with `topic.prefix` is therefore not translated,
 /// because a leftover `table.whitelist` would stop the capture of tables that Debezium has been capturing.
 package struct Debezium1Settings: Sendable {
     private typealias Keys = CaptureKeys
@@ -19,7 +19,7 @@ package struct Debezium1Settings: Sendable {
 
     private let renamed: [String: String]
 
-    /// - Parameter renamed: The current name for each earlier name of a setting that only one connector has.
+    /// - Parameter renamed: A map from 1.x names to current names, for the settings that are specific to one connector.
     package init(renamed: [String: String]) {
         self.renamed = renamed.merging(Self.commonRenamed) { own, _ in own }
     }
@@ -61,7 +61,7 @@ package struct Debezium1Settings: Sendable {
 
     var names: [String] { successors.keys.sorted() }
 
-    /// The rules that report the settings of Debezium 1.x in a configuration for a later version.
+    /// The rules that warn about Debezium 1.x settings in a configuration for a later version.
     var rules: [SettingUsage.Rule] {
         successors.sorted(by: <).map { earlier, current in
             .requires(

@@ -13,8 +13,8 @@ extension SettingUsage {
             rules: earlier.rules + Self.captureRules + rules)
     }
 
-    /// The warnings for features and tuning settings of Debezium that no connector has. Ignoring these settings changes
-    /// no captured row.
+    /// The warnings for Debezium features and tuning settings that none of these connectors implements. Ignoring these
+    /// settings does not change any captured row.
     private static let captureRules: [Rule] = [
         .unsupported(
             "signal.enabled.channels", unless: "source",

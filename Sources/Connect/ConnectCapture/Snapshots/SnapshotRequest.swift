@@ -107,7 +107,8 @@ package struct SnapshotRequest: Equatable {
         return condition?["filter"]?.string.flatMap { $0.isEmpty ? nil : $0 }
     }
 
-    /// Returns the query that replaces a table in a snapshot that is not incremental, or nil if the table has none.
+    /// Returns the custom query that an initial or blocking snapshot runs instead of reading the whole table, or nil if
+    /// the table has none.
     package func customQuery(for table: TableName, settings: CaptureSettings) throws -> String? {
         guard kind != .incremental,
             var query = try filter(for: table) ?? settings.snapshotQuery(for: table)
@@ -162,8 +163,8 @@ extension [SnapshotRequest] {
         }
     }
 
-    /// Removes the first snapshot if a signal has requested it and `error` shows that its query is invalid. This method
-    /// rethrows all other errors.
+    /// Removes the first snapshot if a signal requested it and `error` shows that its query is invalid or not
+    /// permitted. This method rethrows all other errors.
     package mutating func discardFirstIfInvalid(after error: any Error, warnings: TaskWarnings)
         throws
     {

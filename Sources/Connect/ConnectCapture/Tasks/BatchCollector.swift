@@ -37,8 +37,8 @@ package final class BatchCollector {
         heartbeatInterval = writer.settings[CaptureKeys.heartbeatInterval]
     }
 
-    /// Runs `fill`, which adds events to the batch. After a failure, this method calls `discardSession`. It then
-    /// throws, unless the failure is retriable and the batch has events that the task must return first.
+    /// Runs `fill`, which adds events to the batch. After a failure, this method calls `discardSession` and throws. It
+    /// does not throw if the failure is retriable and the batch has events that the task must return first.
     package func collect(_ fill: () throws -> Void, discardSession: () -> Void) throws(ConnectError)
     {
         do throws(ConnectError) {
@@ -93,7 +93,7 @@ package final class BatchCollector {
         nextHeartbeat = context.uptime + heartbeatInterval
     }
 
-    /// Returns the batch's events, followed by the offset that describes exactly the events up to it.
+    /// Returns the batch's events, followed by a record that carries only the offset after these events.
     package func takeBatch(endingWith offset: SourceOffset) -> [SourceRecord] {
         var records: [SourceRecord] = []
         records.reserveCapacity(writer.records.count + 1)

@@ -76,7 +76,7 @@ package struct NameSettingsCheck {
             + Self.problems(unmatched, in: Keys.keyColumns.name, form: "a column of its table")
     }
 
-    /// Returns a text about the unmatched entries of a setting, or no text if all entries match.
+    /// Returns a message about the unmatched entries of a setting, or an empty array if all entries match.
     private static func problems(_ unmatched: [String], in setting: String, form: String)
         -> [String]
     {

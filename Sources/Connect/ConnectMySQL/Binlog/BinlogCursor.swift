@@ -77,19 +77,20 @@ struct BinlogCursor {
         }
     }
 
-    /// Reads bytes that follow their length, which is a length-encoded integer.
+    /// Reads a length-encoded integer, and then that many bytes.
     mutating func packedBytes() throws(UndecodableEvent) -> ArraySlice<UInt8> {
         let count = try packedInteger()
         return try slice(count)
     }
 
-    /// Reads a name that follows its one-byte length and precedes a zero byte.
+    /// Reads a name that has a one-byte length before it and a zero byte after it.
     mutating func terminatedName() throws(UndecodableEvent) -> String {
         let count = try integer(1)
         return try slice(count + 1).dropLast().string
     }
 
-    /// Reads an integer of MySQL's serialization library, whose trailing one bits give the number of further bytes.
+    /// Reads a variable-length integer of MySQL's serialization library. The number of trailing one bits in the first
+    /// byte is the number of further bytes.
     mutating func serializedInteger() throws(UndecodableEvent) -> UInt64 {
         let first = try littleEndian(1)
         let further = (~first).trailingZeroBitCount

@@ -96,7 +96,8 @@ struct BinlogEvent {
 
 extension BinlogCursor {
     /// Decompresses the remaining bytes, which MariaDB has compressed as part of an event or as a column's value. The
-    /// first byte has the format and the size of the length, which precedes the data.
+    /// data starts with a header byte and the uncompressed length. The header byte holds the format and the size of the
+    /// length field.
     mutating func inflatingRest() throws(UndecodableEvent) -> BinlogCursor {
         let header = try integer(1)
         guard header & 0xF0 == 0x80, (1...4).contains(header & 7) else { throw .malformed }
@@ -130,7 +131,8 @@ struct GTIDEvent {
     /// True if the transaction only announces or cancels an ALTER TABLE, as with `binlog_alter_two_phase`.
     var isUncommittedAlter = false
 
-    /// - Parameter sources: The texts of the UUIDs that earlier events had. This cache saves their formatting.
+    /// - Parameter sources: A cache of the last server UUID and its text, which avoids formatting the UUID for each
+    ///   event.
     init(_ event: BinlogEvent, sources: inout (uuid: [UInt8], text: String))
         throws(UndecodableEvent)
     {
@@ -143,7 +145,8 @@ struct GTIDEvent {
         guard event.kind == .gtid else { return }
         if !uuid.elementsEqual(sources.uuid) { sources = (Array(uuid), GTID.uuidText(Array(uuid))) }
         gtid = GTID(source: sources.text, number: number)
-        // MySQL 8 has the commit times after the logical clock. A flag in the first time announces a second time.
+        // In MySQL 8, the commit times follow the logical clock. The highest bit of the first time indicates that a
+        // second time follows.
         guard body.remaining >= 24 else { return }
         try body.skip(17)
         let immediate = try body.integer(7)
@@ -201,7 +204,7 @@ struct QueryEvent {
         let (nameSize, _, variablesSize) = (
             try body.integer(1), try body.skip(2), try body.integer(2)
         )
-        // The event of LOAD DATA has the location of the file's name as additional fields.
+        // A LOAD DATA event has additional fields, which locate the file name in the statement.
         if event.kind == .executeLoad { try body.skip(13) }
         variables = try body.section(variablesSize)
         databaseName = try body.slice(nameSize + 1).dropLast()
@@ -238,7 +241,7 @@ struct QueryEvent {
 struct XAPrepareEvent {
     /// True if the event also commits the transaction, as after XA COMMIT ... ONE PHASE.
     let commits: Bool
-    /// The transaction's ID as the statement XA COMMIT has it in the binlog, in lowercase.
+    /// The transaction's XID in lowercase, in the form in which it appears in an XA COMMIT statement in the binlog.
     let id: String
 
     init(_ event: BinlogEvent) throws(UndecodableEvent) {

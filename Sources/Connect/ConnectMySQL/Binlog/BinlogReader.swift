@@ -93,7 +93,8 @@ final class BinlogReader {
     }
 }
 
-/// The events of a transaction that MySQL has compressed. Only about one event is held in uncompressed form.
+/// The events of a transaction that MySQL has compressed. The events are decompressed one at a time, to limit memory
+/// use.
 private final class CompressedTransaction {
     private static let readSize = 64 << 10
 

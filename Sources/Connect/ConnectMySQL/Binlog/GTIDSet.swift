@@ -22,12 +22,12 @@ struct GTID: Equatable, CustomStringConvertible {
 
 /// A set of transactions, in MySQL's notation `uuid:1-5:7:tag:1` or in MariaDB's notation `0-1-42,1-2-7`.
 ///
-/// A MariaDB GTID stands for all transactions of its domain up to that GTID.
+/// A MariaDB GTID represents all transactions of its domain up to that GTID.
 struct GTIDSet: Equatable, CustomStringConvertible {
     private struct Entry: Equatable {
         var source: String
         var serverID: UInt32?
-        /// The transaction numbers, as ascending ranges that do not touch each other.
+        /// The transaction numbers, as ascending ranges that neither overlap nor adjoin.
         var ranges: [ClosedRange<UInt64>] = []
 
         func contains(_ other: Entry) -> Bool {
@@ -160,8 +160,8 @@ struct GTIDSet: Equatable, CustomStringConvertible {
 
     /// Returns true if this set has all transactions of `other`.
     ///
-    /// - Parameter comparesServers: If true, a MariaDB GTID counts only for GTIDs that the same server has written.
-    ///   A server that has diverged may have a higher sequence number without having the transactions.
+    /// - Parameter comparesServers: If true, a MariaDB GTID covers only the GTIDs that have the same server ID. A
+    ///   server that has diverged may have a higher sequence number without having the transactions.
     func contains(_ other: GTIDSet, comparesServers: Bool = false) -> Bool {
         other.entries.allSatisfy { wanted in
             entries.contains {

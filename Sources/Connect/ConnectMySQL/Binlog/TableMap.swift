@@ -112,7 +112,7 @@ enum ColumnStorage: Equatable {
     fileprivate var isGeometry: Bool { if case .geometry = self { true } else { false } }
 }
 
-/// The description of a table's columns that precedes its rows in each transaction.
+/// A table map event, which describes a table's columns. It precedes the table's rows events in each transaction.
 struct TableMap {
     /// A column. The optional properties are nil unless `binlog_row_metadata` makes the server write them.
     struct Column {
@@ -130,7 +130,7 @@ struct TableMap {
 
     /// The size of the table's ID at the start of table map events and rows events.
     static let idSize = 6
-    /// The limit that MySQL and MariaDB have for a table's columns.
+    /// The maximum number of columns of a table in MySQL and MariaDB.
     private static let columnsMax = 4_096
 
     let isMariaDB: Bool
@@ -218,7 +218,7 @@ struct TableMap {
         }
     }
 
-    /// Reads either one collation for each column, or a default collation and the columns that have another.
+    /// Reads either one collation for each column, or a default collation followed by the columns that differ from it.
     private mutating func readCollations(
         _ field: inout BinlogCursor, of indexes: [Int], hasDefault: Bool
     )

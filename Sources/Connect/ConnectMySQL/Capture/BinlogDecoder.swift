@@ -15,9 +15,11 @@ final class BinlogDecoder {
         /// True if the GTID source filters exclude the transaction's rows.
         var isIgnored = false
         var hasWrittenEvents = false
-        /// The number of decoded row changes of each table. After a reconnect, they may be behind the task's position.
+        /// The number of decoded row changes of each table. After a reconnect, these counts start at zero again, so
+        /// they may be lower than the counts in the task's position.
         var rows: [String: Int64] = [:]
-        /// The part of the transaction that Debezium has delivered. `events` counts down as the events pass.
+        /// The part of the transaction that Debezium has already delivered. `events` is decremented for each decoded
+        /// event.
         var debeziumProgress: BinlogPosition.DebeziumProgress?
 
         init(start: BinlogCoordinates, header: GTIDEvent?, event: BinlogEvent) {
@@ -29,7 +31,7 @@ final class BinlogDecoder {
         }
     }
 
-    /// The name under which a transaction counts its statements as if they were the rows of a table.
+    /// The key in `rows` under which a transaction counts its statements, as if they were the rows of a table.
     private static let statementCounter = ""
 
     /// The chunk of an incremental snapshot from which the decoder removes the rows that change.
@@ -105,7 +107,7 @@ final class BinlogDecoder {
             writer.events.records.removeSubrange(firstRecord...)
             guard let undecodable = error as? UndecodableEvent else { throw error }
             try skipOrFail(undecodable, near: reader.coordinates)
-            // End a transaction of one statement, and a replay that cannot continue.
+            // A skipped event also ends a single-statement transaction or the replay of an XA transaction.
             if transaction?.hasBegun == false || replay != nil {
                 endTransaction(at: reader.coordinates, position: &position)
             }
@@ -160,7 +162,7 @@ final class BinlogDecoder {
             }
         case .rowsQuery, .annotation:
             guard !prepared.isPreparing else { return prepared.append(event) }
-            // In MySQL, the statement follows a length that is too short for most statements.
+            // In MySQL, a one-byte length precedes the statement. It is ignored, because most statements are longer.
             if includesQuery {
                 transaction?.source.query =
                     event.body.rest.dropFirst(kind == .rowsQuery ? 1 : 0).string
@@ -190,7 +192,7 @@ final class BinlogDecoder {
         guard replay == nil, !event.isArtificial, let delivered = position.gtids else { return }
         let earlier = try GTIDSet(precedingFile: event).filter(settings.gtidSources.accepts)
         guard !delivered.contains(earlier) else { return }
-        // If the task skips this event, it accepts the gap.
+        // If the task skips undecodable events, it also accepts the missing transactions.
         if !settings.failsOnUndecodableEvents { position.gtids?.formUnion(earlier) }
         throw UndecodableEvent(
             reason:
@@ -321,7 +323,8 @@ final class BinlogDecoder {
         if query.text.elementsEqual("COMMIT".utf8) || query.text.elementsEqual("ROLLBACK".utf8) {
             return endTransaction(at: end, position: &position)
         }
-        // A statement inside a transaction is the CREATE TABLE of CREATE TABLE ... SELECT, or has no effect.
+        // A statement inside a transaction is either the CREATE TABLE part of CREATE TABLE ... SELECT, or has no
+        // effect.
         let number = transaction.rows[Self.statementCounter, default: 0] + 1
         transaction.rows[Self.statementCounter] = number
         let isNew =
@@ -329,7 +332,7 @@ final class BinlogDecoder {
         if isNew, transaction.header?.isUncommittedAlter != true {
             var source = transaction.source
             (source.position, source.row) = (event.position, 0)
-            // As in Debezium, only a statement that follows BEGIN has a thread.
+            // As in Debezium, `source.thread` is set only for a statement that follows BEGIN.
             if !transaction.hasBegun { source.thread = nil }
 
             let place = StatementDecoder.Place(
@@ -370,7 +373,8 @@ final class BinlogDecoder {
                 change, origin: ChangeOrigin(source: block, transactionID: transaction.id),
                 to: writer.events)
             (count, source.row) = (count + 1, source.row &+ 1)
-            // A repeated change is converted and then dropped, so that `total_order` in later events stays the same.
+            // A change that the task has already returned is converted and then dropped, so that `total_order` in later
+            // events stays the same.
             guard count > returned else {
                 writer.events.records.removeSubrange(firstRecord...)
                 continue

@@ -11,9 +11,10 @@ final class BinlogSession {
         settings: Duration.seconds(10), catalog: Duration.seconds(60)
     )
 
-    /// The time from a schema change to the next check of the catalog. The delay combines consecutive changes.
+    /// The delay from a schema change to the next check of the catalog, so that consecutive changes cause only one
+    /// check.
     private static let checkDelayAfterDDL = Duration.seconds(2)
-    /// A wait for the stream that exceeds the interval of the server's heartbeats.
+    /// The wait without an event after which the server counts as silent. It exceeds the server's heartbeat interval.
     private static let silenceThreshold = Duration.milliseconds(300)
 
     let catalog: MySQLCatalog
@@ -30,9 +31,10 @@ final class BinlogSession {
     /// The binlog stream, which is opened when the session first needs an event.
     private var stream: BinlogReader?
     private var nextChecks = (settings: Duration.zero, catalog: Duration.zero)
-    /// The schema history record at the last check of the catalog.
+    /// The ID of the latest schema history record at the last check of the catalog.
     private var checkedHistoryID: Int64?
-    /// True while heartbeats are missing. A query would then block the task for longer than the stream's timeout.
+    /// True while the server's heartbeats are missing. The session then skips its checks, because a query would block
+    /// the task for longer than the stream's timeout.
     private var isServerSilent = false
 
     private var settings: MySQLSettings { writer.settings }
@@ -145,7 +147,8 @@ final class BinlogSession {
         nextChecks.catalog = context.uptime + Self.checkIntervals.catalog
     }
 
-    /// Requests a snapshot of the tables that were hidden from the first snapshot, and that a grant has revealed.
+    /// Requests a snapshot of the tables that the user could not see during the first snapshot, and that a later grant
+    /// has made visible.
     private func readRevealedTables(position: inout BinlogPosition) throws {
         if streams {
             // A table that is created later inherits the character set of a database that may have been hidden too.
@@ -172,7 +175,8 @@ final class BinlogSession {
             position.snapshots.append(CaptureScope.snapshot(of: revealed))
         }
         position.scope.grants = grants
-        // The history must have the tables, or the next change of the privileges would reveal the tables again.
+        // Add the tables to the history. Otherwise the next change of the privileges would cause another snapshot of
+        // them.
         let lookup = CatalogLookup(catalog)
         for name in revealed {
             guard let definition = try lookup.currentDefinition(of: name),
@@ -226,7 +230,8 @@ final class BinlogSession {
             )
             return position = start
         }
-        // If the definitions are the same before and after the transaction begins, they are those of its position.
+        // If the definitions are the same before and after the transaction begins, they are also valid at the
+        // transaction's binlog position.
         let (schema, statements) = try catalog.readSchema()
         let transaction = try SnapshotTransaction(
             catalog: catalog, context: context, warnings: warnings)

@@ -1,4 +1,5 @@
-/// The XA transactions that are prepared but not yet committed. Their rows have events only after XA COMMIT.
+/// The XA transactions that are prepared but not yet committed. The connector emits their change events only after XA
+/// COMMIT.
 ///
 /// This state is only a cache. If a transaction is too large or was prepared before the task started, its events are
 /// read again from the binlog (decision 0279).

@@ -3,7 +3,8 @@ internal import ConnectCapture
 
 /// The decoder of one rows event, which writes a change event for each row.
 struct RowsDecoder {
-    /// The operation of each kind of rows event, and whether the event has the header of version 2 and compressed rows.
+    /// The format of a rows event: its operation, whether it has a version 2 header, and whether its rows are
+    /// compressed.
     struct Format {
         let operation: EventWriter.Operation
         let hasExtraData: Bool

@@ -4,7 +4,7 @@ internal import ConnectDatabase
 internal import SQLClient
 
 /// The component that merges snapshots into the binlog stream. It writes a snapshot's rows after the transactions that
-/// the snapshot contains, and before all others (decision 0278).
+/// the snapshot contains, and before all later transactions (decision 0278).
 final class SnapshotRunner {
     private static let retryDelay = Duration.milliseconds(100)
 
@@ -46,7 +46,7 @@ final class SnapshotRunner {
             request, list: list, transaction: transaction, tables: tables, writer: writer)
     }
 
-    /// Does the next step of the first snapshot. Returns nil if the stream must continue instead.
+    /// Performs the next step of the first pending snapshot. Returns nil if the binlog stream must continue instead.
     func step(position: inout BinlogPosition) throws -> CaptureStep? {
         guard isReading || !position.snapshots.isEmpty || reader != nil || incremental != nil,
             !decoder.isInTransaction
@@ -105,7 +105,8 @@ final class SnapshotRunner {
         !streams || position.coordinates ?? watermark >= watermark
     }
 
-    /// Begins a transaction. Returns nil if the transaction misses a streamed transaction whose commit is not finished.
+    /// Begins a snapshot transaction. Returns nil if the snapshot would miss a transaction that was already streamed,
+    /// because the server has not finished that commit yet.
     private func beginTransaction() throws -> SnapshotTransaction? {
         let transaction = try SnapshotTransaction(
             catalog: catalog, context: context, warnings: warnings)
@@ -151,8 +152,8 @@ final class SnapshotRunner {
         if decoder.pendingChunk == nil { nextAttempt = context.uptime + Self.retryDelay }
     }
 
-    /// Reads a chunk that sees all streamed transactions. A server sends a transaction shortly before the transaction
-    /// becomes visible, and this method returns nil during that time.
+    /// Reads a chunk that reflects all streamed transactions. A server sends a transaction shortly before the
+    /// transaction becomes visible to queries, and this method returns nil during that time.
     private func queryChunk(
         of table: CapturedTable, request: SnapshotRequest, on connection: MariaDBConnection,
         position: BinlogPosition
@@ -166,7 +167,8 @@ final class SnapshotRunner {
             guard try committed.contains(streamed.filter(writer.settings.gtidSources.accepts))
             else { return nil }
         } else {
-            // Without GTIDs, only a locking read waits for such a transaction. The locks end with the query.
+            // Without GTIDs, only a locking read waits for a transaction that is streamed but not visible yet. The
+            // caller's COMMIT releases the locks.
             suffix += " LOCK IN SHARE MODE"
         }
         let scan = try TableScan(

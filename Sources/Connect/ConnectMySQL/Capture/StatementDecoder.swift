@@ -46,8 +46,8 @@ struct StatementDecoder {
         return effects
     }
 
-    /// Returns the effects on the tables and databases that the history has. A table that was tracked under earlier
-    /// filters remains tracked, so that its definition is not stale if the filters change back.
+    /// Returns the part of `effects` that concerns the tables and databases in the schema history. A table that was
+    /// tracked under earlier filters remains tracked, so that its definition is not stale if the filters change back.
     private func trackedPart(of effects: StatementEffects) throws -> StatementEffects {
         func isTracked(_ name: TableName) throws -> Bool {
             try history.schema.tables[name] != nil || settings.tracks(name)
@@ -103,7 +103,7 @@ struct StatementDecoder {
     private func warnOfRowsWithoutEvents(_ effects: StatementEffects)
         throws
     {
-        // The rows of a renamed table are in the topic of its earlier name, if they are in any topic.
+        // The events of a renamed table's rows, if there are any, are in the topic of its earlier name.
         let changed =
             effects.silentlyChanged + effects.tables.filter { $0.previousName != nil }.map(\.name)
         var dropped = effects.tables.filter { $0.kind == .drop }.map(\.name)

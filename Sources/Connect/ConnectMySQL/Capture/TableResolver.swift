@@ -5,7 +5,7 @@ internal import ConnectDatabase
 /// The component that finds the definition with which the rows after a table map can be decoded (decision 0276).
 ///
 /// The resolver uses the first of these sources that agrees with the table map: the schema history, the table map's own
-/// full metadata, and the catalog. The catalog counts only if no later DDL statement has changed the table.
+/// full metadata, and the catalog. The catalog is used only if no later DDL statement has changed the table.
 final class TableResolver {
     /// A table map, and the conversion of the rows that follow the table map.
     final class MappedTable {
@@ -48,7 +48,7 @@ final class TableResolver {
         return entry.table
     }
 
-    /// Returns a table for events without rows, or nil if the table is not captured.
+    /// Returns the table for an event that has no rows, such as a truncation, or nil if the table is not captured.
     func table(named name: TableName) throws -> CapturedTable? {
         guard try settings.captures(name) else { return nil }
         return try tables[name]
@@ -65,10 +65,12 @@ final class TableResolver {
         }
     }
 
-    /// Limits the cache. No table map is in use between transactions.
+    /// Clears the cache of table maps if it is too large. This is safe, because no table map is in use between
+    /// transactions.
     func transactionEnded() { if maps.count > Self.cachedMapsMax { maps = [:] } }
 
-    /// Handles a table map. `end` is the position after the event.
+    /// Handles a table map event. `end` is the position from which later DDL statements make the catalog unusable for
+    /// this table.
     func add(_ event: BinlogEvent, end: BinlogCoordinates, position: inout BinlogPosition) throws {
         var body = event.body
         let id = try body.integer(TableMap.idSize)
@@ -131,7 +133,8 @@ final class TableResolver {
         return definition
     }
 
-    /// The catalog shows a question mark for each character of a label that is outside the Basic Multilingual Plane.
+    /// Warns about ENUM and SET labels that may be inexact. The catalog shows a question mark for each character
+    /// outside the Basic Multilingual Plane.
     private func warnOfLostLabels(in definition: TableDefinition, of name: TableName, map: TableMap)
     {
         for (column, mapped) in zip(definition.columns, map.columns)

@@ -9,7 +9,7 @@ struct DDLInterpreter {
     struct Session {
         var database: String
         var mode: SQLTokens.Mode = []
-        /// The character set of a new database that names none.
+        /// The character set of a new database whose CREATE statement specifies none.
         var serverCharacterSet: String?
         /// True if the server stores the names of tables in lowercase, as with `lower_case_table_names=1`.
         var lowercasesNames = false
@@ -217,7 +217,7 @@ struct DDLInterpreter {
         effects.statementTargets = names.sorted()
     }
 
-    /// Returns a table's definition after the part of the statement that has been read.
+    /// Returns a table's definition, including the changes that the statement has made so far.
     private func definition(of name: TableName) -> TableDefinition? {
         guard !session.mayUseTemporaryTable else { return nil }
         guard

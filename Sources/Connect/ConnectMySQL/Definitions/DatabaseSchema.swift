@@ -34,7 +34,8 @@ struct StatementEffects: Equatable {
     var truncated: TableName?
     /// The tables whose rows the statement may have added or removed without rows events.
     var silentlyChanged: [TableName] = []
-    /// For a statement that changes rows but is logged as text, each name in the statement that could be a table.
+    /// Set for a statement that changes rows but is logged as text. It lists each name in the statement that could be a
+    /// table.
     var statementTargets: [TableName]?
 }
 

@@ -168,7 +168,8 @@ struct TableAlteration {
         changes.append(change)
     }
 
-    /// Throws if a name may refer to the result of an earlier clause, which MariaDB allows in some cases.
+    /// Throws if `name` may refer to a column that an earlier clause has changed or added, which MariaDB allows in some
+    /// cases.
     private func checkIsUnchanged(_ name: String) throws(UnknownSyntax) {
         let isChanged = changes.contains {
             $0.oldName?.lowercased() == name.lowercased()

@@ -10,7 +10,7 @@ enum ColumnKind: Equatable {
 
 /// A column, as CREATE TABLE defines it.
 struct ColumnDefinition: Equatable {
-    /// The kind and the constant in `java.sql.Types` for each name of a type.
+    /// The kind and the `java.sql.Types` constant of each SQL type name.
     private static let types: [String: (kind: ColumnKind, jdbc: Int32)] = {
         let rows: [(names: String, kind: ColumnKind, jdbc: Int32)] = [
             ("TINYINT INT1", .integer(bytes: 1), 5), ("SMALLINT INT2", .integer(bytes: 2), 5),
@@ -52,7 +52,8 @@ struct ColumnDefinition: Equatable {
     var isOptional = true
     var isAutoIncremented = false
     var isGenerated = false
-    /// The constant default value as text, or nil if the default is NULL or an expression. A BIT has binary digits.
+    /// The constant default value as text, or nil if the default is NULL or an expression. The default of a BIT column
+    /// consists of binary digits.
     var defaultText: String?
     var labels: [String] = []
 
@@ -118,7 +119,8 @@ struct TableDefinition: Equatable {
 
     subscript(name: String) -> ColumnDefinition? { columns.first { $0.isNamed(name) } }
 
-    /// Applies the implications of the table's options and keys to its columns, and checks that the names are distinct.
+    /// Applies the table's character set to its columns, makes the primary key's columns NOT NULL, and checks that the
+    /// column names are distinct.
     mutating func complete() throws(UnknownSyntax) {
         guard !columns.isEmpty, Set(columns.map { $0.name.lowercased() }).count == columns.count
         else {

@@ -50,7 +50,7 @@ extension TableDefinition {
 
     /// Reads table options up to the end of the statement or of the clause.
     ///
-    /// - Parameter inherited: The character set for which the keyword DEFAULT stands.
+    /// - Parameter inherited: The character set that the keyword DEFAULT selects.
     mutating func readOptions(_ tokens: inout SQLTokens, inherited: String?) throws(UnknownSyntax) {
         while !tokens.isAtEnd, tokens.keyword != "SELECT" {
             if let name = try tokens.characterSet() {

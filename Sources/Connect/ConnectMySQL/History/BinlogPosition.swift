@@ -9,8 +9,8 @@ struct BinlogPosition: Equatable {
     struct PartialTransaction: Equatable {
         /// The transaction's GTID, or its file and position if the server assigns no GTIDs.
         var id: String
-        /// The number of returned row changes of each table. These numbers do not depend on the table filters, or on
-        /// how a server divides the rows into events.
+        /// The number of row changes of each table that the task has returned. These numbers do not depend on the table
+        /// filters, or on how a server divides the rows into events.
         var rows: [String: Int64] = [:]
     }
 
@@ -18,13 +18,13 @@ struct BinlogPosition: Equatable {
     struct DebeziumProgress: Equatable {
         var begin: BinlogCoordinates
         var events: Int64
-        /// The number of returned rows of the event that follows `events` events.
+        /// The number of rows that Debezium has returned from the next event, after `events` complete events.
         var rows: Int64
     }
 
     /// The end of the last complete transaction, or nil before the connector has determined where to start.
     var coordinates: BinlogCoordinates?
-    /// The complete transactions, or nil if the server assigns no GTIDs.
+    /// The GTIDs of the complete transactions, or nil if the server assigns no GTIDs.
     var gtids: GTIDSet?
     var partial: PartialTransaction?
     /// The time of the last transaction in seconds since 1970, and the ID of the server that has written it.
@@ -41,7 +41,8 @@ struct BinlogPosition: Equatable {
     var snapshots: [SnapshotRequest] = []
     var scope = CaptureScope()
     var lossWarnings = LossWarnings()
-    /// The progress in an offset of Debezium. It applies only to the first transaction, and is not stored again.
+    /// The progress within a transaction, if Debezium wrote the offset. It applies only to the first transaction, and
+    /// is not stored again.
     var debeziumProgress: DebeziumProgress?
 
     init() {}

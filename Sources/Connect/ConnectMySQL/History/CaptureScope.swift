@@ -33,7 +33,7 @@ struct CaptureScope: Equatable {
         ]).text()
     }
 
-    /// Returns the tables that the first snapshot would have read if the user had been able to see them.
+    /// Returns the tables that the first snapshot would have read if the user had been allowed to see them.
     func revealedTables(among captured: [TableName], known: DatabaseSchema, settings: MySQLSettings)
         throws -> [TableName]
     {
@@ -46,7 +46,8 @@ struct CaptureScope: Equatable {
         }
     }
 
-    /// Returns a snapshot of the tables. If they are too many to list in an offset, the snapshot reads all tables.
+    /// Returns a request for a snapshot of `tables`. If there are too many tables to list in an offset, the snapshot
+    /// reads all tables.
     static func snapshot(of tables: [TableName]) -> SnapshotRequest {
         let patterns: [String] =
             tables.count > addedTablesMax ? [".*"] : tables.map { "\\Q\($0)\\E" }
@@ -74,7 +75,7 @@ struct CaptureScope: Equatable {
         lists = current
     }
 
-    /// Removes the tables that a completed snapshot has read without a filter.
+    /// Removes from `addedTables` the tables that a completed snapshot has read without a filter.
     mutating func snapshotCompleted(_ request: SnapshotRequest, settings: MySQLSettings) throws {
         let tables = try request.tables(settings.common)
         addedTables = try addedTables.filter { name in

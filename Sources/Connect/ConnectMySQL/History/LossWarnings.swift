@@ -3,8 +3,8 @@ internal import ConnectCapture
 internal import ConnectDatabase
 internal import TextFormats
 
-/// The warnings about changes that the topics lack. A restarted task does not read their causes again, so each offset
-/// stores the latest warning of each kind until the user clears the warnings.
+/// The warnings about changes that are missing from the topics. A restarted task does not see the causes again, so each
+/// offset stores the latest warning of each kind until the user clears the warnings.
 struct LossWarnings: Equatable {
     /// The type of the signal that clears the warnings.
     static let clearSignal = "clear-warnings"
@@ -17,7 +17,7 @@ struct LossWarnings: Equatable {
     /// The kind of the warning that explains how to clear the other warnings.
     private static let explanationKind = "warningsRestored"
 
-    /// The text of each kind that has a warning.
+    /// The text of the latest warning, by kind.
     private var texts: [String: String] = [:]
 
     init() {}
@@ -39,7 +39,7 @@ struct LossWarnings: Equatable {
         return JSONValue.object(members).text()
     }
 
-    /// Shows the warnings in the status of a task that has started.
+    /// Shows the stored warnings in the status of a newly started task.
     func restore(to warnings: TaskWarnings, settings: MySQLSettings) {
         var shown = texts
         let key = CaptureKeys.skippedOperations

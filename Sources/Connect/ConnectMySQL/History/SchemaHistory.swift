@@ -6,15 +6,15 @@ internal import TextFormats
 
 /// The definitions of the tables at the task's position, which are stored in a topic in Debezium's format.
 ///
-/// Each record that this connector writes has a random ID and the ID of the record that it builds on, and an offset
-/// names its latest record. Recovery follows this chain, so it ignores the records of a task that crashed before it
-/// stored its offset, and it compares no binlog positions (decision 0276). Only a takeover from Debezium compares
+/// Each record that this connector writes has a random ID and the ID of its predecessor, and each offset names its
+/// latest record. Recovery follows this chain instead of comparing binlog positions. It therefore ignores the records
+/// of a task that crashed before it stored its offset (decision 0276). Only a takeover from Debezium compares
 /// positions.
 final class SchemaHistory {
     /// A statement and its effects, which become one record.
     struct Entry {
         var database: String
-        /// The statement, or nil if a definition comes from another source.
+        /// The statement, or nil if the definition comes from the catalog or from a table map.
         var statement: String?
         var effects: StatementEffects
     }
@@ -23,7 +23,7 @@ final class SchemaHistory {
 
     private let journal: any TopicJournal
     private let settings: MySQLSettings
-    /// The ID of the latest record in `schema`. The ID 0 stands for the empty schema.
+    /// The ID of the latest record that was applied to `schema`. The ID 0 means the empty schema.
     private var latestID: Int64? = 0
 
     init(journal: any TopicJournal, settings: MySQLSettings) {
@@ -44,7 +44,8 @@ final class SchemaHistory {
             settings: settings)
     }
 
-    /// Makes `schema` the schema after the record with the given ID. Returns false if the topic lacks a record.
+    /// Rebuilds `schema` up to the record with the given ID. Returns false if a record of that chain is missing from
+    /// the topic.
     func recover(upTo id: Int64) throws -> Bool {
         guard id != latestID else { return true }
         var predecessors: [Int64: Int64] = [:]
@@ -118,7 +119,8 @@ final class SchemaHistory {
         var id = previous
         let texts = entries.map { entry in
             let previous = id
-            // The IDs are small enough for JSON parsers that use doubles, through which a user may copy an offset.
+            // The IDs are below 2^53, because a user may copy an offset with a JSON tool that stores numbers as
+            // doubles.
             id = Int64.random(in: 1..<1 << 53)
             var characterSet: String?
             if case .define(_, let name) = entry.effects.database { characterSet = name }
@@ -162,7 +164,8 @@ final class SchemaHistory {
         guard changes.isEmpty, let statement = record["ddl"]?.string else {
             return schema.apply(StatementEffects(tables: changes))
         }
-        // A statement about a database has no table changes. Neither have the records of early versions of Debezium.
+        // Interpret the DDL, because the record has no table changes. This applies to statements about a database, and
+        // to all records of early Debezium versions.
         let session = DDLInterpreter.Session(
             database: record["databaseName"]?.string ?? "",
             serverCharacterSet: serverCharacterSet)
@@ -195,7 +198,7 @@ final class SchemaHistory {
 extension DatabaseSchema {
     /// Returns the entries that create this schema.
     ///
-    /// - Parameter statements: The CREATE TABLE statement of each table, as far as the statements are known.
+    /// - Parameter statements: The CREATE TABLE statements that are known, by table.
     func entries(statements: [TableName: String] = [:]) -> [SchemaHistory.Entry] {
         let databases = characterSets.sorted(by: <).map { name, characterSet in
             SchemaHistory.Entry(

@@ -1,8 +1,8 @@
 internal import ConnectAPI
 internal import ConnectDatabase
 
-/// The binlog that a server has, from which the connector decides whether the server can continue at a position without
-/// a gap (decision 0277).
+/// A summary of the binlog files and GTIDs that a server has. The connector uses it to decide whether the server can
+/// continue at a position without a gap (decision 0277).
 struct BinlogInventory {
     /// The reason why a server cannot continue at a position.
     struct Gap: Equatable {
@@ -84,7 +84,8 @@ struct BinlogInventory {
         )
     }
 
-    /// Returns the position from which the stream of this server continues. The position must have no gap.
+    /// Converts `position` to the position at which the stream continues on this server. Call this only if `gap(at:)`
+    /// returned nil.
     func adopt(_ position: BinlogPosition, sources: NameFilter) throws -> BinlogPosition {
         var result = position
         result.serverIdentity = serverIdentity
@@ -96,7 +97,8 @@ struct BinlogInventory {
         } else if let end = position.coordinates, end.position > UInt32.max,
             let next = files.first(where: { $0.sequence > end.sequence })
         {
-            // A dump cannot start beyond 4 GiB. Only the last transaction of a file can end there.
+            // A dump cannot start beyond 4 GiB. Only the last transaction of a file can end beyond that, so the next
+            // file follows.
             (result.coordinates, result.fileCreated) = (BinlogCoordinates(file: next.file), 0)
         }
         return result

@@ -13,8 +13,8 @@ extension MySQLCatalog {
 
     /// Opens the endless stream that starts after `gtids`, or at `coordinates` if `gtids` is nil or empty.
     ///
-    /// MariaDB cannot find a GTID once a session has written lower sequence numbers. The stream therefore also starts
-    /// at `coordinates` if exactly the transactions in `gtids` precede the coordinates.
+    /// MariaDB cannot find a GTID once a session has written lower sequence numbers. On MariaDB, the stream therefore
+    /// starts at `coordinates` whenever the server reports exactly `gtids` for these coordinates.
     func openStream(at coordinates: BinlogCoordinates, after gtids: GTIDSet?) throws -> BinlogReader
     {
         var start = gtids?.isEmpty == false ? gtids : nil
@@ -24,7 +24,7 @@ extension MySQLCatalog {
 
     /// Opens a dump that ends at the current end of the binlog. Its `next` method may return nil before that end.
     func openScan(at coordinates: BinlogCoordinates) throws -> BinlogReader {
-        // The server ID 0 does not register a replica, so the server keeps the connector's stream open.
+        // Server ID 0 does not register a replica, so the server does not disconnect the connector's main stream.
         try openDump(at: coordinates, after: nil, serverID: 0)
     }
 
@@ -65,7 +65,8 @@ extension MySQLCatalog {
                 @source_heartbeat_period = \(Self.heartbeatNanoseconds),
                 @mariadb_slave_capability = 4
             """)
-        // Flag 1 ends the dump at the end of the binlog. In MariaDB, flag 2 requests the statements of rows events.
+        // Flag 1 ends the dump at the end of the binlog. In MariaDB, flag 2 requests the SQL statement of each rows
+        // event.
         let flags: UInt64 =
             (serverID == 0 ? 1 : 0) | (isMariaDB && settings[MySQLKeys.includesQuery] ? 2 : 0)
         var argument: [UInt8] = []
@@ -77,7 +78,8 @@ extension MySQLCatalog {
             try connection.startStream(command: Self.gtidDumpCommand, argument: argument + encoded)
         } else {
             if let gtids {
-                // In strict mode, the server reports a position that is missing from its binlog instead of passing it.
+                // In strict mode, the server returns an error for a position that is missing from its binlog, instead
+                // of skipping ahead.
                 try connection.execute(
                     "SET @slave_connect_state = \(gtids.latestPerDomain.description), @slave_gtid_strict_mode = 1"
                 )

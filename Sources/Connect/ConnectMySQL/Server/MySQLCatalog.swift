@@ -205,7 +205,7 @@ final class MySQLCatalog {
                     description?.statement, description?.definition
                 )
             } catch  where error is MissingPrivilege || error is ConnectError {
-                // The definition of a table without events may remain unknown.
+                // An unreadable definition is an error only if the connector decodes the table's rows.
                 if try settings.decodes(table.name) { throw error }
             }
         }
@@ -231,8 +231,9 @@ final class MySQLCatalog {
             gtids: !isMariaDB && variables["gtid_mode"] == "ON" ? GTIDSet(row[4]) : nil)
     }
 
-    /// Returns a name for each MySQL transaction that may be in the binlog but is not yet visible. A transaction owns
-    /// its GTID during that time. The server only counts the transactions without a GTID, so they share one name.
+    /// Returns an identifier for each MySQL transaction that may be in the binlog but is not yet visible. During that
+    /// time, a transaction's GTID is listed in `gtid_owned`. The server reports only a count of the transactions
+    /// without a GTID, so they share one identifier.
     func unfinishedCommits() throws -> Set<String> {
         // The text has the form `uuid:number#thread:number#thread,uuid:number#thread`.
         let owned = try connection.texts("SELECT @@global.gtid_owned", count: 1).first?[0] ?? ""
@@ -261,7 +262,7 @@ final class MySQLCatalog {
     /// Returns MariaDB's GTID position at a position in its binlog.
     func mariaDBGTIDs(at coordinates: BinlogCoordinates) throws -> GTIDSet? {
         if let known = try reportedGTIDs(at: coordinates) { return known }
-        // The function fails if the file has an event that exceeds max_allowed_packet, but a dump does not fail.
+        // BINLOG_GTID_POS fails if the file has an event that exceeds max_allowed_packet, so scan the file instead.
         var result = try reportedGTIDs(at: BinlogCoordinates(file: coordinates.file))
         var sources: (uuid: [UInt8], text: String) = ([], "")
         try scan(from: BinlogCoordinates(file: coordinates.file)) { event, reader in
@@ -307,8 +308,7 @@ extension MariaDBConnection {
         return rows
     }
 
-    /// Runs statements that are separated by semicolons. As in Debezium, two semicolons stand for one literal
-    /// semicolon.
+    /// Runs statements that are separated by semicolons. As in Debezium, two semicolons mean one literal semicolon.
     func executeScript(_ script: String) throws {
         var (statements, rest) = ([""], script[...])
         while let character = rest.popFirst() {

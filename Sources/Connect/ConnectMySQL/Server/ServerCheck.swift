@@ -11,7 +11,7 @@ struct ServerCheck {
 
     private var settings: MySQLSettings { catalog.settings }
 
-    /// Throws if a global variable keeps the binlog from containing complete rows.
+    /// Throws if a global variable prevents the binlog from containing complete rows.
     static func checkVariables(_ variables: [String: String], serverID: UInt32) throws(ConnectError)
     {
         let requirements: [Requirement] = [
@@ -88,7 +88,7 @@ struct ServerCheck {
         .contains { $0[11] == "Yes" }
     }
 
-    /// Updates the warnings about the catalog, which the binlog does not reveal.
+    /// Updates the warnings about problems that only the catalog shows, such as cascading foreign keys.
     func updateWarnings(_ warnings: TaskWarnings) throws {
         let tables = try catalog.tables { _ in true }
         let captured = try tables.filter { try settings.captures($0.name) }

@@ -6,7 +6,7 @@ protocol ServerLookup: AnyObject {
     /// Returns a table's current definition, or nil if the table no longer exists.
     func currentDefinition(of table: TableName) throws -> TableDefinition?
 
-    /// Returns true if the name belongs to a MariaDB sequence, whose state the binlog has as rows.
+    /// Returns true if the name belongs to a MariaDB sequence. The binlog records a sequence's state as rows.
     func isSequence(_ table: TableName) throws -> Bool
 
     /// Returns true if the binlog has no DDL statement about the table from `start` to its current end.
@@ -46,8 +46,9 @@ struct StatementReader {
         }
     }
 
-    /// After SET NAMES binary, the server reads a label in the column's character set, whereas the reader has assumed
-    /// UTF-8. This method makes the definition of a table with such a label unknown.
+    /// Marks a table's definition as unknown if it has a non-ASCII label in a column that does not use UTF-8. After SET
+    /// NAMES binary, the server reads such a label in the column's character set, whereas this reader has assumed
+    /// UTF-8.
     private static func forgetTablesWithUnconvertedLabels(in effects: inout StatementEffects) {
         for (index, change) in effects.tables.enumerated() {
             for column in change.definition?.columns ?? []

@@ -13,7 +13,8 @@ final class MySQLSettings {
     let common: CaptureSettings
     /// The filter of the server UUIDs or domains whose transactions the connector tracks.
     let gtidSources: NameFilter
-    /// A limit for the configured timeouts. Validation lowers the limit, because a request waits for it.
+    /// An upper limit for the configured timeouts. Validation lowers the limit, because a REST request waits for the
+    /// result.
     var timeoutMax = Duration.seconds(86_400)
 
     init(_ config: Config, variant: ConnectorVariant) {
@@ -87,7 +88,8 @@ final class MySQLSettings {
         try table.description == common.signalTable || captures(table)
     }
 
-    /// Returns true if the schema history has the table. A table that is not captured may later be renamed or copied.
+    /// Returns true if the schema history stores the table's definition. By default, that includes tables that are not
+    /// captured, because such a table may later be renamed or copied to a captured name.
     func tracks(_ table: TableName) throws -> Bool {
         try decodes(table)
             || (!self[MySQLKeys.tracksOnlyCapturedTables] && captures(database: table.schema))

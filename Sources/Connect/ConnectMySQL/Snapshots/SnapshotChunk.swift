@@ -1,12 +1,14 @@
 internal import ConnectAPI
 internal import ConnectCapture
 
-/// The rows of one chunk of an incremental snapshot, which wait until the stream has reached the time of their query.
+/// The rows of one chunk of an incremental snapshot. They are held until the stream has reached the binlog position at
+/// which they were read.
 ///
 /// If the stream delivers a change of a row in the meantime, the chunk omits that row. The rows that remain have not
 /// changed since before the query, so no event is older than an earlier event of the same row (decision 0278).
 final class SnapshotChunk {
-    /// The limits of a chunk, whatever `incremental.snapshot.chunk.size` is, because a chunk is held in memory.
+    /// The limits of a chunk, which apply regardless of `incremental.snapshot.chunk.size`, because a chunk is held in
+    /// memory.
     static let rowsMax = 20_000
     private static let bytesMax = 8 << 20
 
@@ -23,7 +25,7 @@ final class SnapshotChunk {
     private var rows: [(identity: [Value], cells: [Value])] = []
     private var unchanged: Set<[Value]> = []
 
-    /// Reads at most `rowsMax` rows. The scan should have one more row, which determines `next`.
+    /// Reads at most `rowsMax` rows. The scan should allow one more row, which determines `next`.
     init(reading scan: TableScan, rowsMax: Int, request: SnapshotRequest) throws {
         (table, self.request) = (scan.table, request)
         while try scan.advance() {
@@ -47,7 +49,7 @@ final class SnapshotChunk {
         }
     }
 
-    /// Writes the events of the unchanged rows, and returns the number of all rows.
+    /// Writes the events of the unchanged rows. Returns the number of rows in the chunk, including the omitted rows.
     func write(to writer: BinlogEventWriter) throws -> Int {
         let source = EventSource(
             marker: .incremental, time: writer.events.now &* 1_000, file: watermark.file,

@@ -4,7 +4,8 @@ internal import SQLClient
 
 /// A reader of the remaining rows of a snapshot, within one transaction.
 ///
-/// The reader is one row ahead, to mark a table's last row and to report the key at which a restart resumes.
+/// The reader reads one row ahead, so that it can mark a table's last row and report the key at which a restart
+/// resumes.
 final class SnapshotReader {
     /// The error number for a table that DDL has rebuilt since the transaction began.
     private static let definitionChangedError = 1412

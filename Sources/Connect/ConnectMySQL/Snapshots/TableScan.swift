@@ -22,9 +22,10 @@ final class TableScan {
     private let hasBinaryJSON: Bool
     /// The indexes of the columns by which the query sorts the rows.
     private let keyIndexes: [Int]
-    /// The name and the type of each of these columns.
+    /// The name and the type of each column in `keyIndexes`.
     private let keyColumns: [String]
-    /// The indexes of the key's columns whose exact values follow the table's columns in each row of the result.
+    /// The indexes of the key columns whose text is ambiguous. The query selects their exact values as additional
+    /// columns.
     private let exactIndexes: [Int]
     private var current = RawRow()
     private var spare = RawRow()
@@ -85,7 +86,8 @@ final class TableScan {
         guard result.count == list.count else { throw MySQLCatalog.unexpectedResult }
     }
 
-    /// Returns the condition that a key is at least `start`. The servers use no index to compare row constructors.
+    /// Returns a SQL condition that a key is at least `start`. It avoids row constructors, because the servers use no
+    /// index to compare them.
     static func condition(_ key: [String], isAtLeast start: [String]) -> String {
         zip(key, start).reversed().reduce("") { rest, column in
             rest.isEmpty
@@ -147,7 +149,7 @@ final class TableScan {
     }
 }
 
-/// The component that describes tables for snapshots, as they are in the catalog now.
+/// The component that provides snapshots with the current definitions of tables, from the catalog.
 final class SnapshotTables {
     let catalog: MySQLCatalog
     private let environment: TableEnvironment
@@ -175,8 +177,8 @@ final class SnapshotTables {
                 .fatal, "The snapshot cannot continue, because \(error.reason).",
                 remedy: error.remedy)
         }
-        // The catalog shows some types under another name. The stream uses the name from the table's DDL, which
-        // determines the schema.
+        // The catalog shows some types under another name, such as TINYINT for BOOLEAN. Use the name from the table's
+        // DDL, as the stream does, because that name determines the event schema.
         let aliases = [
             ["BOOL", "TINYINT"], ["BOOLEAN", "TINYINT"], ["JSON", "LONGTEXT"], ["REAL", "DOUBLE"],
         ]

@@ -78,7 +78,7 @@ extension BinlogCursor {
         return Int64(try bigEndian(size) * Self.powersOfTen[6 - 2 * size])
     }
 
-    /// Reads a TIME as microseconds. The time and its fraction form one big-endian number with an offset.
+    /// Reads a TIME as microseconds. The time and its fraction form one big-endian number, which is stored with a bias.
     mutating func time(digits: Int) throws(UndecodableEvent) -> Int64 {
         let size = (digits + 1) / 2
         let signed = Int64(try bigEndian(3 + size)) - 0x80_0000 << (8 * size)

@@ -4,8 +4,8 @@ internal import ConnectDatabase
 
 /// The conversion of the rows of one version of a table.
 ///
-/// A row is first converted into *cells*, which have one value for each column of the definition. The cell of a column
-/// that nothing needs is null.
+/// A row is first converted into *cells*, which have one value for each column of the definition. The cell of an unused
+/// column is null.
 final class CapturedTable {
     let definition: TableDefinition
     let events: EventTable
@@ -13,7 +13,7 @@ final class CapturedTable {
     let converters: [ColumnConverter?]
     /// The indexes of the columns by which snapshots order the rows.
     let orderingIndexes: [Int]
-    /// True if the table has events. A signal table may have none.
+    /// True if the connector emits change events for the table. A signal table is decoded even if it is not captured.
     let isCaptured: Bool
     let isSignalTable: Bool
     /// The table's name in the form `database.table`.
@@ -144,7 +144,7 @@ final class CapturedTable {
     }
 }
 
-/// Everything apart from its definition that determines the events of a table.
+/// The inputs, apart from a table's definition, that determine the table's events.
 struct TableEnvironment {
     let settings: MySQLSettings
     let characterSets: CharacterSets

@@ -31,8 +31,9 @@ final class CharacterSets {
 
 /// A decoder of the text of one character set.
 ///
-/// The decoder implements only the Unicode encodings. The server converts each other character when the character first
-/// occurs, so streamed text always equals the text that a snapshot reads.
+/// The decoder implements only the Unicode encodings. For other character sets, it asks the server to convert each
+/// character at its first occurrence, and caches the result. Streamed text therefore always equals the text that a
+/// snapshot reads.
 final class TextDecoder {
     private enum Encoding {
         case utf8

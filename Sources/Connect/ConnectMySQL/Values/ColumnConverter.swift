@@ -142,7 +142,7 @@ final class ColumnConverter {
                 value(ofInteger:))
         case .float, .double: return Double(text.string).map(value(ofDouble:))
         case .decimal: return BigDecimal(utf8: text)?.rescaled(to: scale).flatMap(value(of:))
-        // Debezium reports the year 0000 as 1900, which is the value that its byte in the binlog stands for.
+        // Debezium reports the year 0000 as 1900, because the binlog stores it as 0 years after 1900.
         case .year: return text.integer.map { .int32($0 == 0 ? 1_900 : Int32(clamping: $0)) }
         case .date, .datetime: return CalendarValue(text).flatMap(value(of:))
         case .timestamp:

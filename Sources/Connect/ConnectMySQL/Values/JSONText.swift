@@ -4,8 +4,8 @@ internal import ConnectDatabase
 internal import SQLClient
 internal import TextFormats
 
-/// The text of a value of MySQL's type JSON. The binlog has a binary format and a snapshot has the server's text, and
-/// this type converts both to the same text without spaces.
+/// The text of a value of MySQL's type JSON. The binlog contains a binary format, and a snapshot reads text that the
+/// server has formatted. This type converts both to the same text without spaces.
 struct JSONText {
     /// MySQL's limit for the nesting of a document, with a margin.
     private static let depthMax = 128
@@ -113,7 +113,7 @@ struct JSONText {
             }
             let type = try values.integer(1)
             var entry = try values.section(offsetSize)
-            // A value that fits in the place of its offset is stored there.
+            // A value that is small enough is stored inline, in place of its offset.
             let isInline = (4...6).contains(type) || (offsetSize == 4 && (7...8).contains(type))
             try appendValue(
                 ofType: type, at: isInline ? entry : try cursor(at: try entry.integer(offsetSize)),
@@ -178,7 +178,7 @@ struct JSONText {
         text.append(UInt8(ascii: "\""))
     }
 
-    /// Reads bytes that follow their length, which has seven bits in each of up to five bytes.
+    /// Reads a length and then that many bytes. The length has up to five bytes, with seven bits in each byte.
     private static func readSized(_ cursor: inout BinlogCursor) throws(UndecodableEvent)
         -> BinlogCursor
     {

@@ -22,8 +22,8 @@ extension TableDefinition {
         return result
     }
 
-    /// The number of hidden columns that MariaDB may have added. It stores a hash for each unique key with USING HASH,
-    /// and for each unique key that is too long for an index.
+    /// The maximum number of hidden columns that MariaDB may have added. MariaDB stores a hash column for each unique
+    /// key with USING HASH, and for each unique key that is too long for an index.
     private var hashColumnsMax: Int {
         let longKeys = uniqueKeys.count { key in
             let columns = key.columns.compactMap { self[$0] }

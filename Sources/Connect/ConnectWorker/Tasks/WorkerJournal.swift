@@ -73,8 +73,8 @@ final class WorkerJournal: TopicJournal {
         self.producer = producer
     }
 
-    /// Runs an operation of `admin`, whose client retries silently for a minute. If the brokers do not respond to a
-    /// request with a short timeout, the task's status shows that error until the operation ends.
+    /// Runs an operation of `admin`, whose client retries silently for a minute. This method first sends a request with
+    /// a short timeout. If that request fails, the task's status shows its error until the operation ends.
     private func reportingOutage<Output>(
         of admin: BlockingAdmin, during operation: () throws(ConnectError) -> Output
     ) throws(ConnectError) -> Output {

@@ -59,7 +59,8 @@ final class SinkVerification {
         return results
     }
 
-    /// Reports the topics without records. Only a record identifies a topic's table, so that table was not compared.
+    /// Reports the topics without records. Their tables were not compared, because only a record identifies a topic's
+    /// table.
     private func reportEmptyTopics(among topics: [String], ranges: TopicScanner.OffsetRanges) throws
     {
         let rangesByTopic = Dictionary(grouping: ranges) { $0.key.topic.text }
