@@ -270,6 +270,15 @@ struct DoctorTests {
             ])
     }
 
+    @Test(arguments: [(25, 1, false), (25, 30, true), (9, 1, true), (30, 200, false)])
+    func `doctor ignores a disk that other files fill while the logs have room to double`(
+        freeGiB: Int64, logGiB: Int64, isReported: Bool
+    ) {
+        let finding = ClusterChecks.lowDiskSpaceFinding(
+            freeGiB << 30, of: 270 << 30, logBytes: Double(logGiB << 30), at: "/d", "broker 1")
+        #expect((finding != nil) == isReported)
+    }
+
     @Test func `doctor warns about clock skew`() {
         #expect(checks(Self.snapshot { $0.now = 110_000 }) == ["warning clock-skew"])
         let ahead = Self.snapshot { $0.maxTimestamps = [(TopicPartition("t", 0), 200_000)] }

@@ -179,7 +179,7 @@ final class EvidenceCollector: Sendable {
         let reachable = snapshot.reachability.filter { $1 == .reachable }.keys
         snapshot.directories = await fetchEachOrRecordMissing("Log directories", Array(reachable)) {
             [admin] in
-            try await admin.describeLogDirectories(of: $0, topics: [])
+            try await admin.describeDiskSpace(of: $0)
         }.sorted { $0.key < $1.key }.map { .init(broker: $0.key, result: .success($0.value)) }
         snapshot.setAsideRecords = await fetchEachOrRecordMissing(
             "The reports of missing and set-aside records", Array(reachable)

@@ -1,3 +1,4 @@
+internal import ClientCore
 internal import ClientRuntime
 internal import Model
 
@@ -330,6 +331,14 @@ extension ClusterChecks {
     /// check reports an error.
     private static let lowSpaceWarningRatio = 0.10
     private static let lowSpaceErrorRatio = 0.03
+    /// The free space that is sufficient for a node whose logs are smaller than the free space, whatever the disk's
+    /// size. Such a disk is mostly used by other files, as on a laptop, and a shorter retention would not free it.
+    private static let sufficientFreeBytes: Int64 = 10 << 30
+
+    /// Returns true if the size of the node's logs decides whether the file system counts as nearly full.
+    package static func needsLogSize(_ usable: Int64, of total: Int64) -> Bool {
+        usable >= sufficientFreeBytes && Double(usable) < Double(total) * lowSpaceWarningRatio
+    }
 
     static func checkLogDirectories(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         snapshot.directories.flatMap { entry -> [HealthFinding] in
@@ -338,14 +347,14 @@ extension ClusterChecks {
             // A broker that does not respond is reported by `checkListeners`.
             case .failure: return []
             case .success(let directories):
-                return directories.compactMap { checkLogDirectory($0, of: id) }
+                return directories.compactMap { checkLogDirectory($0, among: directories, of: id) }
             }
         }
     }
 
-    private static func checkLogDirectory(_ directory: LogDirectoryDescription, of id: Int32)
-        -> HealthFinding?
-    {
+    private static func checkLogDirectory(
+        _ directory: LogDirectoryDescription, among all: [LogDirectoryDescription], of id: Int32
+    ) -> HealthFinding? {
         guard directory.error == .none else {
             return HealthFinding(
                 .error, "failed-directory", "A log directory of broker \(id) is offline.",
@@ -356,15 +365,19 @@ extension ClusterChecks {
         guard let total = directory.totalBytes, let usable = directory.usableBytes, total > 0 else {
             return nil
         }
-        return lowDiskSpaceFinding(usable, of: total, at: directory.path, "broker \(id)")
+        // Several log directories can share a file system, so the logs of all directories count.
+        let logBytes = all.lazy.flatMap(\.replicas).reduce(0) { $0 + Double($1.size) }
+        return lowDiskSpaceFinding(
+            usable, of: total, logBytes: logBytes, at: directory.path, "broker \(id)")
     }
 
-    /// Returns a finding if the file system is nearly full.
+    /// Returns a finding if the file system is nearly full. `logBytes` is the size of the node's logs.
     package static func lowDiskSpaceFinding(
-        _ usable: Int64, of total: Int64, at path: String, _ owner: String
+        _ usable: Int64, of total: Int64, logBytes: Double, at path: String, _ owner: String
     ) -> HealthFinding? {
         let share = Double(usable) / Double(max(total, 1))
         guard share < lowSpaceWarningRatio else { return nil }
+        if needsLogSize(usable, of: total), logBytes <= Double(usable) { return nil }
         return HealthFinding(
             share < lowSpaceErrorRatio ? .error : .warning, "disk-space",
             "A disk of \(owner) is nearly full.",
@@ -372,6 +385,23 @@ extension ClusterChecks {
                 + "\((share * 1000).rounded() / 10) %",
             remedy:
                 "lower retention.bytes or retention.ms, move replicas away, or add disk space")
+    }
+}
+
+extension Admin {
+    /// Describes a broker's log directories. The replicas are requested only if the disk check needs their sizes,
+    /// because the response is large on a broker with many partitions.
+    func describeDiskSpace(of broker: BrokerID) async throws(ClientError)
+        -> [LogDirectoryDescription]
+    {
+        let directories = try await describeLogDirectories(of: broker, topics: [])
+        let needsLogSize = directories.contains { directory in
+            guard let usable = directory.usableBytes, let total = directory.totalBytes else {
+                return false
+            }
+            return ClusterChecks.needsLogSize(usable, of: total)
+        }
+        return needsLogSize ? try await describeLogDirectories(of: broker) : directories
     }
 }
 

@@ -32,7 +32,7 @@ package struct ClusterInspector: Sendable {
         for (node, result) in probes { snapshot.reachability[node.id] = result.value }
         for node in snapshot.unfencedBrokers where snapshot.reachability[node.id] == .reachable {
             let directories = await Result { () async throws(ClientError) in
-                try await admin.describeLogDirectories(of: node.id, topics: [])
+                try await admin.describeDiskSpace(of: node.id)
             }
             snapshot.directories.append(.init(broker: node.id, result: directories))
             snapshot.replicationConfigs.append(

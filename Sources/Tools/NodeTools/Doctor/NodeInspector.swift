@@ -114,8 +114,10 @@ struct NodeInspector: Sendable {
         do throws(FileError) {
             let usable = try host.fileSystem.freeBytes(at: directory)
             let total = try host.fileSystem.totalBytes(at: directory)
+            let logBytes =
+                ClusterChecks.needsLogSize(usable, of: total) ? try logSize(in: directory) : 0
             if let finding = ClusterChecks.lowDiskSpaceFinding(
-                usable, of: total, at: directory, "this node")
+                usable, of: total, logBytes: Double(logBytes), at: directory, "this node")
             {
                 found.findings.append(finding)
             }
@@ -125,6 +127,20 @@ struct NodeInspector: Sendable {
                     .warning, "disk-space", "The free disk space could not be determined.",
                     evidence: error.description, remedy: "check \(directory)"))
         }
+    }
+
+    /// Returns the total size of the files in the partition directories of a log directory.
+    private func logSize(in directory: String) throws(FileError) -> Int64 {
+        var bytes: Int64 = 0
+        for partition in try host.fileSystem.list(directory) where partition.isDirectory {
+            let path = "\(directory)/\(partition.name)"
+            for entry in try host.fileSystem.list(path) where !entry.isDirectory {
+                let file = try host.fileSystem.open("\(path)/\(entry.name)", .read)
+                defer { file.close() }
+                bytes += try file.size()
+            }
+        }
+        return bytes
     }
 
     // MARK: Limits
