@@ -9,6 +9,7 @@ import threading
 from cluster import run
 from databases import eventually
 from standalone_worker import WorkerTestCase
+from test_connect_distributed import distributed_worker
 
 ITEMS = "CREATE TABLE items (id int PRIMARY KEY, version int NOT NULL DEFAULT 0);"
 
@@ -45,6 +46,25 @@ class Writer(threading.Thread):
     def stop(self):
         self.stopping.set()
         self.join()
+
+
+class ExactlyOnceCluster:
+    """A mixin that gives a test case three brokers, and distributed workers with exactly-once sources."""
+
+    brokers = 3
+
+    @classmethod
+    def make_worker(cls, number=0):
+        return distributed_worker(
+            cls.cluster,
+            cls.directory,
+            cls.cluster.port_base + 60 + number,
+            "cluster",
+            exactly_once_source_support="enabled",
+            session_timeout_ms=6000,
+            task_restart_backoff_ms=200,
+            task_restart_backoff_max_ms=2000,
+        )
 
 
 class ChangeCaptureTestCase(WorkerTestCase):
@@ -113,6 +133,19 @@ class ChangeCaptureTestCase(WorkerTestCase):
         for row in (event["after"] for event in self.events() if event["after"]):
             self.assertGreaterEqual(row["version"], latest.get(row["id"], 0), row)
             latest[row["id"]] = row["version"]
+
+    def assert_incremental_snapshot_survives_a_restart(self, writer):
+        """Restarts the connector after its first chunk, stops `writer`, and checks that no row was read twice."""
+        self.wait(lambda: any(event["op"] == "r" for event in self.events()), "the first chunk")
+        self.stop_connector()
+        self.resume_connector()
+        writer.wait_for_rounds(10)
+        writer.stop()
+        self.assert_converges()
+        self.assert_versions_never_decrease()
+        reads = [event for event in self.events() if event["op"] == "r"]
+        self.assertEqual({event["source"]["snapshot"] for event in reads}, {"incremental"})
+        self.assertEqual(len(reads), len({event["after"]["id"] for event in reads}))
 
     def assert_no_duplicates(self):
         rows = [(event["after"]["id"], event["after"]["version"]) for event in self.events() if event["after"]]

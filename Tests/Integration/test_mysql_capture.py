@@ -132,16 +132,7 @@ class Snapshots:
         self.start_streaming()
         writer = self.start_writer(1500)
         self.sql(self.signal("execute", "'not JSON'") + self.snapshot_signal())
-        self.wait(lambda: any(event["op"] == "r" for event in self.events()), "the first chunk")
-        self.stop_connector()
-        self.resume_connector()
-        writer.wait_for_rounds(10)
-        writer.stop()
-        self.assert_converges()
-        self.assert_versions_never_decrease()
-        reads = [event for event in self.events() if event["op"] == "r"]
-        self.assertEqual({event["source"]["snapshot"] for event in reads}, {"incremental"})
-        self.assertEqual(len(reads), len({event["after"]["id"] for event in reads}))
+        self.assert_incremental_snapshot_survives_a_restart(writer)
 
     def test_an_incremental_snapshot_applies_its_filter_after_it_is_paused_and_resumed(self):
         self.prepare("paused", ITEMS + SIGNALS, 50, snapshot_mode="no_data", signal_data_collection="paused.signals")

@@ -5,29 +5,13 @@ import os
 import random
 
 from binlog_capture import BinlogTestCase, insert
-from change_capture import ITEMS
+from change_capture import ITEMS, ExactlyOnceCluster
 from databases import MariaDB, MySQL, eventually, needs_mysql
-from test_connect_distributed import distributed_worker
 from test_mysql_capture import ALL_ITEMS, PADDED, WITH_SCHEMAS, add_column, sink_config
 
 
-class ExactlyOnce:
+class ExactlyOnce(ExactlyOnceCluster):
     """Tests capture on a cluster of three brokers and two workers with exactly-once sources."""
-
-    brokers = 3
-
-    @classmethod
-    def make_worker(cls, number=0):
-        return distributed_worker(
-            cls.cluster,
-            cls.directory,
-            cls.cluster.port_base + 60 + number,
-            "cluster",
-            exactly_once_source_support="enabled",
-            session_timeout_ms=6000,
-            task_restart_backoff_ms=200,
-            task_restart_backoff_max_ms=2000,
-        )
 
     def test_no_change_event_is_duplicated_when_the_worker_is_killed_during_a_snapshot_or_a_transaction(self):
         self.prepare("once", PADDED, rows=600, exactly_once_support="required", max_batch_size=50)

@@ -7,7 +7,7 @@ import re
 import signal
 import threading
 
-from change_capture import ITEMS, ChangeCaptureTestCase
+from change_capture import ITEMS, ChangeCaptureTestCase, ExactlyOnceCluster
 from cluster import run
 from databases import PostgreSQL, eventually
 from test_connect_distributed import distributed_worker
@@ -106,16 +106,7 @@ class Snapshots(CaptureTestCase):
             ('execute-snapshot', '{"data-collections": ["public.items"],
                 "additional-conditions": [{"data-collection": ".*", "filter": "no_such_column"}]}'),
             ('execute-snapshot', '{"data-collections": ["public.it.*"]}')""")
-        self.wait(lambda: any(event["op"] == "r" for event in self.events()), "the first chunk")
-        self.stop_connector()
-        self.resume_connector()
-        writer.wait_for_rounds(10)
-        writer.stop()
-        self.assert_converges()
-        self.assert_versions_never_decrease()
-        reads = [event for event in self.events() if event["op"] == "r"]
-        self.assertEqual({event["source"]["snapshot"] for event in reads}, {"incremental"})
-        self.assertEqual(len(reads), len({event["after"]["id"] for event in reads}))
+        self.assert_incremental_snapshot_survives_a_restart(writer)
 
     def test_a_filtered_incremental_snapshot_still_applies_its_filter_after_it_is_paused_and_resumed(self):
         self.prepare(
@@ -441,23 +432,8 @@ class Replication(CaptureTestCase):
         )
 
 
-class WorkerCluster(CaptureTestCase):
+class WorkerCluster(ExactlyOnceCluster, CaptureTestCase):
     """Tests capture on a cluster of three brokers and two workers with exactly-once sources."""
-
-    brokers = 3
-
-    @classmethod
-    def make_worker(cls, number=0):
-        return distributed_worker(
-            cls.cluster,
-            cls.directory,
-            cls.cluster.port_base + 60 + number,
-            "cluster",
-            exactly_once_source_support="enabled",
-            session_timeout_ms=6000,
-            task_restart_backoff_ms=200,
-            task_restart_backoff_max_ms=2000,
-        )
 
     @classmethod
     def setUpClass(cls):
