@@ -68,7 +68,7 @@ class Bank:
         return producer
 
     def finish(self, operation):
-        """Repeats an operation of a transaction, so that a slow cluster is no failure and a lost cluster no delay."""
+        """Retries a transactional call with short timeouts, to tolerate a slow cluster but notice a stop quickly."""
         while not self.is_stopped:
             try:
                 return operation(1)

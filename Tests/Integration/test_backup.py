@@ -147,7 +147,7 @@ class Contents(OneBroker):
         self.tool(*topic, "--as", "newest")
         self.assertEqual([record[2] for record in read(self.source, "newest")], [b"recreated0", b"recreated1"])
         self.assertIn("already exists", self.refused(*topic, "--as", "newest"))
-        # A topic that has the first four records is the state after an interrupted restore.
+        # Simulate an interrupted restore with a topic that has only the first four records.
         milliseconds = round(datetime.datetime.fromisoformat(good).timestamp() * 1000)
         self.source.create_topic("resumed", 2, max_message_bytes=64 * MIB + milliseconds % 1_000_000)
         self.fill("resumed", "a", 4)
@@ -293,7 +293,7 @@ class LocalCopy(OneBroker, Page):
 
 
 class Running(OneBroker):
-    def test_only_one_of_two_backups_continues(self):
+    def test_only_one_of_two_backups_to_the_same_location_continues(self):
         backups = [self.start_backup(self.source) for _ in range(2)]
         loser = self.until("a backup to stop", lambda: [backup for backup in backups if backup.poll() is not None])
         with open(loser[0].log) as log:
@@ -374,7 +374,7 @@ class BadInput(OneBroker):
         expected = read(self.source, "orders")
         self.assertEqual(read(self.replace_source("--key-file", keys[0]), "orders"), expected)
 
-    def test_a_time_outside_the_backup_is_refused_with_the_nearest_point(self):
+    def test_a_time_outside_the_backup_is_rejected_and_the_error_names_the_nearest_point(self):
         first, restore = self.two_points()
         self.assertRegex(self.refused(*restore, "--time", "2001-01-01T00:00:00Z"), f"before the start.*{first}")
         newest = self.listing()["newest"]
@@ -393,14 +393,14 @@ class BadInput(OneBroker):
         self.start_restored(self.node.cluster)
         self.assertEqual(len(read(self.node.cluster, "orders")), 10)
 
-    def test_a_missing_object_is_refused_with_the_nearest_point(self):
+    def test_a_missing_object_is_rejected_and_the_error_names_the_nearest_point(self):
         first, restore = self.two_points()
         last = self.objects()[-1]
         shutil.move(last, last[:-1] + "2")
         for command in (restore, ["backup", "verify", "--from", self.url]):
             self.assertRegex(self.refused(*command), f"000000000001 is missing.*{first}")
 
-    def test_a_newer_format_is_refused(self):
+    def test_a_backup_in_a_newer_format_is_rejected(self):
         def raise_version(content):
             content[5] += 1
             content[27:31] = struct.pack(">I", crc32c(bytes(content[:27])))

@@ -221,7 +221,7 @@ class Streaming:
         self.resume_connector()
         self.assert_changes([("c", 1)])
 
-    def test_each_event_has_the_columns_of_its_time_if_the_table_is_altered_while_the_connector_is_stopped(self):
+    def test_each_event_has_the_columns_that_its_table_had_if_it_is_altered_while_the_connector_is_stopped(self):
         for metadata in "MINIMAL", "FULL":
             with self.subTest(metadata):
                 self.set_global("binlog_row_metadata", metadata)

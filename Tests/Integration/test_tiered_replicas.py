@@ -58,7 +58,7 @@ class OneBroker(TieredTestCase):
         self.cluster.create_topic("gaps", cleanup_policy="compact", segment_bytes=1 << 20, min_cleanable_dirty_ratio=0)
         producer = Producer({**self.cluster.client, "batch.num.messages": 1})
         for number in range(130):
-            # Only every tenth record has a key of its own.
+            # Only every tenth record has a unique key.
             producer.produce("gaps", value(number), str(number if number % 10 == 1 else "shared"), partition=0)
         self.assertEqual(producer.flush(TIMEOUT), 0)
         eventually(lambda: 100 not in read_numbers(self.cluster.client, "gaps"), "the compaction")
@@ -137,7 +137,7 @@ class LostLocalData(TieredTestCase):
         self.cluster.fill("orders", range(offset, 130))
         self.assert_reads("orders", range(130))
 
-    def test_a_leader_without_its_directory_continues_behind_the_remote_segments(self):
+    def test_a_leader_without_its_directory_continues_after_the_remote_segments(self):
         self.cluster.create_tiered_topic("orders")
         self.node.kill()
         shutil.rmtree(self.directory)

@@ -6,7 +6,7 @@ import Testing
 @testable import BackupCore
 
 struct BackupSessionTests {
-    /// An event after which the leader may have another history.
+    /// An event after which the leader's log may differ from the copy.
     enum Interruption: CaseIterable, Sendable {
         case reconnection, leaderChange, restart
     }
@@ -170,7 +170,7 @@ struct BackupSessionTests {
         #expect(session.takeNotices() == [.compactedAhead(partition)])
     }
 
-    @Test mutating func `a gap that is read during an attempt prevents its restore point`() throws {
+    @Test mutating func `an offset gap that is read during an attempt prevents the point`() throws {
         session.beginAttempt()
         session.receive(sweep: [partition: Offset(3)])
         session.receive(settled: [])

@@ -74,13 +74,13 @@ import Testing
                 "reset") == true)
     }
 
-    @Test func `a MariaDB GTID that is out of order is no gap while its file is intact`() throws {
+    @Test func `a MariaDB GTID that is out of order is accepted while its file is intact`() throws {
         let cause = try gap(
             gtids: "0-7-2", server: "a", executed: "0-1-9,0-7-2", purged: "0-1-5", isMariaDB: true)
         #expect(cause == nil)
     }
 
-    @Test func `a missing file whose transactions are not purged shows a reset`() throws {
+    @Test func `a missing file whose transactions are not purged indicates a reset`() throws {
         #expect(
             try gap(gtids: "0-1-5", server: "a", files: [(9, 900)], executed: "0-1-9")?.contains(
                 "reset") == true)

@@ -81,7 +81,7 @@ struct TieredLogTests {
     }
 
     @Test(arguments: UInt64(1)...10)
-    func `a follower that restarts behind a remote segment keeps the leader's epochs and producers`(
+    func `a follower that restarts after a remote segment keeps the leader's epochs and producers`(
         seed: UInt64
     ) throws {
         let leader = try TestLog()

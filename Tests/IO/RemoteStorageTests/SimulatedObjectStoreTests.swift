@@ -38,7 +38,7 @@ import Testing
         #expect(store["a"] == [1] && store.pendingLateWrites == 0)
     }
 
-    @Test func `a paused process receives its completions later, and an ended process never`() {
+    @Test func `a paused process gets its completions later, and an ended process gets none`() {
         client.delete("a", completion: outcomes.record)
         process.pause()
         time.advance(.seconds(1))

@@ -177,7 +177,7 @@ struct RemoteLogTests {
     }
 
     @Test
-    mutating func `a follower is offered the finished segments that reach the leader's local log`()
+    mutating func `a follower can start after any finished segment that reaches the leader's log`()
     {
         bucket.add(0..<10)
         let far = bucket.add(8..<25)
@@ -190,7 +190,7 @@ struct RemoteLogTests {
     // MARK: Recovery
 
     @Test
-    mutating func `a leader that has lost records continues behind the last finished segment`() {
+    mutating func `a leader that has lost records restarts after the last finished segment`() {
         bucket.add(0..<10)
         let last = bucket.add(10..<20)
         bucket.add(20..<30, state: .copyStarted)
@@ -201,7 +201,7 @@ struct RemoteLogTests {
         #expect(bucket.log(local: 10..<20).leaderStart(in: LeaderEpoch(2)) == nil)
     }
 
-    @Test mutating func `a leader does not continue behind the segments of a discarded history`() {
+    @Test mutating func `a leader ignores segments from an older epoch than its own log`() {
         bucket.add(0..<50)
         #expect(
             bucket.log(local: 0..<20, epochs: [0: 0, 1: 5]).leaderStart(in: LeaderEpoch(2)) == nil)
@@ -218,7 +218,7 @@ struct RemoteLogTests {
         #expect(bucket.log(local: 25..<30).segmentBeforeLocalLog() == nil)
     }
 
-    @Test mutating func `remote records without metadata are a loss unless they were deleted`() {
+    @Test mutating func `remote records without metadata count as lost unless they were deleted`() {
         #expect(!bucket.log(local: 0..<30).isMetadataLost)
         #expect(bucket.log(local: 20..<30).isMetadataLost)
         let first = bucket.add(0..<10)
