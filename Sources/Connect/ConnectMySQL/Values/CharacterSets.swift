@@ -31,7 +31,7 @@ final class CharacterSets {
 
 /// A decoder of the text of one character set.
 ///
-/// The decoder implements only the Unicode encodings. For other character sets, it asks the server to convert each
+/// The decoder implements only the Unicode encodings. For other character sets, it has the server convert each
 /// character at its first occurrence, and caches the result. Streamed text therefore always equals the text that a
 /// snapshot reads.
 final class TextDecoder {
