@@ -45,12 +45,8 @@ enum ToolsPage {
             lines.append("| `\(cell(flag.usage))` | \(cell(flag.explanation))\(note) |")
         }
         for flag in page.flags {
-            switch flag.kind {
-            case .removed(let instead):
+            if case .removed(let instead) = flag.kind {
                 lines.append("| `--\(flag.name)` | Removed: use \(cell(instead)). |")
-            case .unimplemented(let missing):
-                lines.append("| `--\(flag.name)` | Not supported yet: needs \(cell(missing)). |")
-            default: break
             }
         }
         return lines

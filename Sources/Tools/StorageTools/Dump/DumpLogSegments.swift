@@ -16,6 +16,7 @@ package enum DumpLogSegments: Tool {
         Flag("offsets-decoder", "Show the records of __consumer_offsets."),
         Flag("transaction-log-decoder", "Show the records of __transaction_state."),
         Flag("share-group-state-decoder", "Show the records of __share_group_state."),
+        Flag("remote-log-metadata-decoder", "Show the records of __remote_log_metadata."),
         Flag("skip-record-metadata", "With --print-data-log: show only keys and values."),
         Flag("index-sanity-check", "Only run a sanity check on the index files."),
         Flag("verify-index-only", "Only check index files against the log."),
@@ -23,9 +24,6 @@ package enum DumpLogSegments: Tool {
         Flag("max-message-size", .value("number"), "The maximum batch size to read."),
         Flag("value-decoder-class", .value("class"), "Ignored. Bytes are printed as text."),
         Flag("key-decoder-class", .value("class"), "Ignored. Bytes are printed as text."),
-        Flag(
-            "remote-log-metadata-decoder",
-            .unimplemented(requires: "tiered storage"), ""),
     ]
 
     package static func run(

@@ -14,6 +14,7 @@ struct LogDump {
     enum Decoder: Sendable {
         case text
         case metadata
+        case remoteLogMetadata
         case coordinator(CoordinatorRecord.InternalTopic)
     }
 
@@ -50,6 +51,7 @@ struct LogDump {
             ("offsets-decoder", .coordinator(.groups)),
             ("transaction-log-decoder", .coordinator(.transactions)),
             ("share-group-state-decoder", .coordinator(.shares)),
+            ("remote-log-metadata-decoder", .remoteLogMetadata),
         ]
     }
 
@@ -196,6 +198,7 @@ struct LogDump {
         case .metadata:
             key = record.key.map(Self.text)
             value = record.value.map(Self.metadata)
+        case .remoteLogMetadata: (key, value) = (nil, record.value.map(Self.remoteLogMetadata))
         case .coordinator(let log):
             (key, value) = Self.coordinator(log, record)
         }
@@ -241,6 +244,27 @@ struct LogDump {
             return json.text
         } catch {
             return "not a metadata record: \(error)"
+        }
+    }
+
+    private static func remoteLogMetadata(_ value: SharedBytes) -> String {
+        let types: [any RecordMessage.Type] = [
+            RemoteLogSegmentMetadataRecord.self, RemoteLogSegmentMetadataUpdateRecord.self,
+            RemotePartitionDeleteMetadataRecord.self, RemoteLogSegmentMetadataSnapshotRecord.self,
+        ]
+        do {
+            // The frame header holds the frame version, the record type and the record version.
+            var reader = ByteReader(value)
+            _ = try reader.unsignedVarint()
+            let type = Int(try reader.unsignedVarint())
+            let version = Int16(clamping: try reader.unsignedVarint())
+            guard type < types.count else { return "unknown record type \(type)" }
+            var json = JSONWriter()
+            try types[type].init(from: &reader, version: version)
+                .writeJSON(to: &json, version: version)
+            return "{\"type\":\"\(types[type])\",\"version\":\(version),\"data\":\(json.text)}"
+        } catch {
+            return "not a remote log metadata record: \(error)"
         }
     }
 

@@ -67,8 +67,6 @@ package struct Arguments: Sendable {
         switch flag.kind {
         case .removed(let instead):
             throw .usage("\(given) was removed. Use \(instead) instead.")
-        case .unimplemented(let missing):
-            throw .failed("\(given) requires \(missing), which is not supported yet")
         case .boolean:
             guard attached == nil else { throw .usage("\(given) takes no value") }
             valuesByName[flag.name] = []

@@ -13,8 +13,6 @@ package struct Flag: Sendable {
         case list(String)
         /// A flag that has been removed. `replacement` is what the user should use instead.
         case removed(replacement: String)
-        /// A Kafka flag for a feature that this version does not implement.
-        case unimplemented(requires: String)
     }
 
     /// The long name, without leading dashes.
@@ -50,7 +48,7 @@ package struct Flag: Sendable {
     var acceptsMultipleValues: Bool {
         switch kind {
         case .values, .list: true
-        case .boolean, .value, .optional, .removed, .unimplemented: false
+        case .boolean, .value, .optional, .removed: false
         }
     }
 
@@ -58,7 +56,7 @@ package struct Flag: Sendable {
     package var usage: String {
         let names = letter.map { "-\($0), --\(name)" } ?? "--\(name)"
         switch kind {
-        case .boolean, .removed, .unimplemented: return names
+        case .boolean, .removed: return names
         case .value(let what), .values(let what): return "\(names) <\(what)>"
         case .optional(let what): return "\(names) [\(what)]"
         case .list(let what): return "\(names) <\(what)>..."

@@ -16,7 +16,7 @@ package struct ToolDescription: Sendable {
         self.scripts = scripts
     }
 
-    /// The flags, excluding removed and unimplemented ones.
+    /// The flags, excluding removed flags.
     package var shownFlags: [Flag] { flags.filter { !$0.isUnavailable } }
 
     /// The subcommand names, parsed from a synopsis such as `(a | b X | c)`.
@@ -35,10 +35,10 @@ extension Flag {
         Flag("help", "Print this text.", letter: "h"), Flag("version", "Print the version."),
     ]
 
-    /// True if the flag is removed or unimplemented, and is declared only to produce an explanatory error.
+    /// True if the flag has been removed, and is declared only to produce an explanatory error.
     var isUnavailable: Bool {
         switch kind {
-        case .removed, .unimplemented: true
+        case .removed: true
         case .boolean, .value, .values, .optional, .list: false
         }
     }
