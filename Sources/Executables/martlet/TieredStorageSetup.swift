@@ -17,6 +17,7 @@ struct TieredStorageSetup {
     private let storage: RemoteStorageSettings
     private let metadata: MetadataTopicSettings
     private let limits: ObjectStoreLimits
+    private let warnings: [String]
 
     /// Returns nil unless the node is a broker with tiered storage. Throws if a setting is invalid.
     init?(_ configuration: NodeConfiguration) throws {
@@ -44,13 +45,15 @@ struct TieredStorageSetup {
         limits.writeThreads = settings.int("remote.log.manager.copier.thread.pool.size")
         self.limits = limits
         var client = ClientConfiguration(bootstrapServers: [])
-        try Self.configure(&client, with: metadata.clientProperties)
+        var warnings = storage.warnings
+        try Self.configure(&client, with: metadata.clientProperties) { warnings.append($0) }
+        self.warnings = warnings
     }
 
     /// Applies the `rlmm.config.` properties of the metadata client. They replace the broker's own credentials only if
     /// they include `security.protocol`.
     private static func configure(
-        _ client: inout ClientConfiguration, with values: [String: String]
+        _ client: inout ClientConfiguration, with values: [String: String], warn: (String) -> Void
     )
         throws
     {
@@ -62,7 +65,7 @@ struct TieredStorageSetup {
         guard properties["security.protocol"] != nil else { return }
         try client.updateSecurity(
             from: properties, jaasFile: { () throws(ConfigError) in try JavaOptions.jaasFile() },
-            warn: { _ in })
+            warn: warn)
     }
 
     /// Creates the object store and the client's thread. Neither contacts a server until a topic is tiered.
@@ -70,7 +73,7 @@ struct TieredStorageSetup {
         throws
         -> TieredStorageBackend
     {
-        for warning in storage.warnings { log.warn("configuration", ["warning": warning]) }
+        for warning in warnings { log.warn("configuration", ["warning": warning]) }
         let store = ThreadedObjectStore(storage.location, limits: limits) {
             log.write(.warn, "objectStoreWarning", peer: "store", ["cause": $0])
         }
@@ -80,7 +83,8 @@ struct TieredStorageSetup {
             name: "remote-metadata", identityProvider: identityProvider)
         return TieredStorageBackend(storage: manager) { [metadata] node in
             MetadataTopicClient(node: node, settings: metadata, runtime: runtime) {
-                try Self.configure(&$0, with: metadata.clientProperties)
+                // The warnings for these properties were logged at startup.
+                try Self.configure(&$0, with: metadata.clientProperties) { _ in }
             }
         }
     }
