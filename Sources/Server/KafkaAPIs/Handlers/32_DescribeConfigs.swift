@@ -133,7 +133,19 @@ enum DescribeConfigsHandler {
                 }
                 .map { .init($0, request) }
         }
+        if kind == .topic { showProtection(in: &result, view.image) }
         return result
+    }
+
+    /// Reports the protection of a topic that is protected from deletion although it has no such override.
+    private static func showProtection(
+        in result: inout DescribeConfigsResponse.DescribeConfigsResult, _ image: MetadataImage
+    ) {
+        guard image.isProtectedFromDeletion(result.resourceName),
+            let index = result.configs.firstIndex(where: { $0.name == "deletion.protection.enable" }
+            )
+        else { return }
+        result.configs[index].value = "true"
     }
 }
 

@@ -104,6 +104,8 @@ export const isProtected = ({ configs }) =>
 
 export function confirmProtection(topic) {
   const protects = !isProtected(topic);
+  // The metadata topic of tiered storage is protected by default, so removing its override is not enough.
+  const unprotected = topic.name === '__remote_log_metadata' ? 'false' : null;
   confirmAction({
     title: protects ? 'Protect topic' : 'Remove protection',
     text: protects
@@ -111,7 +113,7 @@ export function confirmProtection(topic) {
       : 'Users with the permission will again be able to delete this topic and its records.',
     action: protects ? 'Protect topic' : 'Remove protection',
     isDestructive: !protects,
-    submit: () => changeTopicSetting(topic.name, PROTECTION, protects ? 'true' : null),
+    submit: () => changeTopicSetting(topic.name, PROTECTION, protects ? 'true' : unprotected),
   });
 }
 
