@@ -168,12 +168,19 @@ extension RemoteLog {
         return matching.min { $0.endOffset < $1.endOffset }
     }
 
-    /// True if the metadata has no segment for the first or the last offset that is only in tiered storage, and no
-    /// deletion explains this. The check relies on the replica's own offsets, so it also works after a restart.
-    public var isMetadataLost: Bool {
-        guard startOffset < localOffsets.lowerBound else { return false }
-        return [startOffset, localOffsets.lowerBound - 1].contains { (offset: Offset) -> Bool in
-            offset >= list.deletedEnd && list.finishedSegments(containing: offset).isEmpty
+    /// The first range of offsets that are only in tiered storage, but for which the metadata has neither a segment nor
+    /// a deletion. Nil if there is no such range. The check relies on the replica's own offsets, so it also detects a
+    /// loss of metadata after a restart.
+    public var offsetsWithoutMetadata: Range<Offset>? {
+        let end = localOffsets.lowerBound
+        var offset = max(startOffset, list.deletedEnd)
+        for segment in list.segments(reaching: offset) where segment.state == .copyFinished {
+            guard offset < end else { return nil }
+            guard segment.startOffset <= offset else {
+                return offset..<min(segment.startOffset, end)
+            }
+            offset = max(offset, segment.offsets.upperBound)
         }
+        return offset < end ? offset..<end : nil
     }
 }

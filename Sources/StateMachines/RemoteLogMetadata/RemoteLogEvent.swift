@@ -1,6 +1,7 @@
 public import Bytes
 internal import InternalRecords
 public import Model
+internal import Wire
 
 /// The topic that stores the metadata of all remote segments.
 public enum RemoteLogMetadataTopic {
@@ -22,16 +23,27 @@ public struct RemoteLogEvent: Sendable {
     public enum Change: Sendable {
         case added(RemoteSegmentMetadata)
         case updated(id: UUID, state: RemoteSegmentState, customMetadata: SharedBytes?)
+
+        /// The change of an event that only records the log start offset. It names no segment, so Kafka ignores it.
+        public static let none = updated(id: .zero, state: .deleteFinished, customMetadata: nil)
     }
 
     private static let frameVersion: UInt32 = 1
+    /// The private tagged field of an update record that carries `logStart` (decision 0280).
+    private static let logStartTag: UInt32 = 0x4d4c + 22
 
     public let topic: Identifier
     public let partition: PartitionKey
     public let change: Change
+    /// The log start offset of the leader that wrote the event, or nil. Only an update can carry it.
+    public let logStart: RecordedLogStart?
 
-    public init(_ change: Change, topic: Identifier, partition: PartitionKey) {
+    public init(
+        _ change: Change, topic: Identifier, partition: PartitionKey,
+        logStart: RecordedLogStart? = nil
+    ) {
         (self.change, self.topic, self.partition) = (change, topic, partition)
+        self.logStart = logStart
     }
 
     /// Decodes the value of a record. Returns nil for the record types 2 and 3, which no broker writes.
@@ -75,12 +87,20 @@ public struct RemoteLogEvent: Sendable {
         guard let state = RemoteSegmentState(rawValue: record.remoteLogSegmentState) else {
             throw .invalidValue("RemoteLogSegmentState")
         }
+        var logStart: RecordedLogStart?
+        if let field = record.unknownTaggedFields.first(where: { $0.tag == Self.logStartTag }) {
+            var reader = ByteReader(field.data)
+            let (epoch, offset) = (try reader.int32(), try reader.int64())
+            guard offset >= 0, offset < .max else { throw .invalidValue("log start offset") }
+            logStart = RecordedLogStart(Offset(offset), in: LeaderEpoch(epoch))
+        }
         let source = record.remoteLogSegmentID.topicIDPartition
         self.init(
             .updated(
                 id: record.remoteLogSegmentID.id, state: state,
                 customMetadata: record.customMetadata?.detached()),
-            topic: source.name, partition: PartitionKey(TopicID(source.id), source.partition))
+            topic: source.name, partition: PartitionKey(TopicID(source.id), source.partition),
+            logStart: logStart)
     }
 
     /// Encodes the event as the value of a record that `broker` writes at `time`.
@@ -104,6 +124,14 @@ public struct RemoteLogEvent: Sendable {
             )
             (record.brokerID, record.eventTimestampMs) = (broker.rawValue, time.rawValue)
             (record.customMetadata, record.remoteLogSegmentState) = (customMetadata, state.rawValue)
+            if let logStart {
+                var field = ByteWriter()
+                field.int32(logStart.leaderEpoch.rawValue)
+                field.int64(logStart.offset.rawValue)
+                record.unknownTaggedFields = [
+                    RawTaggedField(tag: Self.logStartTag, data: field.finish())
+                ]
+            }
             try record.encode(to: &writer, version: 0)
         }
         return writer.finish()

@@ -8,6 +8,8 @@ public struct RemoteSegmentList: Sendable {
     public private(set) var segments: ArraySlice<RemoteSegmentMetadata> = []
     /// The highest end of any finished segment whose deletion has started.
     public private(set) var deletedEnd = Offset.zero
+    /// The latest log start offset that a leader has recorded, or nil.
+    public private(set) var logStart: RecordedLogStart?
     /// The largest number of offsets in any segment. It limits the search for the segments that contain an offset.
     private var spanMax: Int64 = 0
 
@@ -49,6 +51,10 @@ public struct RemoteSegmentList: Sendable {
             (low, high) = (low + 1, high - 1)
         }
         return nil
+    }
+
+    fileprivate mutating func record(_ start: RecordedLogStart) {
+        logStart = max(logStart ?? start, start)
     }
 
     fileprivate mutating func add(_ segment: RemoteSegmentMetadata) -> Bool {
@@ -107,16 +113,17 @@ public struct RemoteLogMetadataCache: Sendable {
         }
     }
 
-    /// Returns the segments of a partition, or nil if the partition never had a segment.
+    /// Returns the segments of a partition, or nil if the partition has no metadata.
     public subscript(partition: PartitionKey) -> RemoteSegmentList? { lists[partition] }
 
-    /// Applies the next event of a partition. Returns false, and changes nothing, if the segment is unknown or its
+    /// Applies the next event of a partition. Returns false, and changes no segment, if the segment is unknown or its
     /// state does not allow the change. That happens if a former leader finishes a copy too late.
     @discardableResult
     public mutating func apply(_ event: RemoteLogEvent) -> Bool {
-        switch event.change {
-        case .added(let segment):
-            lists[event.partition, default: RemoteSegmentList(topic: event.topic)].add(segment)
+        let empty = RemoteSegmentList(topic: event.topic)
+        if let start = event.logStart { lists[event.partition, default: empty].record(start) }
+        return switch event.change {
+        case .added(let segment): lists[event.partition, default: empty].add(segment)
         case .updated(let id, let state, let customMetadata):
             lists[event.partition]?.update(id, to: state, customMetadata: customMetadata) ?? false
         }

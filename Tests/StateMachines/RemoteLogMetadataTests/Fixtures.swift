@@ -36,6 +36,14 @@ struct Bucket {
                 partition: Self.key))
     }
 
+    /// Records a log start offset by way of an encoded record.
+    mutating func recordStart(_ offset: Int64, epoch: Int32) throws {
+        let start = RecordedLogStart(Offset(offset), in: LeaderEpoch(epoch))
+        let value = try RemoteLogEvent(.none, topic: "orders", partition: Self.key, logStart: start)
+            .encoded(by: BrokerID(1), at: Timestamp(0))
+        if let event = try RemoteLogEvent(decoding: value) { cache.apply(event) }
+    }
+
     /// Returns the view of a replica whose log begins at `start` and has `local` on its disk.
     func log(start: Int64 = 0, local: Range<Int64>, epochs: KeyValuePairs<Int32, Int64> = [0: 0])
         -> RemoteLog

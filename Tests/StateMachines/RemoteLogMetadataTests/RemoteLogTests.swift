@@ -219,13 +219,69 @@ struct RemoteLogTests {
     }
 
     @Test mutating func `remote records without metadata count as lost unless they were deleted`() {
-        #expect(!bucket.log(local: 0..<30).isMetadataLost)
-        #expect(bucket.log(local: 20..<30).isMetadataLost)
+        #expect(bucket.log(local: 0..<30).offsetsWithoutMetadata == nil)
+        #expect(bucket.log(local: 20..<30).offsetsWithoutMetadata == range(0..<20))
         let first = bucket.add(0..<10)
-        #expect(bucket.log(local: 20..<30).isMetadataLost)
+        #expect(bucket.log(local: 20..<30).offsetsWithoutMetadata == range(10..<20))
         bucket.add(10..<20)
-        #expect(!bucket.log(local: 20..<30).isMetadataLost)
+        #expect(bucket.log(local: 20..<30).offsetsWithoutMetadata == nil)
         bucket.update(first, to: .deleteStarted)
-        #expect(!bucket.log(local: 20..<30).isMetadataLost)
+        #expect(bucket.log(local: 20..<30).offsetsWithoutMetadata == nil)
+    }
+
+    @Test mutating func `missing metadata is detected in the middle of the remote log`() {
+        bucket.add(0..<10)
+        bucket.add(2..<5)
+        let unfinished = bucket.add(8..<20, state: .copyStarted)
+        bucket.add(20..<30)
+        #expect(bucket.log(local: 30..<40).offsetsWithoutMetadata == range(10..<20))
+        #expect(bucket.log(local: 10..<40).offsetsWithoutMetadata == nil)
+        #expect(bucket.log(start: 20, local: 30..<40).offsetsWithoutMetadata == nil)
+        bucket.update(unfinished, to: .copyFinished)
+        #expect(bucket.log(local: 30..<40).offsetsWithoutMetadata == nil)
+    }
+
+    // MARK: Recorded log start offset
+
+    private func leaderStartOffset(of log: RemoteLog, epoch: Int32 = 9) -> Int64 {
+        log.leaderStartOffset(in: LeaderEpoch(epoch)).rawValue
+    }
+
+    @Test mutating func `a leader that has lost its log starts at the recorded offset`() throws {
+        bucket.add(0..<10)
+        try bucket.recordStart(4, epoch: 1)
+        #expect(leaderStartOffset(of: bucket.log(local: 0..<0, epochs: [:])) == 4)
+        #expect(leaderStartOffset(of: bucket.log(start: 6, local: 10..<20)) == 6)
+        #expect(leaderStartOffset(of: bucket.log(local: 0..<0, epochs: [:]), epoch: 0) == 0)
+    }
+
+    @Test
+    mutating func `a recorded start offset does not delete the records of a later leader`() throws {
+        try bucket.recordStart(50, epoch: 1)
+        #expect(leaderStartOffset(of: bucket.log(local: 0..<60, epochs: [0: 0, 2: 50])) == 50)
+        #expect(leaderStartOffset(of: bucket.log(local: 0..<20, epochs: [0: 0, 2: 20])) == 50)
+        #expect(leaderStartOffset(of: bucket.log(local: 0..<21, epochs: [0: 0, 2: 20])) == 0)
+        bucket.add(0..<10, epochs: [2: 0])
+        #expect(leaderStartOffset(of: bucket.log(local: 0..<0, epochs: [:])) == 0)
+    }
+
+    @Test mutating func `a replaced leader cannot change the recorded start offset`() throws {
+        try bucket.recordStart(5, epoch: 3)
+        try bucket.recordStart(50, epoch: 2)
+        try bucket.recordStart(4, epoch: 3)
+        #expect(bucket.list.logStart == RecordedLogStart(Offset(5), in: LeaderEpoch(3)))
+    }
+
+    @Test mutating func `a leader records its log start offset only after it has changed`() throws {
+        func unrecorded(_ offset: Int64, epoch: Int32, _ bucket: Bucket) -> Int64? {
+            bucket.log(start: offset, local: 60..<70)
+                .unrecordedStart(Offset(offset), in: LeaderEpoch(epoch))?.offset.rawValue
+        }
+        #expect(unrecorded(0, epoch: 3, bucket) == nil)
+        #expect(unrecorded(5, epoch: 3, bucket) == 5)
+        try bucket.recordStart(5, epoch: 3)
+        #expect(unrecorded(5, epoch: 4, bucket) == nil)
+        #expect(unrecorded(6, epoch: 3, bucket) == 6)
+        #expect(unrecorded(6, epoch: 2, bucket) == nil)
     }
 }

@@ -6,7 +6,7 @@ extension ClusterChecks {
     /// same partition clears the failure, and such a read may never happen.
     private static let recentReadFailureAge = Duration.minutes(5)
 
-    /// Reports the failed uploads, reads and deletions of tiered partitions, with one finding for each broker,
+    /// Reports the failed operations of tiered partitions, with one finding for each broker,
     /// operation and cause.
     static func checkTieredStorage(_ snapshot: ClusterSnapshot) -> [HealthFinding] {
         let examined = Set(
@@ -76,6 +76,16 @@ extension ClusterChecks {
         case .delete:
             severity = .warning
             problem = "cannot delete remote segments, because \(cause)."
+        case .lead:
+            severity = .error
+            problem =
+                "cannot start to lead, because \(cause). Its log may end below the remote segments, so "
+                + "the partitions are unavailable."
+        case .restore:
+            severity = .error
+            problem =
+                "cannot restore its lost producer snapshots, because \(cause). It rejects read_committed "
+                + "fetches and uploads no segments."
         }
         return HealthFinding(
             severity, "remote-\(failure.operation.rawValue)",
@@ -119,7 +129,7 @@ extension ClusterChecks {
             )
         case "metadata":
             (
-                "the topic __remote_log_metadata is unavailable",
+                "the topic __remote_log_metadata is unavailable or incomplete",
                 "run martlet explain topic __remote_log_metadata"
             )
         case "local-log": ("a local segment cannot be read", "check the broker's disk and its log")

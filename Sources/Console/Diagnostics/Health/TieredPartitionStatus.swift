@@ -9,6 +9,10 @@ internal import WireMessages
 package struct TieredPartitionStatus: Hashable, Sendable {
     package enum Operation: String, CaseIterable, Sendable {
         case upload, read, delete
+        /// The check of an elected leader's log against the remote segments.
+        case lead
+        /// The restoration of lost producer snapshots from a remote segment.
+        case restore
     }
 
     /// The latest failure of an operation that has not succeeded since.

@@ -47,7 +47,8 @@ extension DescribeLogDirsHandler {
             guard let status = remoteLogs.status(of: partition) else { return nil }
             let failures = [
                 ("upload", status.copyFailure), ("read", status.readFailure),
-                ("delete", status.deleteFailure),
+                ("delete", status.deleteFailure), ("lead", status.leaderStartFailure),
+                ("restore", status.producerRestoreFailure),
             ]
             let errors = failures.compactMap { operation, failure -> JSONValue? in
                 guard let failure else { return nil }

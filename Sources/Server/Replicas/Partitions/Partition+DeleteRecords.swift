@@ -62,7 +62,7 @@ extension Partition {
             return DeleteRecordsResult(error: .kafkaStorageError)
         }
         let low = lowWatermark
-        if low >= offset { return DeleteRecordsResult(lowWatermark: low) }
+        if low >= offset, recordLogStartRemotely() { return DeleteRecordsResult(lowWatermark: low) }
         deletionWaiters.append(DelayedDeleteRecords(part, upTo: offset, until: deadline, operation))
         return nil
     }
@@ -101,10 +101,10 @@ extension Partition {
         }
     }
 
-    /// Completes the DeleteRecords requests whose offset the low watermark has reached. Called when a follower fetches
-    /// or a broker changes state.
-    func finishDeletions() {
-        guard !deletionWaiters.isEmpty else { return }
+    /// Completes the DeleteRecords requests whose offset the low watermark has reached. Called when a follower fetches,
+    /// a broker changes state, or tiered storage has recorded the log start offset.
+    package func finishDeletions() {
+        guard !deletionWaiters.isEmpty, recordLogStartRemotely() else { return }
         let low = lowWatermark
         for waiter in deletionWaiters where waiter.offset <= low {
             waiter.finish(DeleteRecordsResult(lowWatermark: low))

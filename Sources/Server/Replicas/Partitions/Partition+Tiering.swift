@@ -76,6 +76,25 @@ extension Partition {
         }
     }
 
+    /// Returns false while tiered storage has yet to record the durable log start offset (decision 0280).
+    func recordLogStartRemotely() -> Bool {
+        replicaManager.remoteLogs?.recordLogStart(of: self) ?? true
+    }
+
+    /// Advances the log start offset of a replica that waits to lead to the offset that an earlier leader has recorded.
+    /// A log that ends below `offset` restarts there. Does nothing while the log is being changed.
+    package func restoreLogStart(_ offset: Offset) {
+        guard isWaitingToLead, offset > log.earliestOffset, !areAppendsBlocked, !isTruncationPending
+        else { return }
+        do throws(LogError) {
+            guard offset <= log.logEndOffset else { return try truncateFullyAndStart(at: offset) }
+            idleHighWatermark = max(idleHighWatermark, offset)
+            try deleteRecordsAsLeader(below: offset)
+        } catch {
+            storageFailed(error)
+        }
+    }
+
     /// True while this replica has been elected leader, but still waits for the check of its log against the remote
     /// segments.
     package var isWaitingToLead: Bool {

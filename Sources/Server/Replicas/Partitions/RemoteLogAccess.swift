@@ -33,6 +33,9 @@ package protocol RemoteLogAccess: AnyObject {
     func skipUploadedRecords(of partition: Partition, leaderStart: Offset) -> Bool
     /// Deletes the local segments that are uploaded and exceed the local retention.
     func applyLocalRetention(to partition: Partition)
+    /// Returns true if the metadata of tiered storage has the leader's durable log start offset, or does not need it.
+    /// Otherwise this method starts to record the offset, and `Partition.finishDeletions` is called afterwards.
+    func recordLogStart(of partition: Partition) -> Bool
     /// Returns the state of a partition's tiered storage, or nil unless the partition is tiered and this broker leads.
     func status(of partition: Partition) -> RemoteLogStatus?
     /// Called after the shard has applied a metadata update.
@@ -119,6 +122,10 @@ package struct RemoteLogStatus: Hashable, Sendable {
     package var copyFailure: RemoteLogFailure?
     package var readFailure: RemoteLogFailure?
     package var deleteFailure: RemoteLogFailure?
+    /// The reason why the elected leader cannot check or restart its log, while the partition is unavailable.
+    package var leaderStartFailure: RemoteLogFailure?
+    /// The reason why the leader cannot restore its lost producer snapshots.
+    package var producerRestoreFailure: RemoteLogFailure?
 
     package init() {}
 }

@@ -58,14 +58,17 @@ final class RemoteMetadataStore: RemoteLogMetadataListener {
     }
 
     /// Appends the changes, and calls `then` on the loop of `context` when they are replayed.
+    ///
+    /// - Parameter logStart: The log start offset to record with the changes, which must be updates.
     func append(
-        _ changes: [RemoteLogEvent.Change], of name: RemotePartitionName, in context: ShardContext,
+        _ changes: [RemoteLogEvent.Change], of name: RemotePartitionName,
+        logStart: RecordedLogStart? = nil, in context: ShardContext,
         then: @escaping Completion
     ) {
         guard !changes.isEmpty, loss == nil else { return then(loss) }
         do {
             let values = try changes.map {
-                try RemoteLogEvent($0, topic: name.topic, partition: name.key)
+                try RemoteLogEvent($0, topic: name.topic, partition: name.key, logStart: logStart)
                     .encoded(by: context.nodeID, at: context.loop.wallTime)
             }
             client.append(

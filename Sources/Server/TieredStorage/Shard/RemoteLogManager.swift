@@ -177,8 +177,14 @@ package final class RemoteLogManager: RemoteLogAccess {
         if partition.settings.tiering != nil { tiered(partition).applyLocalRetention() }
     }
 
+    package func recordLogStart(of partition: Partition) -> Bool {
+        partition.settings.tiering == nil || tiered(partition).recordLogStart()
+    }
+
     package func status(of partition: Partition) -> RemoteLogStatus? {
-        guard partition.settings.tiering != nil, partition.role == .leader else { return nil }
+        guard partition.settings.tiering != nil,
+            partition.role == .leader || partition.isWaitingToLead
+        else { return nil }
         return tiered(partition).status()
     }
 }

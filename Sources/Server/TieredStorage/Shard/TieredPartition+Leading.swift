@@ -165,7 +165,7 @@ extension TieredPartition {
             let deletion = SegmentDeletion(
                 segmentsToDelete(), of: name, service: service, context: context)
             metrics.count(MetricCatalog.remoteDeleteRequests, deletion.segments.count)
-            deletion.run(then: end)
+            deletion.run(logStart: unrecordedLogStart, then: end)
         }
     }
 
@@ -175,6 +175,39 @@ extension TieredPartition {
             guard mayLead else { return }
             if segmentsToDelete().isEmpty { deleting.failure = nil } else { scheduleDeletion() }
         }
+    }
+
+    // MARK: Log start offset
+
+    private var unrecordedLogStart: RecordedLogStart? {
+        remoteLog().unrecordedStart(partition.log.durableLogStartOffset, in: leaderEpoch)
+    }
+
+    /// Starts to write the durable log start offset to the metadata topic. Returns true if the topic has that offset
+    /// already, or cannot be written because it has lost records.
+    @discardableResult
+    func recordLogStart() -> Bool {
+        guard service.metadata.loss == nil, let start = unrecordedLogStart else {
+            recordingLogStart.failure = nil
+            return true
+        }
+        guard mayLead, recordingLogStart.mayStart(at: context.loop.now) else { return false }
+        recordingLogStart.isRunning = true
+        service.metadata.append([.none], of: name, logStart: start, in: context) { [self] failure in
+            finish(\.recordingLogStart, "recordLogStart", failure) { [self] in
+                if isCurrent { partition.finishDeletions() }
+            }
+        }
+        return false
+    }
+
+    /// Records a log start offset that lies within a remote segment. Such an offset is unrecorded if the records were
+    /// deleted before the topic became tiered, or while Apache Kafka was the leader.
+    func recordLogStartWithinSegment() {
+        guard let first = remoteLog().list.segments.first,
+            first.startOffset < partition.log.durableLogStartOffset
+        else { return }
+        recordLogStart()
     }
 
     // MARK: Reporting
@@ -193,7 +226,13 @@ extension TieredPartition {
         status.copyLagBytes = awaiting.reduce(0) { $0 + $1.size }
         status.copyLagSegments = awaiting.count
         status.copyFailure = metadataLoss ?? loading.failure ?? copying.failure
-        (status.readFailure, status.deleteFailure) = (readFailure, deleting.failure)
+        status.readFailure = readFailure
+        status.deleteFailure = deleting.failure ?? recordingLogStart.failure
+        if partition.isWaitingToLead {
+            status.leaderStartFailure = recovering.failure ?? loading.failure
+        } else if partition.log.lacksProducerState {
+            status.producerRestoreFailure = recovering.failure ?? metadataLoss ?? loading.failure
+        }
         return status
     }
 

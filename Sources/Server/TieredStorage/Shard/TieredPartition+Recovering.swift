@@ -15,14 +15,20 @@ extension TieredPartition {
 
     /// The reason why the replica must neither upload segments nor delete local segments, or nil.
     var metadataLoss: RemoteLogFailure? {
-        if let loss = service.metadata.loss { return loss }
-        guard isLoaded, partition.settings.tiering != nil, remoteLog().isMetadataLost else {
-            return nil
-        }
+        var loss = service.metadata.loss ?? missingMetadata
+        loss?.time = context.loop.wallTime
+        return loss
+    }
+
+    private var missingMetadata: RemoteLogFailure? {
+        guard isLoaded, partition.settings.tiering != nil,
+            let offsets = remoteLog().offsetsWithoutMetadata
+        else { return nil }
+        let (first, end) = (offsets.lowerBound.rawValue, offsets.upperBound.rawValue)
         let message =
-            "\(RemoteLogMetadataTopic.name) lacks segments below offset "
-            + "\(partition.log.logStartOffset.rawValue), so this replica neither uploads nor deletes its "
-            + "segments. Restore that topic, or give up the remote records with martlet delete-records."
+            "\(RemoteLogMetadataTopic.name) has no segments for offsets \(first) to \(end - 1), so this "
+            + "replica neither uploads nor deletes its segments. Restore that topic, or give up the records "
+            + "below offset \(end) with martlet delete-records."
         return RemoteLogFailure(.metadata, message)
     }
 
@@ -40,22 +46,31 @@ extension TieredPartition {
             return
         }
         let remote = remoteLog()
-        guard let segment = remote.leaderStart(in: leaderEpoch) else {
-            return partition.startLeading()
+        let start = remote.leaderStartOffset(in: leaderEpoch)
+        if let segment = remote.leaderStart(in: leaderEpoch), segment.endOffset >= start {
+            let first = remote.list.segments.first { $0.state == .copyFinished } ?? segment
+            return restartLog(after: segment, startingAt: max(start, first.startOffset))
         }
+        partition.restoreLogStart(start)
+        guard partition.log.earliestOffset >= start else { return prepareToLeadLater() }
+        partition.startLeading()
+    }
+
+    /// Repeats the check, because a restart of the log may have to wait for a checkpoint, or for records to be set aside.
+    private func prepareToLeadLater() {
+        recovering.retryTime = context.loop.now + Self.restartCheckDelay
+        context.loop.scheduleTimer(at: recovering.retryTime) { [self] in prepareToLead() }
+    }
+
+    private func restartLog(after segment: RemoteSegmentMetadata, startingAt start: Offset) {
         context.node.log.write(
-            .warn, "leaderContinuesBehindRemoteSegments", peer: partition.name.description,
+            .warn, "leaderRestartsFromRemoteSegments", peer: partition.name.description,
             [
                 "partition": partition.name, "logEnd": partition.log.logEndOffset.rawValue,
                 "remoteEnd": segment.endOffset.rawValue,
                 "cause": "The log ends below the remote segments. Later records may be lost.",
             ])
-        let first = remote.list.segments.first { $0.state == .copyFinished } ?? segment
-        download(segment, "startLeader") { [self] in
-            // The restart may have to wait for a checkpoint, or for records to be set aside.
-            recovering.retryTime = context.loop.now + Self.restartCheckDelay
-            context.loop.scheduleTimer(at: recovering.retryTime) { [self] in prepareToLead() }
-        }.restartLog(startingAt: max(remote.startOffset, first.startOffset))
+        download(segment, "startLeader", next: prepareToLeadLater).restartLog(startingAt: start)
     }
 
     /// Starts to restore the producer state at the start of the local log, if the log has lost its snapshot.

@@ -39,6 +39,7 @@ final class TieredPartition {
     var deleting = Activity()
     var startingFollower = Activity()
     var recovering = Activity()
+    var recordingLogStart = Activity()
     private var hasTriedToSkip = false
     /// The time at which each unfinished copy first became due for deletion.
     var unfinishedCopyTimes: [UUID: Instant] = [:]
@@ -150,7 +151,8 @@ final class TieredPartition {
         guard role == .leader else { return }
         expireSegments()
         let due = segmentsToDelete()
-        if !due.isEmpty { scheduleDeletion() }
+        if due.isEmpty { recordLogStartWithinSegment() } else { scheduleDeletion() }
+        partition.finishDeletions()
         scheduleCopy()
         updateGauges(dueForDeletion: due)
     }

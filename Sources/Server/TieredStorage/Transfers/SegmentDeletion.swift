@@ -25,8 +25,11 @@ struct SegmentDeletion {
     }
 
     /// Performs the deletion. The caller must have confirmed that this cluster owns the bucket.
-    func run(then: @escaping (RemoteLogFailure?) -> Void) {
-        record(.deleteStarted, for: segments.filter { $0.state != .deleteStarted }) { failure in
+    ///
+    /// - Parameter logStart: The log start offset to record with the start of the deletion.
+    func run(logStart: RecordedLogStart? = nil, then: @escaping (RemoteLogFailure?) -> Void) {
+        let unstarted = segments.filter { $0.state != .deleteStarted }
+        record(.deleteStarted, for: unstarted, logStart: logStart) { failure in
             if let failure { then(failure) } else { deleteObjects(from: 0, then: then) }
         }
     }
@@ -48,10 +51,11 @@ struct SegmentDeletion {
 
     private func record(
         _ state: RemoteSegmentState, for segments: [RemoteSegmentMetadata],
+        logStart: RecordedLogStart? = nil,
         then: @escaping (RemoteLogFailure?) -> Void
     ) {
         service.metadata.append(
             segments.map { .updated(id: $0.id, state: state, customMetadata: $0.customMetadata) },
-            of: name, in: context, then: then)
+            of: name, logStart: logStart, in: context, then: then)
     }
 }

@@ -14,6 +14,8 @@ const PROBLEMS = {
   upload: 'Segments cannot be uploaded.',
   read: 'The latest read of a remote segment failed.',
   delete: 'Remote segments cannot be deleted.',
+  lead: 'The leader cannot start, because its log may end below the remote segments.',
+  restore: 'The leader cannot restore its lost producer snapshots.',
 };
 
 export const isTiered = (partitions) => partitions.some(({ remoteLog }) => remoteLog);
