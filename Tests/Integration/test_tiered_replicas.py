@@ -1,16 +1,21 @@
 """Tiered storage together with other features: unclean elections, compaction, share groups and authentication."""
 
 import concurrent.futures
+import contextlib
 import glob
 import os
 import shutil
 
 from confluent_kafka import Producer
 
+from cluster_state import read_partition
+from console_data import produce
 from databases import eventually
 from logins import NODE, LoginCluster
 from tiering import (
     EARLIEST,
+    LATEST,
+    LATEST_TIERED,
     TIERED_TOPIC,
     TIMEOUT,
     TieredCluster,
@@ -101,6 +106,8 @@ class OneBroker(TieredTestCase):
         # Apache Kafka creates the topic without this config.
         topic = ["--topic", "__remote_log_metadata"]
         self.cluster.tool("configs", "--alter", *topic, "--delete-config", "deletion.protection.enable")
+        described = self.cluster.tool("configs", "--describe", "--all", *topic).stdout
+        self.assertIn("deletion.protection.enable=true", described)
         rejected = self.cluster.tool("topics", "--delete", "--topic", "__remote_log_metadata", check=False)
         self.assertIn("deletion.protection.enable", rejected.stdout + rejected.stderr)
         rejected = self.cluster.alter_topic("__remote_log_metadata", "retention.ms=1", check=False)
@@ -130,28 +137,58 @@ class LostLocalData(TieredTestCase):
         for path in paths:
             os.remove(path)
 
-    def wait_for_log_line(self, text):
-        eventually(lambda: text in self.node.tail(10_000), self.node.tail)
-
     def check_log_continues_at(self, offset):
         self.cluster.fill("orders", range(offset, 130))
         self.assert_reads("orders", range(130))
 
-    def test_a_leader_without_its_directory_continues_after_the_remote_segments(self):
-        self.cluster.create_tiered_topic("orders")
+    @contextlib.contextmanager
+    def unmounted_store(self):
+        os.rename(self.bucket, self.bucket + ".away")
+        try:
+            yield
+        finally:
+            os.rename(self.bucket + ".away", self.bucket)
+
+    def restart_without_directory(self):
         self.node.kill()
         shutil.rmtree(self.directory)
         self.start()
+
+    def test_a_leader_without_its_directory_continues_after_the_remote_segments(self):
+        self.cluster.create_tiered_topic("orders")
+        self.restart_without_directory()
         self.check_log_continues_at(78)
+
+    def test_deleted_records_do_not_return_after_the_loss_of_the_directory(self):
+        self.cluster.create_tiered_topic("orders")
+        # Without the store, the objects of the deleted records remain.
+        with self.unmounted_store():
+            self.cluster.delete_records("orders", 30)
+            self.restart_without_directory()
+        self.assertEqual(self.cluster.offset("orders", EARLIEST), 30)
+        self.assert_reads("orders", range(30, 78))
+
+    def test_the_offsets_of_deleted_local_records_are_not_reused_after_the_loss_of_the_directory(self):
+        self.cluster.create_tiered_topic("orders")
+        self.cluster.delete_records("orders", 90)
+        self.restart_without_directory()
+        self.cluster.fill("orders", range(90, 130))
+        self.assert_reads("orders", range(90, 130))
+
+    def test_the_offsets_of_expired_segments_are_not_reused_after_the_loss_of_the_directory(self):
+        self.cluster.create_tiered_topic("orders")
+        self.cluster.alter_topic("orders", "retention.bytes=1000")
+        eventually(lambda: not objects_in(self.bucket, "orders"), "the deletion of all objects")
+        self.restart_without_directory()
+        self.assertEqual(self.cluster.offset("orders", LATEST), 78)
 
     def test_a_leader_without_its_last_segment_accepts_no_write_until_the_store_is_back(self):
         self.cluster.create_tiered_topic("orders")
         self.node.kill()
         self.remove("*.log")
-        os.rename(self.bucket, self.bucket + ".away")
-        try:
+        with self.unmounted_store():
             self.start()
-            self.wait_for_log_line("startLeader")
+            self.assert_doctor_reports("remote-lead", "directory does not exist.*orders-0")
             errors = []
             producer = Producer({**self.cluster.client, "message.timeout.ms": 2000})
             producer.produce("orders", value(0), partition=0, on_delivery=lambda error, _: errors.append(error))
@@ -160,9 +197,8 @@ class LostLocalData(TieredTestCase):
             # A new topic does not depend on the store.
             self.cluster.create_topic("new", **TIERED_TOPIC)
             self.cluster.fill("new", range(3))
-        finally:
-            os.rename(self.bucket + ".away", self.bucket)
         self.check_log_continues_at(78)
+        self.assertEqual(self.cluster.findings("remote-lead"), [])
 
     def test_aborted_records_stay_invisible_after_the_loss_of_the_snapshots(self):
         self.cluster.create_topic("orders", **TIERED_TOPIC)
@@ -176,21 +212,53 @@ class LostLocalData(TieredTestCase):
         self.node.terminate(TIMEOUT)
         self.remove("*.snapshot")
         self.remove("*.txnindex")
-        self.start()
-        self.wait_for_log_line("producerStateRestored")
+        with self.unmounted_store():
+            self.start()
+            self.assert_doctor_reports("remote-restore", "producer snapshots.*orders-0")
         self.assert_reads("orders", range(5))
+        self.assertEqual(self.cluster.findings("remote-restore"), [])
 
-    def test_a_restart_after_the_loss_of_the_metadata_topic_resumes_no_uploads(self):
-        self.cluster.create_tiered_topic("orders")
+    def lose_metadata_topic(self):
         self.cluster.alter_topic("__remote_log_metadata", "deletion.protection.enable=false")
         self.cluster.tool("topics", "--delete", "--topic", "__remote_log_metadata")
         self.node.terminate(TIMEOUT)
         self.start()
+
+    def test_uploads_resume_after_the_records_without_metadata_are_deleted(self):
+        self.cluster.create_tiered_topic("orders")
+        self.lose_metadata_topic()
         self.cluster.fill("orders", range(100, 140))
-        self.wait_for_log_line("lacks segments below offset 78")
-        self.assert_doctor_reports("remote-upload", "__remote_log_metadata")
-        self.assertEqual(local_segments(self.node, "orders"), [78, 104, 130])
-        self.assertEqual(len(objects_in(self.bucket, "orders", "log")), 3)
+        self.assert_doctor_reports("remote-upload", "below offset 78 with martlet delete-records")
+        self.cluster.delete_records("orders", 78)
+        self.cluster.wait_until_tiered("orders")
+        self.assert_reads("orders", range(78, 140))
+
+    def test_only_an_intact_log_leads_while_the_metadata_topic_is_unavailable(self):
+        for topic in "orders", "intact":
+            self.cluster.create_tiered_topic(topic)
+        self.node.write_config(**{"rlmm.config.remote.log.metadata.common.client.bootstrap.servers": "127.0.0.1:1"})
+        self.restart_without_directory()
+        self.assert_doctor_reports("remote-metadata", "intact-0")
+        self.cluster.fill("intact", range(100, 103))
+        self.assert_doctor_reports("remote-lead", "__remote_log_metadata.* orders-0;")
+        self.assert_fetch_fails_retriably("intact", 0)
+
+    def test_uploads_stop_after_the_loss_of_the_metadata_topic_until_all_its_records_are_restored(self):
+        self.cluster.create_tiered_topic("orders")
+        topic = "__remote_log_metadata"
+        messages = [each for index in range(2) for each in read_partition(self.cluster.client, topic, index)]
+        records = [{"value": each.value(), "partition": each.partition()} for each in messages]
+        self.lose_metadata_topic()
+        self.cluster.fill("orders", range(100, 140))
+        # Each segment has two records. The records of the middle segment are restored last.
+        for missing, restored in ("0 to 77", records[:2] + records[4:]), ("26 to 51", records[2:4]):
+            self.assert_doctor_reports("remote-upload", f"{topic} has no segments for offsets {missing}")
+            self.cluster.create_tiered_topic(f"probe-{len(restored)}", 60)
+            self.assertEqual(local_segments(self.node, "orders"), [78, 104, 130])
+            self.assertEqual(len(objects_in(self.bucket, "orders", "log")), 3)
+            produce(self.cluster, topic, restored)
+        self.cluster.wait_until_tiered("orders")
+        self.assert_reads("orders", range(140))
 
     def test_an_empty_directory_in_place_of_the_store_receives_no_uploads(self):
         self.cluster.create_tiered_topic("orders")
@@ -209,25 +277,86 @@ class LostLocalData(TieredTestCase):
         self.cluster.wait_until_tiered("orders")
         self.assert_reads("orders", range(140))
 
+    def test_total_retention_deletes_local_segments_that_cannot_be_uploaded(self):
+        with self.unmounted_store():
+            self.cluster.create_topic("orders", **TIERED_TOPIC, retention_bytes=1_500_000)
+            self.cluster.fill("orders", range(100))
+            eventually(lambda: local_segments(self.node, "orders") == [52, 78], "the deletion of two segments")
+        self.cluster.wait_until_tiered("orders")
+        self.assert_reads("orders", range(52, 100))
+
     def test_an_intact_leader_restarts_without_the_store(self):
         self.cluster.create_tiered_topic("orders")
         self.node.kill()
-        os.rename(self.bucket, self.bucket + ".away")
-        try:
+        with self.unmounted_store():
             self.start()
             self.cluster.fill("orders", range(100, 103))
-        finally:
-            os.rename(self.bucket + ".away", self.bucket)
         self.check_log_continues_at(103)
 
 
-class UncleanElection(TieredTestCase):
-    def test_the_new_leader_keeps_the_uploaded_records_and_the_former_leader_rejoins_from_the_bucket(self):
-        self.cluster = self.enterContext(TieredCluster(3, f"file://{self.new_bucket()}"))
-        nodes = self.cluster.start(TIMEOUT).nodes
-        configs = {**TIERED_TOPIC, "min_insync_replicas": 1, "unclean_leader_election_enable": "true"}
+class LostReplicas(TieredTestCase):
+    def setUp(self):
+        self.bucket = self.new_bucket()
+        self.cluster = self.enterContext(TieredCluster(3, f"file://{self.bucket}"))
+        self.nodes = self.cluster.start(TIMEOUT).nodes
+
+    def create_topic_with_unclean_elections(self, **configs):
+        configs = {**TIERED_TOPIC, "min_insync_replicas": 1, "unclean_leader_election_enable": "true", **configs}
         options = [f"--config={key.replace('_', '.')}={each}" for key, each in configs.items()]
         self.cluster.tool("topics", "--create", "--topic", "orders", "--replica-assignment", "1:2", *options)
+
+    def elect_uncleanly(self, number):
+        """Kills the leader, and starts the other replica."""
+        self.nodes[3 - number].kill()
+        self.nodes[number].start()
+        eventually(lambda: self.nodes[number].is_ready() and self.cluster.leader("orders", 0) == number, "the election")
+
+    def wait_until_in_sync(self):
+        describe = ["topics", "--describe", "--topic", "orders", "--under-replicated-partitions"]
+        eventually(lambda: not self.cluster.tool(*describe).stdout.strip(), "all replicas to be in sync")
+
+    def test_a_partition_continues_after_the_remote_segments_if_all_three_replicas_lose_their_directories(self):
+        self.cluster.create_tiered_topic("orders")
+        self.cluster.delete_records("orders", 30)
+        for node in self.nodes.values():
+            node.kill()
+        for node in self.nodes.values():
+            shutil.rmtree(os.path.join(node.properties["log.dirs"], "orders-0"))
+            node.start()
+        self.cluster.fill("orders", range(78, 140))
+        self.cluster.wait_until_tiered("orders")
+        self.assert_reads("orders", range(30, 140))
+        self.wait_until_in_sync()
+        self.nodes[self.cluster.leader("orders", 0)].terminate(TIMEOUT)
+        self.assert_reads("orders", range(30, 140))
+
+    def test_the_segments_of_a_discarded_history_are_never_served(self):
+        self.create_topic_with_unclean_elections(remote_log_copy_disable="true", local_retention_bytes=-2)
+        self.cluster.fill("orders", range(40))
+        self.nodes[2].terminate(TIMEOUT)
+        self.cluster.fill("orders", range(1040, 1120))
+        self.elect_uncleanly(2)
+        self.cluster.fill("orders", range(40, 45))
+        # Node 1 uploads its own records for the offsets from 40 on. The log of node 2 has a later epoch, and prevails.
+        self.elect_uncleanly(1)
+        self.cluster.alter_topic("orders", "remote.log.copy.disable=false,local.retention.bytes=1")
+        eventually(lambda: self.cluster.offset("orders", LATEST_TIERED) == 103, "the uploads of node 1")
+        discarded = objects_in(self.bucket, "orders", "log")
+        self.elect_uncleanly(2)
+        self.cluster.fill("orders", range(45, 140))
+        self.cluster.wait_until_tiered("orders", nodes=[self.nodes[2]])
+        self.assertLess(set(discarded), set(objects_in(self.bucket, "orders", "log")))
+        self.assert_reads("orders", range(140))
+
+        self.nodes[1].start()
+        self.wait_until_in_sync()
+        self.assertIn("remote segments are intact", self.cluster.bucket_tool("verify", "--topic", "orders").stdout)
+        self.nodes[2].terminate(TIMEOUT)
+        self.assert_reads("orders", range(140))
+
+    def test_an_unclean_election_keeps_the_uploaded_records_and_the_former_leader_rejoins_from_the_bucket(self):
+        nodes = self.nodes
+        self.create_topic_with_unclean_elections()
         self.cluster.fill("orders", range(40))
         self.cluster.wait_until_tiered("orders", nodes=[nodes[1], nodes[2]])
 
@@ -235,17 +364,14 @@ class UncleanElection(TieredTestCase):
         nodes[2].terminate(TIMEOUT)
         self.cluster.fill("orders", [*range(40, 104), *range(1104, 1120)])
         self.cluster.wait_until_tiered("orders", nodes=[nodes[1]])
-        nodes[1].kill()
-        nodes[2].start()
-        eventually(lambda: nodes[2].is_ready() and self.cluster.leader("orders", 0) == 2, "the unclean election")
+        self.elect_uncleanly(2)
         self.cluster.fill("orders", range(104, 170))
         self.cluster.wait_until_tiered("orders", nodes=[nodes[2]])
         self.assert_reads("orders", range(170))
 
         nodes[1].start()
         eventually(lambda: local_segments(nodes[1], "orders") == [156], "the restart of the former leader's log")
-        in_sync = ["topics", "--describe", "--topic", "orders", "--under-replicated-partitions"]
-        eventually(lambda: not self.cluster.tool(*in_sync).stdout.strip(), "the former leader to be in sync")
+        self.wait_until_in_sync()
         nodes[2].terminate(TIMEOUT)
         self.assert_reads("orders", range(170))
 

@@ -2,6 +2,7 @@
 
 import json
 import os
+import pathlib
 import threading
 from unittest import mock
 
@@ -108,6 +109,15 @@ class OnSeaweedFS(TieredTestCase):
         is_swept.set()
         self.cluster.wait_until_tiered("orders")
         self.assert_reads("orders", range(30))
+
+    def test_a_broker_loads_libcurl_and_contacts_the_store_only_after_a_topic_is_tiered(self):
+        self.start(1, self.url("unused")).start(TIMEOUT).create_topic("plain", segment_bytes=1 << 20)
+        self.cluster.fill("plain", range(30))
+        maps = pathlib.Path(f"/proc/{self.nodes[1].process.pid}/maps")
+        self.assertNotIn("libcurl", maps.read_text())
+        self.assertEqual(self.store.keys("unused"), [])
+        self.cluster.create_tiered_topic("orders", 30)
+        self.assertIn("libcurl", maps.read_text())
 
     def check_failing_store(self, cause):
         """Checks that producers and local reads continue, and that the broker keeps what it cannot upload."""

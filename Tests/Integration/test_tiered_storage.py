@@ -137,6 +137,9 @@ class UploadsAndReads(OneBrokerTestCase):
         self.cluster.fill("delayed", range(60))
         self.let_tasks_run()
         self.assertEqual(objects_in(self.bucket, "delayed"), [])
+        self.cluster.alter_topic("delayed", "remote.copy.lag.bytes=1000000")
+        self.let_tasks_run()
+        self.wait_for_uploads("delayed", 1)
         self.cluster.alter_topic("delayed", "remote.copy.lag.ms=1")
         self.wait_for_uploads("delayed", 2)
 
@@ -183,10 +186,7 @@ class RetentionAndDisabling(OneBrokerTestCase):
 
     def test_delete_records_can_move_the_log_start_into_a_remote_segment(self):
         self.cluster.create_tiered_topic("trimmed")
-        plan = os.path.join(self.cluster.directory, "offsets.json")
-        with open(plan, "w") as file:
-            file.write('{"version": 1, "partitions": [{"topic": "trimmed", "partition": 0, "offset": 30}]}')
-        self.cluster.tool("delete-records", "--offset-json-file", plan)
+        self.cluster.delete_records("trimmed", 30)
         self.assert_log_starts_at("trimmed", 30, [26, 52])
         self.cluster.kill_and_restart(TIMEOUT)
         self.assert_log_starts_at("trimmed", 30, [26, 52])

@@ -1,6 +1,8 @@
 """The tools for tiered storage: verify, sweep, topics --describe, explain and the console."""
 
 import base64
+import glob
+import json
 import os
 import re
 import shutil
@@ -124,6 +126,30 @@ class Status(OneBrokerTestCase):
         self.assertIn(f"{size} bytes remote", self.cluster.tool("explain", "topic", "orders", check=False).stdout)
         topic = ConsoleClient(self.cluster.http_port(1)).wait("topic", bool, name="orders")
         self.assertEqual(topic["partitions"][0]["remoteLog"], status)
+
+    def test_kafkas_metrics_count_the_uploaded_fetched_and_deleted_segments(self):
+        def wait_for(**expected):
+            def figures():
+                page, prefix = parse(self.node.metrics()), "kafka_server_brokertopicmetrics_remote"
+                return {name: sum(select(page, prefix + name, topic="counted")) for name in expected}
+
+            eventually(lambda: figures() == expected, lambda: f"{expected} instead of {figures()}")
+
+        self.cluster.create_tiered_topic("counted")
+        size = sum(map(os.path.getsize, objects_in(self.bucket, "counted", "log")))
+        wait_for(copybytes_total=size, copyrequests_total=3, logsizebytes=size, logmetadatacount=3, copylagbytes=0)
+        self.assert_reads("counted", range(100))
+        wait_for(fetchbytes_total=size)
+        self.cluster.delete_records("counted", 52)
+        wait_for(deleterequests_total=2, deletelagsegments=0, logmetadatacount=1)
+
+    def test_dump_log_decodes_the_metadata_of_remote_segments(self):
+        self.cluster.create_tiered_topic("dumped", 30)
+        files = glob.glob(os.path.join(self.node.properties["log.dirs"], "__remote_log_metadata-*", "*.log"))
+        output = run("dump-log", "--remote-log-metadata-decoder", "--files", ",".join(files)).stdout
+        added, finished = (json.loads(text) for text in re.findall(r'payload: (.*"dumped".*)', output))
+        self.assertEqual((added["type"], added["data"]["endOffset"]), ("RemoteLogSegmentMetadataRecord", 25))
+        self.assertEqual(finished["data"]["remoteLogSegmentState"], 1)
 
     def test_every_metric_of_the_alerts_for_tiered_storage_rises_while_the_store_fails(self):
         with open(os.path.join(ROOT, "docker", "monitoring", "alerts.yaml")) as file:

@@ -23,6 +23,7 @@ from json_output import document
 from raw_client import RawClient, compact_string
 
 TIMEOUT = 120
+NOT_LEADER_OR_FOLLOWER = 6
 # The special timestamps of ListOffsets.
 LATEST, EARLIEST, MAX_TIMESTAMP, EARLIEST_LOCAL, LATEST_TIERED, EARLIEST_PENDING_UPLOAD = range(-1, -7, -1)
 # A segment of 1 MiB, which is Kafka's minimum, holds 26 test records.
@@ -181,6 +182,13 @@ class TieredCluster(Cluster):
     def alter_topic(self, topic, configs, check=True):
         return self.tool("configs", "--alter", "--topic", topic, "--add-config", configs, check=check)
 
+    def delete_records(self, topic, offset):
+        plan = os.path.join(self.directory, "offsets.json")
+        with open(plan, "w") as file:
+            json.dump({"version": 1, "partitions": [{"topic": topic, "partition": 0, "offset": offset}]}, file)
+        deleted = self.tool("delete-records", "--offset-json-file", plan).stdout
+        assert f"low_watermark: {offset}" in deleted, deleted
+
     @contextlib.contextmanager
     def broker_config(self, name, setting):
         """Temporarily sets a dynamic config for all brokers, and waits until each broker has the config."""
@@ -247,7 +255,8 @@ class TieredTestCase(unittest.TestCase):
         def error():
             (response,) = self.cluster.fetch(topic, offset)
             self.assertFalse(response["Records"], "the broker returned records")
-            return response["ErrorCode"]
+            # After a restart, the broker returns NOT_LEADER_OR_FOLLOWER until it has checked its log.
+            return response["ErrorCode"] != NOT_LEADER_OR_FOLLOWER and response["ErrorCode"]
 
         self.assertIn(eventually(error, "a fetch to fail"), self.RETRIABLE_ERRORS)
 

@@ -4,6 +4,9 @@ import json
 import os
 import tempfile
 
+from confluent_kafka import TopicPartition
+from confluent_kafka.admin import AdminClient
+
 import aiven
 from mixed_cluster import KAFKA, MARTLET, TIMEOUT, InteropTest, MixedCluster, progress, wait_until
 from tiering import TIERED_TOPIC, encryption_settings, has_only_active_segment, new_producer, read_numbers, send
@@ -19,7 +22,7 @@ class TieredReplacement(InteropTest):
         settings = {**aiven.broker_settings(bucket, brokers=3), **encryption_settings(directory)}
         self.cluster = cluster = self.own(MixedCluster(**settings)).start(KAFKA)
         cluster.create_topic("orders", PARTITIONS, **TIERED_TOPIC)
-        self.count, self.committed = 0, []
+        self.start, self.count, self.committed = 0, 0, []
         self.write_and_tier()
         self.assert_every_offset_is_readable()
         for node in cluster.brokers:
@@ -34,6 +37,7 @@ class TieredReplacement(InteropTest):
                 node.restart_as(implementation)
                 # Each broker leads one partition, so each broker uploads segments and reads remote segments.
                 cluster.wait_in_sync()
+                self.delete_first_record()
                 self.write_and_tier()
                 self.assert_every_offset_is_readable()
             self.verify_bucket()
@@ -42,6 +46,14 @@ class TieredReplacement(InteropTest):
     def verify_bucket(self):
         verified = self.cluster.tool("verify", "--topic", "orders", "--config", self.cluster.brokers[0].config)
         self.assertEqual(verified.stdout.count(" intact, "), PARTITIONS, verified.stdout)
+
+    def delete_first_record(self):
+        """A Martlet leader writes the new log start offset to the metadata topic, where Kafka must ignore it."""
+        self.start += 1
+        admin = AdminClient(self.cluster.client)
+        offsets = [TopicPartition("orders", each, self.start) for each in range(PARTITIONS)]
+        for deletion in admin.delete_records(offsets, request_timeout=TIMEOUT).values():
+            self.assertEqual(deletion.result().low_watermark, self.start)
 
     def write_and_tier(self):
         """Writes a committed and an aborted transaction, and waits until no broker has a closed segment left."""
@@ -62,7 +74,8 @@ class TieredReplacement(InteropTest):
             )
 
     def assert_every_offset_is_readable(self):
+        visible = {"read_uncommitted": range(self.start, self.count), "read_committed": self.committed}
         for partition in range(PARTITIONS):
-            for isolation, expected in ("read_uncommitted", range(self.count)), ("read_committed", self.committed):
+            for isolation, expected in visible.items():
                 numbers = read_numbers(self.cluster.client, "orders", partition, isolation)
                 self.assertEqual(list(numbers.values()), list(expected), f"orders-{partition}, {isolation}")
