@@ -36,7 +36,7 @@ extension RemoteLog {
         return areOffsetsReused ? startOffset : recorded.offset
     }
 
-    /// Returns `durableStart` if the leader in `leaderEpoch` has yet to record that log start offset, and nil otherwise.
+    /// Returns `durableStart` if the leader in `leaderEpoch` has yet to record that offset, and nil otherwise.
     public func unrecordedStart(_ durableStart: Offset, in leaderEpoch: LeaderEpoch)
         -> RecordedLogStart?
     {

@@ -1,7 +1,6 @@
 public import Bytes
 internal import InternalRecords
 public import Model
-internal import Wire
 
 /// The topic that stores the metadata of all remote segments.
 public enum RemoteLogMetadataTopic {
@@ -29,8 +28,6 @@ public struct RemoteLogEvent: Sendable {
     }
 
     private static let frameVersion: UInt32 = 1
-    /// The private tagged field of an update record that carries `logStart` (decision 0280).
-    private static let logStartTag: UInt32 = 0x4d4c + 22
 
     public let topic: Identifier
     public let partition: PartitionKey
@@ -87,13 +84,7 @@ public struct RemoteLogEvent: Sendable {
         guard let state = RemoteSegmentState(rawValue: record.remoteLogSegmentState) else {
             throw .invalidValue("RemoteLogSegmentState")
         }
-        var logStart: RecordedLogStart?
-        if let field = record.unknownTaggedFields.first(where: { $0.tag == Self.logStartTag }) {
-            var reader = ByteReader(field.data)
-            let (epoch, offset) = (try reader.int32(), try reader.int64())
-            guard offset >= 0, offset < .max else { throw .invalidValue("log start offset") }
-            logStart = RecordedLogStart(Offset(offset), in: LeaderEpoch(epoch))
-        }
+        let logStart = try record.logStart().map { RecordedLogStart($0.offset, in: $0.leaderEpoch) }
         let source = record.remoteLogSegmentID.topicIDPartition
         self.init(
             .updated(
@@ -125,12 +116,7 @@ public struct RemoteLogEvent: Sendable {
             (record.brokerID, record.eventTimestampMs) = (broker.rawValue, time.rawValue)
             (record.customMetadata, record.remoteLogSegmentState) = (customMetadata, state.rawValue)
             if let logStart {
-                var field = ByteWriter()
-                field.int32(logStart.leaderEpoch.rawValue)
-                field.int64(logStart.offset.rawValue)
-                record.unknownTaggedFields = [
-                    RawTaggedField(tag: Self.logStartTag, data: field.finish())
-                ]
+                record.setLogStart(logStart.offset, leaderEpoch: logStart.leaderEpoch)
             }
             try record.encode(to: &writer, version: 0)
         }

@@ -56,7 +56,7 @@ extension TieredPartition {
         partition.startLeading()
     }
 
-    /// Repeats the check, because a restart of the log may have to wait for a checkpoint, or for records to be set aside.
+    /// Repeats the check, because a restart of the log may wait for a checkpoint, or for records to be set aside.
     private func prepareToLeadLater() {
         recovering.retryTime = context.loop.now + Self.restartCheckDelay
         context.loop.scheduleTimer(at: recovering.retryTime) { [self] in prepareToLead() }
