@@ -1,6 +1,9 @@
 # Adds tiered storage on an S3 server (SeaweedFS) to the three nodes of compose.yaml. In the repository root, run
 #
-#   docker compose -f docker/compose.yaml -f docker/compose.tiered.yaml up -d
+#   docker compose -p martlet -f docker/compose.yaml -f docker/compose.tiered.yaml up -d
+#
+# To remove the cluster and its data, replace `up -d` with `down -v`. With -f, some versions of Compose ignore .env,
+# so -p names the project that `docker compose exec` uses.
 #
 # docs/operations/tiered-storage.md shows how to create a tiered topic. A browser can list the objects at
 # http://localhost:8888/buckets/tiered/. The credentials are examples.
