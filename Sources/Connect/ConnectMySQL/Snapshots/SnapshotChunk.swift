@@ -44,7 +44,9 @@ final class SnapshotChunk {
 
     func invalidate(after effects: StatementEffects) {
         let names = effects.tables.flatMap { [$0.name, $0.previousName] } + [effects.truncated]
-        if names.contains(table.name) || effects.database?.name == table.name.schema {
+        if names.contains(table.name) || effects.silentlyChanged.contains(table.name)
+            || effects.database?.name == table.name.schema
+        {
             isObsolete = true
         }
     }
