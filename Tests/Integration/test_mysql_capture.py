@@ -169,7 +169,8 @@ class Snapshots:
         for name, (column, values) in keys.items():
             with self.subTest(column):
                 settings = {"signal_data_collection": f"{name}.signals", "incremental_snapshot_chunk_size": 1}
-                table = f"SET NAMES utf8mb4; CREATE TABLE items (id int, k {column} PRIMARY KEY);"
+                # In strict mode, MariaDB rejects these labels, because it stores each emoji as a question mark.
+                table = f"SET NAMES utf8mb4, sql_mode = ''; CREATE TABLE items (id int, k {column} PRIMARY KEY);"
                 self.prepare(name, table + SIGNALS, snapshot_mode="no_data", **settings)
                 self.sql("INSERT INTO items VALUES " + ", ".join(f"({n}, {k})" for n, k in enumerate(values.split())))
                 self.start_streaming()
@@ -368,7 +369,7 @@ class Streaming:
         self.assertEqual([list(row) for row in rows], [["new", "none"]] * 2)
 
     def test_connect_verify_names_the_privilege_that_the_user_of_a_sink_lacks(self):
-        self.server.sql(f"""CREATE USER copier IDENTIFIED BY '{PASSWORD}';
+        self.server.sql(f"""CREATE USER copier IDENTIFIED BY "{PASSWORD}";
             GRANT SELECT, INSERT, UPDATE, CREATE, ALTER ON restricted_copy.* TO copier""")
         self.start_debezium_sink("restricted", ITEMS, user="copier")
         self.assert_verify_fails("CREATE TEMPORARY TABLES", name="restricted-sink")
@@ -454,6 +455,7 @@ class WithMySQL(Snapshots, Streaming, BinlogTestCase):
         self.resume_connector()
         self.assert_changes([("c", 1), ("c", 2), ("c", 3)])
         self.assertRegex(self.events()[-1]["source"]["gtid"], ":batch:2$")
+        self.assertTrue(any(event["source"]["ts_us"] % 1_000_000 for event in self.events()[::2]))
 
 
 class WithMariaDB(Snapshots, Streaming, BinlogTestCase):
@@ -508,9 +510,9 @@ class WithMariaDB(Snapshots, Streaming, BinlogTestCase):
         shadowed = """SET binlog_format = MIXED; CREATE TEMPORARY TABLE items (a int, b int);
             ALTER TABLE items CHANGE a b int, CHANGE b a int; DROP TEMPORARY TABLE items; SET binlog_format = ROW;"""
         cases = [(create + statements + fill, {"a": 1, "b": 2}) for statements in (replaced, shadowed)]
-        chained = """CREATE TABLE items (id int, a int, b int, c int, d int, e int, f int);
-            ALTER TABLE items CHANGE IF EXISTS f d int AFTER e, CHANGE d f int, MODIFY IF EXISTS c int,
-                RENAME COLUMN d TO c, RENAME COLUMN c TO d;
-            INSERT INTO items (id, a, b, c, d, e, f) VALUES (0, 1, 2, 3, 4, 5, 6)"""
-        row = {name: value for value, name in enumerate(["id", *"abcdef"])}
+        # MariaDB lets a clause name a column that an earlier clause of the statement has added.
+        chained = """CREATE TABLE items (a int, b int, c int);
+            ALTER TABLE items ADD d int FIRST, MODIFY d int AFTER b, CHANGE a b int, CHANGE b a int;
+            INSERT INTO items (a, b, c, d) VALUES (1, 2, 3, 4)"""
+        row = {"a": 1, "b": 2, "c": 3, "d": 4}
         self.check_rows_after_ddl("swapped", [*cases, (chained, row)])

@@ -184,6 +184,11 @@ struct GTIDEvent {
         let count = Int(clamping: try body.serializedInteger())
         let tag = try body.slice(count).string
         gtid = GTID(source: GTID.uuidText(uuid) + (tag.isEmpty ? "" : ":\(tag)"), number: number)
+        // Field 6 is the commit time on this server. Field 7 is present if the original commit time differs.
+        while !body.isAtEnd, case let id = try body.serializedInteger(), id <= 7 {
+            let value = try body.serializedInteger()
+            if id >= 6, (1..<1 << 55).contains(value) { commitTime = Int64(value) }
+        }
     }
 }
 
