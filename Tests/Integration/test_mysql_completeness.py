@@ -182,6 +182,8 @@ class BadInput:
         self.assert_rejected({"database.password": "wrong-secret"}, "Access denied")
         self.assert_rejected({"table.include.list": "("}, "regular expression")
         self.assert_rejected({"snapshot.mode": "custom"}, "snapshot.mode")
+        for setting in "converters", "post.processors", "database.ssl.keystore":
+            self.assert_rejected({setting: "x"}, setting)
         self.assert_rejected({"database.server.id": str(self.server.port)}, "database.server.id")
 
     def test_a_server_without_a_binlog_or_with_a_binlog_filter_is_rejected(self):
@@ -251,6 +253,40 @@ class BadInput:
                 self.sql("DROP TABLE items; CREATE TABLE items (id int, t text); INSERT INTO items VALUES (4, 'é')")
                 self.assertEqual(self.wait(lambda: self.events()[3:], "the new table")[0]["after"]["t"], "é")
             self.doCleanups()
+
+    def prepare_reader(self, name, setup=ITEMS, **settings):
+        """Prepares a connector whose user has the name of the database, and may not yet read any table."""
+        self.prepare(name, setup, rows=1, database_user=name, database_password="pw", **settings)
+        self.sql(f"""CREATE USER {name} IDENTIFIED BY 'pw';
+            GRANT RELOAD, REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO {name}""")
+
+    def test_an_unfinished_snapshot_fails_while_a_revoked_privilege_hides_one_of_its_tables(self):
+        for user, mode in ("revoked", "initial"), ("withdrawn", "initial_only"):
+            with self.subTest(mode):
+                self.prepare_reader(user, snapshot_mode=mode)
+                self.sql(f"GRANT SELECT ON items TO {user}")
+                self.start_streaming()
+                self.stop_connector()
+                # This is the offset of a snapshot that was interrupted before its first row.
+                offset = self.worker.offset(user) | {"snapshot_requests": '[{"kind": "initial"}]'}
+                body = {"offsets": [{"partition": {"server": user}, "offset": offset}]}
+                path = f"/connectors/{user}/offsets"
+                eventually(lambda: self.worker.request("PATCH", path, body)[0] == 200, "the new offset")
+                self.sql(f"REVOKE SELECT ON items FROM {user}")
+                self.resume_connector()
+                self.assert_fails(f"GRANT SELECT ON `{user}`.`items`")
+                self.sql(f"GRANT SELECT ON items TO {user}")
+                self.wait_for_recovery()
+                self.assert_changes([("r", 1), ("r", 1)])
+            self.doCleanups()
+
+    def test_the_status_warns_of_a_grant_if_the_connector_takes_no_further_snapshot(self):
+        self.prepare_reader("granted", snapshot_mode="initial_only")
+        self.start_streaming()
+        self.stop_connector()
+        self.sql("GRANT SELECT ON items TO granted")
+        self.resume_connector()
+        self.wait_for_warning("privileges of the database user have changed")
 
     def test_the_task_fails_if_a_session_logs_a_change_of_a_captured_table_as_a_statement(self):
         self.prepare("statements", ITEMS + "CREATE TABLE other (id int);", 1, table_include_list="statements.items")
@@ -396,11 +432,16 @@ class BadInput:
         for table in "children", "plain", "absent":
             self.wait_for_warning(f"risky.{table}")
 
-    def test_the_status_warns_of_a_cascading_foreign_key_that_is_added_while_the_task_runs(self):
+    def test_the_status_warns_of_a_new_cascading_foreign_key_even_after_the_key_is_dropped(self):
         self.prepare("linked", ITEMS + "CREATE TABLE children (id int PRIMARY KEY);")
         self.start_streaming()
-        self.sql("ALTER TABLE children ADD FOREIGN KEY (id) REFERENCES items (id) ON DELETE CASCADE")
-        self.wait_for_warning("linked.children")
+        self.sql("ALTER TABLE children ADD CONSTRAINT parent FOREIGN KEY (id) REFERENCES items (id) ON DELETE CASCADE")
+        self.wait_for_warning("binlog: linked.children")
+        self.wait_until_committed()
+        self.stop_connector()
+        self.sql("ALTER TABLE children DROP FOREIGN KEY parent")
+        self.resume_connector()
+        self.wait_for_warning("linked.children had a foreign key")
 
     def test_the_status_warns_if_the_catalog_may_have_replaced_the_labels_of_an_enum(self):
         self.set_global("binlog_row_metadata", "MINIMAL")
@@ -420,11 +461,31 @@ class BadInput:
         self.sql(insert([1]))
         self.assert_changes([("c", 1)])
 
-    def test_the_status_warns_that_the_existing_rows_of_a_newly_included_table_have_no_events(self):
-        self.prepare("widened", ITEMS + "CREATE TABLE other (id int);", rows=1, table_include_list="widened.other")
+    def test_the_task_fails_until_a_snapshot_has_read_the_rows_of_a_newly_included_table(self):
+        setup = ITEMS + SIGNALS + "CREATE TABLE vacant (id int);"
+        self.prepare(
+            "widened", setup, 1, table_include_list="widened.signals", signal_data_collection="widened.signals"
+        )
         self.start_streaming()
-        self.reconfigure(table_include_list="widened.other,widened.items")
-        self.wait_for_warning("snapshot")
+        self.reconfigure(table_include_list="widened.signals,widened.items,widened.vacant")
+        self.assert_fails("have no events: widened.items. ", "fail.on.missing.rows=false")
+        self.sql(self.snapshot_signal())
+        self.wait_for_recovery()
+        self.sql(insert([2]))
+        self.assert_converges()
+        self.assert_no_duplicates()
+        self.wait(lambda: not self.worker.warnings(self.name), "the end of the warning")
+
+    def test_a_table_that_is_renamed_into_the_captured_tables_fails_the_task_unless_a_setting_accepts_it(self):
+        self.prepare("moved", "CREATE TABLE test.moving (id int PRIMARY KEY); INSERT INTO test.moving VALUES (1);")
+        self.start_streaming()
+        self.sql("RENAME TABLE test.moving TO items")
+        self.assert_fails("have no events: moved.items. ")
+        self.reconfigure(fail_on_missing_rows="false")
+        self.wait_for_recovery()
+        self.wait_for_warning("have no events: moved.items. ")
+        self.sql(insert([2]))
+        self.assert_changes([("c", 2)])
 
     def test_the_connector_uses_tls_only_if_the_servers_certificate_is_trusted(self):
         self.server = self.start_server(1)
@@ -470,11 +531,19 @@ class WithMySQL(Failover, BadInput, BinlogTestCase):
                 writer = threading.Thread(target=self.sql, args=(insert([2]),))
                 writer.start()
                 eventually(lambda: self.server.binlog_position() > before, "the transaction in the binlog")
-                self.start_streaming()
+                self.start()
+                self.assert_snapshot_warns_after_its_timeout()
                 writer.join()
                 self.assert_converges()
+                self.assertEqual(self.worker.warnings(self.name), "")
                 self.assertEqual(self.changes()[:2], [("r", 1), ("r", 2)])
             self.doCleanups()
+
+    def assert_snapshot_warns_after_its_timeout(self):
+        name = f"{self.name}_impatient"
+        overrides = {"topic.prefix": name, "database.server.id": "7", "snapshot.lock.timeout.ms": "1"}
+        self.create(name, self.config | overrides)
+        self.wait_for_status("still committing transactions", name=name)
 
     def test_without_gtids_the_connector_resumes_on_the_same_server_and_fails_on_another_server(self):
         self.server, other = (self.start_server(number, "--gtid-mode=OFF") for number in (1, 2))
@@ -495,6 +564,23 @@ class WithMySQL(Failover, BadInput, BinlogTestCase):
 class WithMariaDB(Failover, BadInput, BinlogTestCase):
     kind, RESET_BINLOG, VERIFY_TLS = MariaDB, "RESET MASTER", "verify-full"
     UNSUITABLE_SETTINGS = [("binlog_format", "MIXED"), ("binlog_row_image", "NOBLOB")]
+
+    def test_the_status_names_the_setting_while_a_write_to_the_schema_history_is_stalled(self):
+        self.prepare("stalled")
+        self.start_streaming()
+        (broker,) = self.cluster.nodes.values()
+        broker.process.send_signal(signal.SIGSTOP)
+        try:
+            self.sql(f"ALTER TABLE items ADD a int; {insert([1])}")
+            self.wait_for_status("not acknowledged a write to the topic history.stalled. Check schema.history")
+        finally:
+            broker.process.send_signal(signal.SIGCONT)
+        self.assert_changes([("c", 1)])
+
+    def test_a_server_that_keeps_a_captured_database_out_of_its_binlog_is_rejected(self):
+        self.server = self.start_server(1, "--binlog-ignore-db=ignored")
+        self.prepare("ignored")
+        self.assert_rejected({}, "binlog_ignore_db", "ignored.items")
 
     def test_the_task_fails_at_a_change_of_a_table_with_system_versioning(self):
         self.prepare("versioned", ITEMS + "CREATE TABLE other (id int PRIMARY KEY);")

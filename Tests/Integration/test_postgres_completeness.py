@@ -138,6 +138,24 @@ class Publications(CaptureTestCase):
         self.assert_converges()
         eventually(lambda: "warnings" not in self.status(), self.status)
 
+    def test_warnings_about_past_changes_survive_restarts_until_a_signal_clears_them(self):
+        setup = (
+            "CREATE TABLE prices (id int PRIMARY KEY, price numeric(5, 2)); CREATE TABLE dropped (id int PRIMARY KEY);"
+        )
+        self.prepare_publication("lasting", "FOR ALL TABLES", setup)
+        self.start_streaming()
+        self.sql("TRUNCATE items; INSERT INTO prices VALUES (1, 'NaN'); DROP TABLE dropped")
+        texts = "public.items was truncated", "in public.prices.price", "no delete events: public.dropped"
+        self.wait(
+            lambda: all(text in self.worker.offset(self.name).get("warnings", "") for text in texts), "the offset"
+        )
+        self.while_stopped("ALTER PUBLICATION dbz_publication SET (publish_via_partition_root = true)")
+        self.wait_for_status(*texts, "their publication was altered", "clear-warnings")
+        self.sql("INSERT INTO signals (type) VALUES ('clear-warnings')")
+        self.wait(lambda: "warnings" not in self.worker.offset(self.name), "the offset without warnings")
+        self.assertNotIn("republished", self.worker.offset(self.name)["captured_tables"])
+        eventually(lambda: "warnings" not in self.status(), self.status)
+
     def test_connector_warns_that_it_cannot_capture_foreign_partitions_and_generated_columns(self):
         self.prepare_publication(
             "remote",
@@ -169,7 +187,7 @@ class Publications(CaptureTestCase):
             + """CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY RANGE (id);
             CREATE TABLE old_part PARTITION OF parts FOR VALUES FROM (10) TO (20);""",
         )
-        self.config["table.exclude.list"] = "public.hidden,public.old_part"
+        self.config |= {"table.exclude.list": "public.hidden,public.old_part", "fail.on.missing.rows": "false"}
         self.start_streaming()
         self.while_stopped("""ALTER TABLE items ALTER version TYPE int USING version + 1;
             ALTER TABLE unlogged SET UNLOGGED; INSERT INTO unlogged VALUES (2); ALTER TABLE unlogged SET LOGGED;

@@ -7,7 +7,7 @@ import subprocess
 from cluster import run
 from databases import eventually
 from test_connect_check import check
-from test_postgres_capture import ITEMS, CaptureTestCase
+from test_postgres_capture import ITEMS, SIGNALS, CaptureTestCase
 
 
 class Settings(CaptureTestCase):
@@ -119,14 +119,21 @@ class Tables(CaptureTestCase):
         self.resume_connector()
         self.wait_for_status("lack the key column number")
 
-    def test_the_warning_that_a_new_table_is_missing_from_the_publication_is_still_shown_after_a_restart(self):
-        self.prepare("late", publication_autocreate_mode="filtered")
+    def test_the_task_fails_until_a_snapshot_has_read_a_table_that_the_publication_lacked(self):
+        self.prepare(
+            "late", ITEMS + SIGNALS, publication_autocreate_mode="filtered", signal_data_collection="public.signals"
+        )
         self.start_streaming()
-        self.sql("CREATE TABLE added (id int PRIMARY KEY); INSERT INTO added VALUES (1)")
-        self.wait_for_status("lacks them: public.added")
-        self.stop_connector()
-        self.resume_connector()
-        self.wait_for_status("has not captured their earlier rows: public.added")
+        self.sql("CREATE TABLE added (id int PRIMARY KEY); INSERT INTO added VALUES (1); INSERT INTO items VALUES (1)")
+        self.wait_for_status("FAILED", "lacks them: public.added", "fail.on.missing.rows=false")
+        # The restarted task publishes the table, and fails again because of the table's first row.
+        self.wait_for_status("FAILED", "published, attached or renamed: public.added")
+        self.sql("""INSERT INTO signals VALUES (1, 'execute-snapshot', '{"data-collections": ["public.added"]}')""")
+        eventually(lambda: self.reader.read("late.public.added"), self.status)
+        eventually(lambda: "attached or renamed" not in self.status(), self.status)
+        self.sql("INSERT INTO items VALUES (2)")
+        self.assert_converges()
+        self.assert_no_duplicates()
 
     def test_connector_warns_about_tables_whose_changes_it_cannot_capture_completely(self):
         self.prepare(

@@ -28,7 +28,7 @@ final class MySQLSourceTask: SourceTask {
         position =
             try context.offset(for: writer.events.partition).map(BinlogPosition.init)
             ?? BinlogPosition()
-        position.lossWarnings.restore(to: warnings, settings: settings)
+        position.lossWarnings.restore(to: warnings, settings: settings.common)
         let mode = settings[MySQLKeys.snapshotMode]
         let isUnfinished = position.snapshots.contains { $0.kind == .initial }
         if !mode.readsRows, !mode.recoversHistory {
@@ -58,6 +58,7 @@ final class MySQLSourceTask: SourceTask {
 
     private func fillBatch() throws {
         let session = try session ?? connect()
+        try session.failIfRowsAreMissing(position: position)
         try collector.sendHeartbeatIfDue(execute: session.catalog.connection.executeScript)
         try session.checkServerIfDue(position: &position)
         try collector.repeatUntilFull(step: { try session.step(position: &position, waiting: $0) })

@@ -39,6 +39,7 @@ final class PostgresSourceTask: SourceTask {
         idleInterval = settings[Keys.idleInterval]
         let offset = try context.offset(for: writer.events.partition)
         position = try offset.map(CapturePosition.init) ?? CapturePosition()
+        position.lossWarnings.restore(to: warnings, settings: settings.common)
         stored = (position.commit, position.generation)
         let isUnfinished = position.snapshots.contains { $0.kind == .initial }
         switch settings[Keys.snapshotMode] {
@@ -62,6 +63,7 @@ final class PostgresSourceTask: SourceTask {
     private func fillBatch() throws {
         let session = try session ?? connect()
         try session.stream?.keepAlive()
+        try session.failIfRowsAreMissing(position: position)
         try collector.sendHeartbeatIfDue { try session.catalog.connection.executeScript($0) }
         try checkForMissingChangesIfDue(session)
         try collector.repeatUntilFull(
@@ -99,9 +101,11 @@ final class PostgresSourceTask: SourceTask {
     private func finishBatch() -> [SourceRecord] {
         let isUrgent = session?.isServerWaiting == true
         session?.isServerWaiting = false
+        position.lossWarnings = LossWarnings(in: warnings)
         let isDue =
             isUrgent || position.snapshots != reported.position?.snapshots
             || position.tables != reported.position?.tables
+            || position.lossWarnings != reported.position?.lossWarnings
             || context.uptime - reported.time >= idleInterval
         guard !writer.events.records.isEmpty || (isDue && position != reported.position) else {
             return []

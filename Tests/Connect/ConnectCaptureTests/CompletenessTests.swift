@@ -156,6 +156,26 @@ import Testing
         }
     }
 
+    @Test
+    func
+        `missing rows outlast later DDL and a restart even if the ledger is too large for the offset`()
+        throws
+    {
+        var states = Dictionary(uniqueKeysWithValues: (0..<1_000).map { ("table\($0)", original) })
+        var position = CapturePosition()
+        _ = position.tables.update(to: states, newestID: 9) { _, _ in true }
+        for id: UInt32 in [6, 7] {
+            states["t"] = State(id: id, file: id, membership: "m")
+            _ = position.tables.update(to: states, newestID: 9) { _, _ in true }
+        }
+        var restored = try CapturePosition(position.offset).tables
+        #expect(restored.entries.count == 1)
+        _ = restored.update(to: states, newestID: 9) { _, _ in true }
+        #expect(restored.tableNames(with: .earlierRows) == ["t"])
+        restored.acceptGaps()
+        #expect(restored.tableNames(with: .earlierRows).isEmpty)
+    }
+
     @Test func `the check for missing change events retries a table that was locked`() {
         var ledger = ledger(original)
         let rewritten = ["t": State(id: 5, file: 6, membership: "m")]

@@ -111,11 +111,59 @@ import Testing
         try first.decode([.gtid(1), .query("ALTER TABLE items DROP PARTITION p0")])
         first.position.lossWarnings = LossWarnings(in: first.warnings)
         let stored = try BinlogPosition(first.position.offset).lossWarnings
-        stored.restore(to: second.warnings, settings: second.writer.settings)
+        stored.restore(to: second.warnings, settings: second.writer.settings.common)
         #expect(second.warnings.texts.joined().contains("shop.items"))
         #expect(LossWarnings(in: second.warnings) == stored)
-        LossWarnings.clear(in: second.warnings)
+        #expect(!LossWarnings.clear(second.warnings, ifRequestedBy: ["1", "log", ""]))
+        #expect(LossWarnings.clear(second.warnings, ifRequestedBy: ["2", "clear-warnings", ""]))
         #expect(second.warnings.texts.isEmpty)
+    }
+
+    @Test func `the GTID source filters omit a transaction's rows but advance the position`() throws
+    {
+        let cases: [([String: String], [String])] = [
+            (["gtid.source.includes": "0101.*"], ["id=1"]),
+            (["gtid.source.includes": "0202.*"], []),
+            (["gtid.source.excludes": "0101.*"], []),
+            (
+                ["gtid.source.excludes": "0101.*", "gtid.source.filter.dml.events": "false"],
+                ["id=1"]
+            ),
+        ]
+        for (properties, rows) in cases {
+            let fixture = try DecoderFixture(properties)
+            try fixture.decode(transaction(1, .map(), .insert([1])))
+            #expect(fixture.rows == rows, "\(properties)")
+            #expect(fixture.position.gtids?.description == "\(serverUUID):1")
+        }
+    }
+
+    @Test func `a rename adds a table only if the table's rows are in no topic`() throws {
+        let cases: [(String, [String])] = [
+            ("RENAME TABLE other.a TO a", ["shop.a"]), ("RENAME TABLE items TO a", []),
+            ("RENAME TABLE other.a TO a, a TO b", ["shop.a", "shop.b"]),
+            ("RENAME TABLE items TO a, a TO b", []),
+            ("RENAME TABLE items TO other.old, other.copy TO items", []),
+        ]
+        for (statement, added) in cases {
+            let fixture = try DecoderFixture(["database.include.list": "shop"])
+            try fixture.decode([.gtid(1), .query(statement)])
+            #expect(fixture.position.scope.addedTables == added, "\(statement)")
+        }
+    }
+
+    @Test func `the offset lists a table to which DDL has added a cascading foreign key`() throws {
+        let cases = [
+            ("ON DELETE CASCADE", true), ("ON DELETE RESTRICT ON UPDATE SET NULL", true),
+            ("ON DELETE NO ACTION", false),
+        ]
+        for (action, cascades) in cases {
+            let fixture = try DecoderFixture()
+            let statement = "ALTER TABLE items ADD FOREIGN KEY (id) REFERENCES a (id) \(action)"
+            try fixture.decode([.gtid(1), .query(statement)])
+            let stored = try BinlogPosition(fixture.position.offset).scope.cascadingTables
+            #expect(stored == (cascades ? ["shop.items"] : []), "\(action)")
+        }
     }
 
     @Test func `rows have the columns that the DDL before them has defined`() throws {

@@ -1,6 +1,7 @@
 import ConnectAPI
 import ConnectCapture
 import ConnectDatabase
+import SQLClient
 import Testing
 
 @testable import ConnectMySQL
@@ -80,6 +81,17 @@ import Testing
         #expect(cause == nil)
     }
 
+    @Test func `the error of a MariaDB dump that cannot find its GTID names gtid_strict_mode`() {
+        let error = SQLError(.statement, "The binlog on the master is missing the GTID 0-1-5")
+        func remedy(needsOrderedGTIDs: Bool) -> String {
+            let explained = MySQLCatalog.explain(
+                dumpError: error, user: "u", needsOrderedGTIDs: needsOrderedGTIDs)
+            return (explained as? ConnectError)?.description ?? ""
+        }
+        #expect(remedy(needsOrderedGTIDs: true).contains("gtid_strict_mode=ON"))
+        #expect(remedy(needsOrderedGTIDs: false).contains("database.server.id"))
+    }
+
     @Test func `a missing file whose transactions are not purged indicates a reset`() throws {
         #expect(
             try gap(gtids: "0-1-5", server: "a", files: [(9, 900)], executed: "0-1-9")?.contains(
@@ -90,13 +102,12 @@ import Testing
         throws
     {
         var scope = CaptureScope()
-        try scope.update(to: makeSettings(["table.include.list": "shop.other"])) { [] }
-        try scope.update(to: makeSettings()) {
-            [itemsName, TableName(schema: "shop", table: "other")]
-        }
+        try scope.update(to: makeSettings(["table.include.list": "shop.other"]), captured: [])
+        try scope.update(
+            to: makeSettings(), captured: [itemsName, TableName(schema: "shop", table: "other")])
         #expect(scope.addedTables == ["shop.items"])
         try scope.snapshotCompleted(SnapshotRequest(.initial), settings: makeSettings())
-        #expect(scope.warning == nil)
+        #expect(scope.addedTables.isEmpty)
     }
 
     @Test func `a snapshot after a grant reads only the tables that the history lacks`() throws {
@@ -137,5 +148,45 @@ import Testing
         #expect(
             TableScan.condition(["a", "b"], isAtLeast: ["1", "2"])
                 == "(a > 1 OR (a = 1 AND b >= 2))")
+    }
+}
+
+@Suite struct MissingRowsCheckTests {
+    /// Returns whether the check fails at each position of a log that ends at 10 and then keeps growing.
+    private func failures(
+        at positions: [Int?], snapshots: [SnapshotRequest] = [], properties: [String: String] = [:]
+    ) throws -> [Bool] {
+        let warnings = TaskWarnings(log: PluginLog { _, _, _ in }, report: { _ in })
+        warnings.set("missing", "Rows are missing.")
+        var check = MissingRowsCheck<Int>(
+            warningKinds: ["missing"], settings: try makeSettings(properties).common)
+        var logEnd = 0
+        return positions.map { position in
+            logEnd += 10
+            do {
+                try check.run(warnings, snapshots: snapshots, position: position) { logEnd }
+            } catch {
+                return true
+            }
+            return false
+        }
+    }
+
+    @Test func `missing rows fail the task once it has read the signals that were in the log`()
+        throws
+    {
+        #expect(try failures(at: [1, 9, 10]) == [false, false, true])
+        #expect(try failures(at: [nil]) == [true])
+    }
+
+    @Test func `a snapshot postpones the failure unless the snapshot is paused`() throws {
+        var request = SnapshotRequest(.incremental)
+        #expect(try failures(at: [10], snapshots: [request]) == [false])
+        request.isPaused = true
+        #expect(try failures(at: [10], snapshots: [request]) == [true])
+    }
+
+    @Test func `missing rows do not fail the task if the user has accepted them`() throws {
+        #expect(try failures(at: [10], properties: ["fail.on.missing.rows": "false"]) == [false])
     }
 }

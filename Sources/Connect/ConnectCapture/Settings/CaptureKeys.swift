@@ -114,6 +114,10 @@ package enum CaptureKeys {
         "event.converting.failure.handling.mode", default: .warn,
         "What the task does if a column's schema cannot represent a value. With warn or skip, the value becomes null."
     )
+    package static let failsOnMissingRows = ConfigKey.boolean(
+        "fail.on.missing.rows", default: true,
+        "Whether the task fails if a captured table is known to have rows without events. If false, the task warns."
+    )
     package static let schemaNames = ConfigKey<NameAdjustment>.choice(
         "schema.name.adjustment.mode", default: .unchanged,
         "How to make schema names valid for Avro.")

@@ -232,5 +232,6 @@ extension [SnapshotRequest] {
 }
 
 extension JSONValue? {
-    fileprivate var strings: [String] { self?.array?.compactMap(\.string) ?? [] }
+    /// The strings of an array, or an empty array for any other value.
+    package var strings: [String] { self?.array?.compactMap(\.string) ?? [] }
 }

@@ -47,9 +47,9 @@ extension SourceOffset {
     }
 
     /// Throws unless each of the given members is missing, null or an integer that is not negative.
-    package func checkPositiveIntegers(_ keys: [String]) throws(ConnectError) {
+    package func checkNonNegativeIntegers(_ keys: [String]) throws(ConnectError) {
         for key in keys where self[key].map({ !$0.isNull && ($0.integer ?? -1) < 0 }) == true {
-            throw .invalidOffset(because: "\(key) is not a positive integer")
+            throw .invalidOffset(because: "\(key) is negative or is not an integer")
         }
     }
 }

@@ -397,8 +397,9 @@ final class BinlogDecoder {
 
     private func execute(signal cells: [Value], position: inout BinlogPosition) {
         let texts = cells.map { $0.string ?? $0.integer.map { String($0) } ?? "" }
-        if texts.count == 3, texts[1] == LossWarnings.clearSignal {
-            LossWarnings.clear(in: warnings)
+        if LossWarnings.clear(warnings, ifRequestedBy: texts) {
+            position.scope.addedTables = []
+            position.scope.updateWarning(in: warnings)
         } else {
             position.snapshots.execute(signal: texts, settings: settings.common, warnings: warnings)
         }

@@ -36,6 +36,7 @@ final class BinlogSession {
     /// True while the server's heartbeats are missing. The session then skips its checks, because a query would block
     /// the task for longer than the stream's timeout.
     private var isServerSilent = false
+    private var missingRows: MissingRowsCheck<BinlogCoordinates>
 
     private var settings: MySQLSettings { writer.settings }
 
@@ -47,7 +48,11 @@ final class BinlogSession {
         (self.writer, self.history, self.warnings, self.context) = (
             writer, history, warnings, context
         )
-        streams = writer.settings[MySQLKeys.snapshotMode] != .initialOnly
+        let mode = writer.settings[MySQLKeys.snapshotMode]
+        streams = mode != .initialOnly
+        missingRows = MissingRowsCheck(
+            warningKinds: mode.readsRows || mode.recoversHistory ? [CaptureScope.warningKind] : [],
+            settings: writer.settings.common)
         catalog = try MySQLCatalog(writer.settings, cancellation: cancellation)
         grants = try catalog.grantsDigest()
         let environment = TableEnvironment(
@@ -76,7 +81,12 @@ final class BinlogSession {
         guard position.coordinates != nil else {
             return try establish(&position, inventory: inventory)
         }
-        if streams { try recoverHistory(position: &position) }
+        if streams {
+            try recoverHistory(position: &position)
+        } else if let id = position.historyID, !position.snapshots.isEmpty {
+            // Without a stream, the history only reveals hidden tables, so the snapshot can continue without it.
+            _ = try history.recover(upTo: id)
+        }
         position = try inventory.adopt(position, sources: settings.gtidSources)
         if catalog.isMariaDB, position.gtids == nil, let coordinates = position.coordinates {
             position.gtids = try catalog.mariaDBGTIDs(at: coordinates)
@@ -110,8 +120,15 @@ final class BinlogSession {
         snapshots.recordProgress(in: &position)
         for request in exchange(&snapshots.completedRequests, with: []) {
             try position.scope.snapshotCompleted(request, settings: settings)
-            warnings.set("tablesAdded", position.scope.warning)
+            position.scope.updateWarning(in: warnings)
         }
+    }
+
+    /// Throws if the topics are known to lack rows. Call this method only while the batch is empty.
+    func failIfRowsAreMissing(position: BinlogPosition) throws {
+        try missingRows.run(
+            warnings, snapshots: position.snapshots, position: streams ? position.coordinates : nil
+        ) { try catalog.binlogStatus().end }
     }
 
     /// Repeats the checks of the server, because its settings can change while the stream continues.
@@ -139,12 +156,20 @@ final class BinlogSession {
         }
         guard context.uptime >= nextChecks.catalog else { return }
         try check.updateWarnings(warnings)
-        try position.scope.update(to: settings) {
-            try catalog.tables(where: settings.captures).map(\.name)
-        }
-        warnings.set("tablesAdded", position.scope.warning)
+        let captured = try catalog.tables(where: settings.captures).map(\.name)
+        position.scope.cascadingTables = try check.checkForeignKeys(
+            earlier: position.scope.cascadingTables, captured: captured, warnings: warnings)
+        try position.scope.update(to: settings, captured: captured)
+        position.scope.addedTables = try captured.filter {
+            try position.scope.addedTables.contains($0.description) && mayHaveRows($0)
+        }.map(\.description)
+        position.scope.updateWarning(in: warnings)
         checkedHistoryID = position.historyID
         nextChecks.catalog = context.uptime + Self.checkIntervals.catalog
+    }
+
+    private func mayHaveRows(_ table: TableName) throws -> Bool {
+        do { return try catalog.hasRows(table) } catch is MissingPrivilege { return true }
     }
 
     /// Requests a snapshot of the tables that the user could not see during the first snapshot, and that a later grant
@@ -160,7 +185,7 @@ final class BinlogSession {
             }
         }
         let captured = try catalog.tables(where: settings.captures).map(\.name)
-        try position.scope.update(to: settings) { captured }
+        try position.scope.update(to: settings, captured: captured)
         let revealed = try position.scope.revealedTables(
             among: captured, known: history.schema, settings: settings)
         guard !revealed.isEmpty, let coordinates = position.coordinates else { return }
@@ -174,6 +199,7 @@ final class BinlogSession {
         if !position.snapshots.contains(SnapshotRequest(.initial)) {
             position.snapshots.append(CaptureScope.snapshot(of: revealed))
         }
+        position.scope.addedTables += revealed.map(\.description)
         position.scope.grants = grants
         // Add the tables to the history. Otherwise the next change of the privileges would cause another snapshot of
         // them.

@@ -29,7 +29,6 @@ struct StatementDecoder {
             try checkStatementTargets(of: effects, database: entry.database)
             try warnOfRowsWithoutEvents(effects)
             if let name = effects.truncated, let table = try tables.table(named: name) {
-
                 let source = writer.sourceField(
                     place.source, database: name.schema, table: name.table)
                 writer.events.writeTruncation(
@@ -43,6 +42,7 @@ struct StatementDecoder {
         try writer.writeSchemaChanges(entry, source: place.source)
         try history.append(entry, endingAt: place.end, position: &position)
         tables.invalidate(effects)
+        if !place.ignoresRows { try position.scope.record(effects, settings: settings) }
         return effects
     }
 

@@ -35,7 +35,11 @@ struct DDLInterpreter {
     {
         var interpreter = DDLInterpreter(
             schema: schema, session: session, tokens: SQLTokens(statement, mode: session.mode))
+        let tokens = interpreter.tokens
         try interpreter.readStatement()
+        if !interpreter.effects.tables.isEmpty {
+            interpreter.effects.addsCascadingKey = tokens.definesCascadingKey
+        }
         return interpreter.effects
     }
 
@@ -244,6 +248,21 @@ struct DDLInterpreter {
             return TableName(schema: stored(session.database), table: first)
         }
         return TableName(schema: first, table: stored(try tokens.name()))
+    }
+}
+
+extension SQLTokens {
+    fileprivate var definesCascadingKey: Bool {
+        guard contains(keyword: "FOREIGN") else { return false }
+        var rest = self
+        while !rest.isAtEnd {
+            if rest.accept("ON", "DELETE") || rest.accept("ON", "UPDATE") {
+                if rest.accept("CASCADE") || rest.accept("SET", "NULL") { return true }
+            } else {
+                rest.next()
+            }
+        }
+        return false
     }
 }
 

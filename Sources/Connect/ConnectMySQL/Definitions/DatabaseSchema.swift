@@ -34,6 +34,8 @@ struct StatementEffects: Equatable {
     var truncated: TableName?
     /// The tables whose rows the statement may have added or removed without rows events.
     var silentlyChanged: [TableName] = []
+    /// True if the statement defines a foreign key with CASCADE or SET NULL.
+    var addsCascadingKey = false
     /// Set for a statement that changes rows but is logged as text. It lists each name in the statement that could be a
     /// table.
     var statementTargets: [TableName]?

@@ -48,7 +48,7 @@ struct BinlogPosition: Equatable {
     init() {}
 
     init(_ offset: SourceOffset) throws(ConnectError) {
-        try offset.checkPositiveIntegers([
+        try offset.checkNonNegativeIntegers([
             "pos", "event", "row", "server_id", "file_created", "history_id",
         ])
         guard let requests = try offset.snapshotRequests() else {
@@ -71,8 +71,7 @@ struct BinlogPosition: Equatable {
         )
         historyID = offset["history_id"]?.integer
         scope = CaptureScope(stored: try offset.json(of: "capture_scope", named: "capture_scope"))
-        lossWarnings = LossWarnings(
-            stored: try offset.json(of: "warnings", named: "list of warnings"))
+        lossWarnings = try LossWarnings(offset)
         if let id = offset["transaction"]?.string {
             let members =
                 try offset.json(of: "transaction_rows", named: "transaction_rows")?.members ?? []
@@ -101,7 +100,7 @@ struct BinlogPosition: Equatable {
         offset["file_created"] = .int64(fileCreated)
         offset["history_id"] = historyID.map(Value.int64)
         offset["capture_scope"] = .string(scope.stored)
-        offset["warnings"] = lossWarnings.stored.map(Value.string)
+        lossWarnings.store(in: &offset)
         if let partial {
             let rows = partial.rows.sorted(by: <).map {
                 JSONValue.Member(name: $0.key, value: .integer($0.value))

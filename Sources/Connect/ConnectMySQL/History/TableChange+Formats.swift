@@ -50,11 +50,10 @@ extension TableDefinition {
     }
 
     fileprivate init(_ json: JSONValue) throws(UnknownSyntax) {
-        func strings(_ list: JSONValue?) -> [String] { list?.array?.compactMap(\.string) ?? [] }
         self.init(characterSet: json["defaultCharsetName"]?.string?.lowercased())
         for column in json["columns"]?.array ?? [] { columns.append(try ColumnDefinition(column)) }
-        primaryKey = strings(json["martletPrimaryKey"] ?? json["primaryKeyColumnNames"])
-        uniqueKeys = (json["martletUniqueKeys"]?.array ?? []).map(strings).map {
+        primaryKey = (json["martletPrimaryKey"] ?? json["primaryKeyColumnNames"]).strings
+        uniqueKeys = (json["martletUniqueKeys"]?.array ?? []).map { Optional($0).strings }.map {
             UniqueKey(name: $0.first ?? "", columns: Array($0.dropFirst()))
         }
         hashKeyCount = Int(Int16(clamping: json["martletHashKeys"]?.number?.int64 ?? 0))

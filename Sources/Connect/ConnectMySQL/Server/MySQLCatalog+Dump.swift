@@ -112,7 +112,8 @@ extension MySQLCatalog {
         }
     }
 
-    private static func explain(dumpError error: SQLError, user: String, needsOrderedGTIDs: Bool)
+    /// Returns the error with a remedy, if the error is one with which a server rejects a dump.
+    static func explain(dumpError error: SQLError, user: String, needsOrderedGTIDs: Bool)
         -> any Error
     {
         if error.kind == .permission || error.kind == .authentication {

@@ -171,6 +171,20 @@ final class MySQLCatalog {
         .filter { try isIncluded($0.name) }.sorted { $0.name < $1.name }
     }
 
+    /// Returns false if the table is empty or does not exist.
+    ///
+    /// - Throws: `MissingPrivilege` if the user may not read the table.
+    @discardableResult
+    func hasRows(_ name: TableName) throws -> Bool {
+        do {
+            return try requiringSelect(on: name) {
+                try !connection.rows("SELECT 1 FROM \(sql: name.sql) LIMIT 1").isEmpty
+            }
+        } catch let error as SQLError where Self.missingTableErrors.contains(error.number) {
+            return false
+        }
+    }
+
     /// Returns a table's CREATE TABLE statement and its definition, or nil if the table does not exist.
     func describe(_ name: TableName) throws -> (statement: String, definition: TableDefinition)? {
         let statement: String

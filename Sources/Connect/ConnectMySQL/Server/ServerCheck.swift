@@ -116,10 +116,6 @@ struct ServerCheck {
                 + "tables that the user cannot see: \($0). Grant SELECT on each database, or list "
                 + "the tables by name in table.include.list."
         }
-        warn("foreignKeysCascade", try cascadingTables()) {
-            "These tables have a foreign key with CASCADE or SET NULL, whose changes the server does not write to the "
-                + "binlog: \($0). Such changes have no events. Change the rows with explicit statements."
-        }
         warn(
             "tablesWithoutTransactions",
             captured.filter {
@@ -161,7 +157,13 @@ struct ServerCheck {
         }
     }
 
-    private func cascadingTables() throws -> [String] {
+    /// Warns of the tables that have a cascading foreign key, and of the tables that have lost such a key.
+    ///
+    /// - Parameter earlier: The tables that have had such a key at or since the last check.
+    /// - Returns: The tables that have such a key now.
+    func checkForeignKeys(earlier: [String], captured: [TableName], warnings: TaskWarnings) throws
+        -> [String]
+    {
         // MySQL 9.6 applies foreign keys above the storage engine, and therefore logs their changes.
         guard catalog.isMariaDB || catalog.version.lexicographicallyPrecedes([9, 6]) else {
             return []
@@ -170,9 +172,22 @@ struct ServerCheck {
             SELECT DISTINCT constraint_schema, table_name FROM information_schema.REFERENTIAL_CONSTRAINTS
             WHERE delete_rule IN ('CASCADE', 'SET NULL') OR update_rule IN ('CASCADE', 'SET NULL')
             """
-        return try catalog.connection.texts(query, count: 2).map {
+        let current = try catalog.connection.texts(query, count: 2).map {
             TableName(schema: $0[0], table: $0[1])
         }
-        .filter { try settings.captures($0) }.map(\.description)
+        .filter { try settings.captures($0) }.sorted().map(\.description)
+        let text =
+            "These tables have a foreign key with CASCADE or SET NULL, whose changes the server does not write to the "
+            + "binlog: \(current.abbreviatedList). Such changes have no events. Change the rows with explicit "
+            + "statements."
+        warnings.set("foreignKeysCascade", current.isEmpty ? nil : text)
+        for name in captured.map(\.description)
+        where earlier.contains(name) && !current.contains(name) {
+            warnings.set(
+                "foreignKeyDropped", about: name,
+                "The table \(name) had a foreign key with CASCADE or SET NULL, whose changes have no events. "
+                    + "Run martlet connect verify.")
+        }
+        return current
     }
 }

@@ -165,7 +165,8 @@ enum MySQLKeys {
             Shared.binaryMode,
             unsignedBigintMode, adjustsYears, eventFailures, deserializationFailures,
             definitionFailures,
-            Shared.conversionFailures, Shared.schemaNames, Shared.fieldNames,
+            Shared.conversionFailures, Shared.failsOnMissingRows, Shared.schemaNames,
+            Shared.fieldNames,
         ]
     }
 }

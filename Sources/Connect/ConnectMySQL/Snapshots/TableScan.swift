@@ -161,11 +161,20 @@ final class SnapshotTables {
     }
 
     /// Returns the tables that a snapshot reads, in the order of their names.
+    ///
+    /// - Throws: `MissingPrivilege` if the user can no longer see an unread table that the schema history has.
     func list(for request: SnapshotRequest) throws -> [MySQLCatalog.Table] {
         let filter = try request.tables(catalog.settings.common)
-        return try catalog.tables {
-            try catalog.settings.captures($0) && filter.accepts($0.description)
+        func isRead(_ name: TableName) throws -> Bool {
+            try catalog.settings.captures(name) && filter.accepts(name.description)
         }
+        let visible = try catalog.tables(where: isRead)
+        for name in Set(history.schema.tables.keys).subtracting(visible.map(\.name)).sorted()
+        where try name >= request.cursor?.table ?? name && isRead(name) {
+            // The catalog omits both a dropped table and a hidden table, but only a hidden table makes the query fail.
+            try catalog.hasRows(name)
+        }
+        return visible
     }
 
     /// Returns a table, or nil if the table no longer exists.

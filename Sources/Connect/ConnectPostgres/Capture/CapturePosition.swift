@@ -42,6 +42,7 @@ struct CapturePosition: Equatable {
     /// The WAL position of the latest snapshot that has returned rows.
     var snapshotLSN = LSN.zero
     var tables = TableLedger()
+    var lossWarnings = LossWarnings()
 
     static let generationKey = "lsn_generation"
     private static let countKey = "lsn_events"
@@ -54,7 +55,7 @@ struct CapturePosition: Equatable {
             "lsn", "lsn_proc", "lsn_commit", "txId", Self.countKey, "timeline_id", "lsn_snapshot",
             Self.generationKey,
         ]
-        try offset.checkPositiveIntegers(keys)
+        try offset.checkNonNegativeIntegers(keys)
         ownsSlotPosition = offset[Self.countKey] != nil
         guard ownsSlotPosition || offset["lsn"] != nil else {
             throw .invalidOffset(because: "it has no field lsn")
@@ -75,6 +76,7 @@ struct CapturePosition: Equatable {
             LSN(offset["lsn_commit"])
             ?? LSN(offset["lsn"]).map { partial != nil || offset.isFromSnapshot ? .zero : $0 }
         try readServerHistoryMembers(from: offset)
+        lossWarnings = try LossWarnings(offset)
         if let requests = try offset.snapshotRequests() {
             snapshots = requests
         } else {
@@ -139,6 +141,7 @@ struct CapturePosition: Equatable {
             offset["txId"] = partial.map { .int64(Int64($0.transactionID)) }
         }
         writeServerHistoryMembers(to: &offset)
+        lossWarnings.store(in: &offset)
         offset.setSnapshotRequests(snapshots)
         return offset
     }

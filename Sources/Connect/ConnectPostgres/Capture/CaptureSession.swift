@@ -35,6 +35,7 @@ final class CaptureSession {
     private var isStandby = false
     /// The tables that the current snapshot reads in full, and whose missing events the snapshot therefore repairs.
     private var repairedTables: [String] = []
+    private var missingRows: MissingRowsCheck<LSN>
 
     private var snapshotCatalog: PostgresCatalog?
     private var snapshotTables: (request: SnapshotRequest, tables: [PostgresCatalog.Table])?
@@ -50,6 +51,9 @@ final class CaptureSession {
         (self.writer, self.warnings, settings) = (writer, warnings, writer.settings)
         self.context = context
         self.cancellation = cancellation
+        missingRows = MissingRowsCheck(
+            warningKinds: SilentRowChangeCheck.kindsOfMissingRows(settings),
+            settings: settings.common)
         let catalog = try PostgresCatalog(settings, warnings: warnings, cancellation: cancellation)
         self.catalog = catalog
         decoder = ChangeDecoder(
@@ -109,6 +113,15 @@ final class CaptureSession {
             context.log.info("completenessCheckPostponed", ["error": error])
         }
         try catalog.connection.executeScript("RESET lock_timeout")
+    }
+
+    /// Throws if the topics are known to lack rows. Call this method only while the batch is empty.
+    func failIfRowsAreMissing(position: CapturePosition) throws {
+        try missingRows.run(warnings, snapshots: position.snapshots, position: position.commit) {
+            let end = try catalog.walPosition()
+            try stream?.sendStatus(requestsReply: true)
+            return end
+        }
     }
 
     /// Processes one snapshot row or one replication message, and waits at most `limit` for the server.

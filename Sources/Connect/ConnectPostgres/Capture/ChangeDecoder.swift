@@ -139,9 +139,8 @@ final class ChangeDecoder {
                 try writeRowChange(type, in: captured, bytes: message.bytes, hasOld: hasOld)
             }
             if table.isSignalTable, type == "I", isNew {
-                position.snapshots.execute(
-                    signal: new.cells.map { $0.text(in: message.bytes) ?? "" },
-                    settings: settings.common, warnings: warnings)
+                execute(
+                    signal: new.cells.map { $0.text(in: message.bytes) ?? "" }, position: &position)
             }
         case "T":
             place.messageType = "TRUNCATE"
@@ -166,6 +165,16 @@ final class ChangeDecoder {
             position.partial = place
         } else {
             writer.events.records.removeSubrange(firstRecord...)
+        }
+    }
+
+    private func execute(signal: [String], position: inout CapturePosition) {
+        if LossWarnings.clear(warnings, ifRequestedBy: signal) {
+            position.tables.acceptGaps()
+            SilentRowChangeCheck.updateWarnings(position.tables, to: warnings)
+        } else {
+            position.snapshots.execute(
+                signal: signal, settings: settings.common, warnings: warnings)
         }
     }
 
@@ -283,5 +292,4 @@ final class ChangeDecoder {
                 : writer.events.transactionField(
                     id: changeID, countingEventOf: "LOGICAL_DECODING_MESSAGE"))
     }
-
 }

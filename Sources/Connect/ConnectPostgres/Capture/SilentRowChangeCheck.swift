@@ -6,11 +6,19 @@ internal import SQLClient
 /// compares the catalog with the task's `TableLedger`, and reports the differences as warnings.
 struct SilentRowChangeCheck {
     static let lockNotAvailableState = "55P03"
+    private static let earlierRowsKind = "tablesHadRows"
+    private static let unstreamedRowsKind = "rowsNotStreamed"
 
     let catalog: PostgresCatalog
     let coverage: PublicationCoverage
 
     private var publication: String { catalog.settings[PostgresKeys.publication] }
+
+    /// Returns the kinds of the warnings about missing rows, except for a loss that `snapshot.mode` accepts.
+    static func kindsOfMissingRows(_ settings: PostgresSettings) -> [String] {
+        let omitsEarlierRows = [.noData, .never].contains(settings[PostgresKeys.snapshotMode])
+        return omitsEarlierRows ? [unstreamedRowsKind] : [unstreamedRowsKind, earlierRowsKind]
+    }
 
     /// Updates the ledger and the warnings.
     func run(ledger: inout TableLedger) throws {
@@ -42,6 +50,24 @@ struct SilentRowChangeCheck {
             )
         }
         Self.updateWarnings(ledger, to: catalog.warnings)
+        try checkUnstreamedTables()
+    }
+
+    /// Warns of the captured tables that have rows although the stream omits these tables. If the connector has no list
+    /// of tables and does not maintain the publication, the user selects the tables through the publication instead.
+    private func checkUnstreamedTables() throws {
+        let settings = catalog.settings
+        guard
+            !settings[CaptureKeys.tablesIncluded].isEmpty
+                || settings[PostgresKeys.publicationMode] == .filtered
+        else { return }
+        let unstreamed = coverage.unpublished + coverage.capturedLeaves.filter(\.isUnlogged)
+        let names = try unstreamed.filter { try evaluate(.hasRows, about: $0) == true }
+            .map(\.name.description)
+        let text =
+            "These captured tables have rows, but they are unlogged or the publication \(publication) lacks them: "
+            + "\(names.abbreviatedList). Publish the tables and request a snapshot, or exclude the tables."
+        catalog.warnings.set(Self.unstreamedRowsKind, names.isEmpty ? nil : text)
     }
 
     /// Sets a warning for each reason why tables lack change events, and clears the warnings that no longer apply.
@@ -52,7 +78,7 @@ struct SilentRowChangeCheck {
                 switch gap {
                 case .earlierRows:
                     (
-                        "tablesHadRows",
+                        earlierRowsKind,
                         "they had rows before they were published, attached or renamed"
                     )
                 case .republished:

@@ -56,7 +56,7 @@ struct TableLedger: Equatable {
         var isBeingRepaired = false
     }
 
-    /// The maximum size of the ledger in a source offset, in bytes. A larger ledger is not stored in the offset.
+    /// The maximum size of the ledger in a source offset, in bytes. A larger ledger stores only its gaps.
     static let storedBytesMax = 16_384
 
     private(set) var entries: [String: Entry] = [:]
@@ -104,7 +104,11 @@ struct TableLedger: Equatable {
                     isComplete = isComplete && entries[name] != nil
                     continue
                 }
-                if isConfirmed { (entry.gap, entry.isBeingRepaired) = (gap, false) }
+                if isConfirmed {
+                    // Rows that are known to be missing take precedence over events that may be missing.
+                    if entry.gap != .earlierRows { entry.gap = gap }
+                    entry.isBeingRepaired = false
+                }
             }
             entry.state = state
             updated[name] = entry
@@ -151,6 +155,12 @@ struct TableLedger: Equatable {
         updateStoredJSON()
     }
 
+    /// Marks all tables as complete, because the user has repaired or accepted the missing events.
+    mutating func acceptGaps() {
+        entries = entries.mapValues { Entry(state: $0.state) }
+        updateStoredJSON()
+    }
+
     /// Records that the stream has reported a TRUNCATE of a table, or of the root of a partition tree.
     mutating func recordTruncation(tableID: UInt32) {
         if truncatedIDs.insert(tableID).inserted { updateStoredJSON() }
@@ -169,6 +179,15 @@ struct TableLedger: Equatable {
 
     private mutating func updateStoredJSON() {
         guard let newestID else { return }
+        let gaps = entries.filter { $0.value.gap != nil }
+        // Without `newest`, the first update after a restart keeps the gaps and compares nothing.
+        stored =
+            json(of: entries, newestID: newestID)
+            ?? (gaps.isEmpty ? nil : json(of: gaps, newestID: nil))
+    }
+
+    /// Returns the JSON text of some entries, or nil if the text is too large for an offset.
+    private func json(of entries: [String: Entry], newestID: UInt32?) -> String? {
         let tables = entries.sorted { $0.key < $1.key }.map { name, entry in
             let (state, gap) = (entry.state, entry.gap?.rawValue ?? "")
             let numbers = [state.id, state.file, state.nameVersion.writer, state.nameVersion.owner]
@@ -177,9 +196,9 @@ struct TableLedger: Equatable {
         }
         let truncated = truncatedIDs.sorted().map { JSONValue.string("\($0)") }
         let text = JSONValue(fields: [
-            "newest": .string("\(newestID)"), "truncated": .array(truncated),
+            "newest": newestID.map { .string("\($0)") }, "truncated": .array(truncated),
             "tables": .object(tables),
         ]).text()
-        stored = text.utf8.count <= Self.storedBytesMax ? text : nil
+        return text.utf8.count <= Self.storedBytesMax ? text : nil
     }
 }

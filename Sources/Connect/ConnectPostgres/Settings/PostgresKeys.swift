@@ -121,6 +121,7 @@ enum PostgresKeys {
         CaptureKeys.writesContextHeaders, CaptureKeys.heartbeatInterval, CaptureKeys.heartbeatQuery,
         CaptureKeys.decimalMode, timeMode, CaptureKeys.binaryMode,
         hstoreMode, intervalMode, moneyDigits, includesUnknownTypes, placeholder,
-        CaptureKeys.conversionFailures, CaptureKeys.schemaNames, CaptureKeys.fieldNames,
+        CaptureKeys.conversionFailures, CaptureKeys.failsOnMissingRows, CaptureKeys.schemaNames,
+        CaptureKeys.fieldNames,
     ]
 }

@@ -1,0 +1,71 @@
+package import ConnectAPI
+package import ConnectDatabase
+internal import TextFormats
+
+/// The warnings about changes that are missing from the topics. A restarted task does not see the causes again, so each
+/// offset stores the latest warning of each kind until the user clears the warnings.
+package struct LossWarnings: Equatable {
+    /// The type of the signal that clears the warnings.
+    private static let clearSignal = "clear-warnings"
+    private static let offsetKey = "warnings"
+
+    private static let commonKinds = ["snapshotFailed", "truncateSkipped", "valueReplacedByNull"]
+    private static let mySQLKinds = [
+        "changesLost", "changesSkipped", "commitsUnconfirmed", "definitionRecovered",
+        "eventSkipped", "foreignKeyDropped", "grantsChanged", "rowsChangedByDDL", "rowsRolledBack",
+        "statementLogged", "tableDropped",
+    ]
+    private static let postgresKinds = [
+        "changesMayBeMissing", "incompleteKey", "keyNotInReplicaIdentity", "slotAheadOfOffset",
+        "systemChanged", "tablesRemoved", "valuesNotReselected",
+    ]
+    private static let kinds = commonKinds + mySQLKinds + postgresKinds
+    /// The kind of the warning that explains how to clear the other warnings.
+    private static let explanationKind = "warningsRestored"
+
+    /// The text of the latest warning, by kind.
+    private var texts: [String: String] = [:]
+
+    package init() {}
+
+    package init(in warnings: TaskWarnings) {
+        for kind in Self.kinds { texts[kind] = warnings.summary(of: kind) }
+    }
+
+    package init(_ offset: SourceOffset) throws(ConnectError) {
+        let json = try offset.json(of: Self.offsetKey, named: "list of warnings")
+        for kind in Self.kinds { texts[kind] = json?[kind]?.string }
+    }
+
+    /// Adds the warnings to an offset, as the text of a JSON object.
+    package func store(in offset: inout SourceOffset) {
+        guard !texts.isEmpty else { return }
+        let members = texts.sorted { $0.key < $1.key }.map {
+            JSONValue.Member(name: $0.key, value: .string($0.value))
+        }
+        offset[Self.offsetKey] = .string(JSONValue.object(members).text())
+    }
+
+    /// Shows the stored warnings in the status of a newly started task.
+    package func restore(to warnings: TaskWarnings, settings: CaptureSettings) {
+        var shown = texts
+        let key = CaptureKeys.skippedOperations
+        if settings.config.properties[key.name] != nil, settings[key].contains("t") {
+            shown["truncateSkipped"] = nil
+        }
+        guard !shown.isEmpty else { return }
+        for kind in Self.kinds { warnings.set(kind, shown[kind]) }
+        warnings.set(
+            Self.explanationKind,
+            "Some warnings are about changes from before the task's start. After you have repaired "
+                + "the topics, send the signal \(Self.clearSignal), or remove the member "
+                + "\(Self.offsetKey) from the connector's offset.")
+    }
+
+    /// Removes the warnings and returns true if a row of the signal table is the signal `clear-warnings`.
+    package static func clear(_ warnings: TaskWarnings, ifRequestedBy signal: [String]) -> Bool {
+        guard signal.count == 3, signal[1] == clearSignal else { return false }
+        warnings.removeAll(of: kinds + [explanationKind])
+        return true
+    }
+}
