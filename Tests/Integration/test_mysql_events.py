@@ -19,11 +19,10 @@ KNOWN_DIFFERENCES = [
     # Debezium does not unescape a default, and its snapshot shifts a TIMESTAMP's default by the server's time zone.
     r""".*/b/default: expected "it''s", got "it's"$""",
     r'.*/w/default: expected "2020-01-02T08:34:05Z", got "2020-01-02T03:04:05Z"$',
-    # Debezium's schema change events rewrite DROP TABLE, keep the previous row number, and have headers but no thread.
+    # Debezium's schema change events rewrite DROP TABLE, keep the previous row number, and have headers.
     r'/altered/6/value/ddl: expected "DROP TABLE',
     r"/altered/5/value/source/row: expected 1, got 0$",
     r"/altered/\d/headers: missing \[('__debezium.context.\w+'(, )?)+\], extra \[\]$",
-    r'/altered/\d/value/source/thread: expected null, got "int"$',
 ]
 
 
