@@ -104,15 +104,6 @@ struct BackupSessionTests {
         #expect(fetchOffset == .zero)
     }
 
-    @Test mutating func `a state of format 1 is decoded without the last batches`() throws {
-        var head = session.takeObject().manifest
-        // Format 2 appends the counts of the removed and of the changed fingerprints, which are both zero.
-        head.stateChanges = head.stateChanges[0..<head.stateChanges.count - 2]
-        var state = BackupState()
-        try state.apply(head)
-        #expect(state == session.state)
-    }
-
     @Test mutating func `a truncated log is copied again under a new ID`() throws {
         try fetch(0)
         try receive(.diverged)

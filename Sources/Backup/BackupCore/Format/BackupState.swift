@@ -36,6 +36,7 @@ package struct BackupState: Equatable, Sendable {
         var writer = ByteWriter(capacity: 1024)
         logs.encodeChanges(since: old.logs, to: &writer)
         progress.encodeChanges(since: old.progress, to: &writer)
+        lastBatches.encodeChanges(since: old.lastBatches, to: &writer)
         cuts.encodeChanges(since: old.cuts, to: &writer)
         groupOffsets.encodeChanges(since: old.groupOffsets, to: &writer)
         let hasNewSettings = settings != old.settings
@@ -46,7 +47,6 @@ package struct BackupState: Equatable, Sendable {
         writer.encode(maxProducerID)
         writer.encode(nextLogID)
         writer.encode(caughtUpTime)
-        lastBatches.encodeChanges(since: old.lastBatches, to: &writer)
         return writer.finish()
     }
 
@@ -57,6 +57,7 @@ package struct BackupState: Equatable, Sendable {
         do throws(DecodeError) {
             try logs.applyChanges(from: &reader)
             try progress.applyChanges(from: &reader)
+            try lastBatches.applyChanges(from: &reader)
             try cuts.applyChanges(from: &reader)
             try groupOffsets.applyChanges(from: &reader)
             if try reader.bool() {
@@ -67,8 +68,6 @@ package struct BackupState: Equatable, Sendable {
             maxProducerID = ProducerID(try reader.number())
             nextLogID = try reader.decode()
             caughtUpTime = try reader.decode()
-            // The state of format 1 ends here.
-            if reader.remaining > 0 { try lastBatches.applyChanges(from: &reader) }
             try reader.finish()
         } catch {
             throw .corrupt(manifest.name, "its state cannot be decoded (\(error))")

@@ -22,8 +22,7 @@ package struct ObjectCodec: Sendable {
     package static let prefixSize = 35
     package static let keySize = 32
     private static let magic: UInt32 = 0x4D42_414B
-    /// The format of new objects. Format 2 adds the fingerprint of each log's last batch, and group configs.
-    private static let version: Int16 = 2
+    private static let version: Int16 = 1
     private static let saltRange = 7..<23
 
     private let key: SharedBytes?
@@ -79,16 +78,17 @@ package struct ObjectCodec: Sendable {
             throw .corrupt(name, "the checksum of its header does not match")
         }
         let version: Int16 = start.integer(at: 4)
-        guard (1...Self.version).contains(version) else {
+        guard version == Self.version else {
             throw BackupError(
-                "The object \(name) has backup format \(version), and this release reads formats "
-                    + "1 to \(Self.version). Use the release that wrote the backup, or a later release.",
+                "The object \(name) has backup format \(version), and this release reads only "
+                    + "format \(Self.version). Use the release that wrote the backup, or a later release.",
                 kind: .newerFormat)
         }
         guard (start[6] != 0) == (key != nil) else {
             throw BackupError(
                 key == nil
-                    ? "The backup is encrypted. Pass its key with --key-file."
+                    ? "The backup is encrypted, so no point can be listed or restored without its key. "
+                        + "Pass the key with --key-file."
                     : "The object \(name) is not encrypted. Omit --key-file, or use another location.",
                 kind: .wrongKey)
         }
@@ -105,8 +105,9 @@ package struct ObjectCodec: Sendable {
         let cipher = try cipher(salt: start[Self.saltRange])
         guard let plain = open(start[Self.prefixSize..<end], part: 0, with: cipher) else {
             throw BackupError(
-                "The key does not decrypt the object \(name). Pass the key that the backup was "
-                    + "written with.", kind: .wrongKey)
+                "The key does not decrypt the object \(name), so no point can be listed or restored "
+                    + "with this key. Pass the key that the backup was written with.",
+                kind: .wrongKey)
         }
         var reader = ByteReader(plain)
         let manifest: ObjectManifest
