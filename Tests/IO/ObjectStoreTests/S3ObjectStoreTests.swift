@@ -16,18 +16,18 @@ import Testing
         let currentTime = Timestamp(0)
         let responses = Mutex<[HTTPClientResponse]>([])
         let requests = Mutex<[HTTPClientRequest]>([])
-        /// The number of requests that must have arrived before the server responds to a PUT request.
-        let requestsBeforePut = Mutex(0)
+        /// The number of PUT requests that must still arrive before the server responds to any PUT request.
+        let awaitedPuts = ConditionMonitor(0)
 
         func perform(_ request: HTTPClientRequest, via proxy: HTTPProxy, isCancellable: Bool)
             -> HTTPClientResponse?
         {
             requests.withLock { $0.append(request) }
-            let needed = request.method == "PUT" ? requestsBeforePut.withLock({ $0 }) : 0
-            let deadline = SystemClock.monotonic() + .seconds(60)
-            while requests.withLock({ $0.count }) < needed {
-                guard SystemClock.monotonic() < deadline else { return nil }
-                SystemThread.sleep(for: .milliseconds(1))
+            if request.method == "PUT" {
+                awaitedPuts.changeAndWakeAll { $0 -= 1 }
+                let deadline = SystemClock.monotonic() + .seconds(60)
+                let hasArrived = awaitedPuts.wait(before: deadline) { $0 <= 0 ? true : nil }
+                guard hasArrived == true else { return nil }
             }
             return responses.withLock { $0.isEmpty ? nil : $0.removeFirst() }
         }
@@ -125,7 +125,7 @@ import Testing
         for _ in 1...4 { server.willRespond(200, "") }
         server.willRespond(
             200, "<CompleteMultipartUploadResult><ETag>1</ETag></CompleteMultipartUploadResult>")
-        server.requestsBeforePut.withLock { $0 = 4 }
+        server.awaitedPuts.withLock { $0 = 3 }
         let content = InMemoryContent([SharedBytes([UInt8](repeating: 7, count: 13))])
         try concurrent.write("k", content: content, mode: .overwrite)
         let requests = server.requests.withLock { $0 }
