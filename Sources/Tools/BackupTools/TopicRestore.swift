@@ -78,10 +78,9 @@ struct TopicRestore {
                     + "dry run. Nothing was changed.")
         }
         let admin = try await host.admin(arguments)
-        let written =
-            arguments.has("resume")
-            ? try await writtenCounts(admin) : try await createTarget(admin, replicationFactor)
-        let count = try await produce(filters, skipping: written)
+        if !arguments.has("resume") { try await createTarget(admin, replicationFactor) }
+        let written = arguments.has("resume") ? try await lastWrittenRecords(admin) : [:]
+        let count = try await produce(filters, after: written)
         try await applyConfigs(admin)
         host.output.line(
             "Restored \(count) records to \(target). The topic has unlimited retention, so that the old records stay."
@@ -101,6 +100,8 @@ struct TopicRestore {
         ) { object throws(ToolFailure) in
             do {
                 for chunk in object.chunks { try await body(chunk) }
+            } catch let failure as ToolFailure {
+                throw failure
             } catch {
                 throw .failed(
                     "The restore has stopped: \(error) Continue it with --resume and the same --time."
@@ -128,10 +129,7 @@ struct TopicRestore {
         return String(Int64(Self.recordBytesMax) + identity % 1_000_000)
     }
 
-    /// Creates the new topic. Returns no record counts, because all its partitions are empty.
-    private func createTarget(_ admin: Admin, _ replicationFactor: Int?) async throws(ToolFailure)
-        -> [Int32: Int64]
-    {
+    private func createTarget(_ admin: Admin, _ replicationFactor: Int?) async throws(ToolFailure) {
         let brokerCount = try await requireSuccess(await admin.describeCluster()).nodes.count
         let factor =
             replicationFactor
@@ -146,11 +144,12 @@ struct TopicRestore {
                 "\(target) already exists. Choose another name, or delete that topic. If an "
                     + "interrupted restore has created it, pass --resume.")
         }
-        return [:]
     }
 
-    /// Returns the number of records that the interrupted restore has written to each partition.
-    private func writtenCounts(_ admin: Admin) async throws(ToolFailure) -> [Int32: Int64] {
+    /// Returns the last record that the interrupted restore has written to each partition.
+    private func lastWrittenRecords(_ admin: Admin) async throws(ToolFailure) -> [Int32:
+        ConsumerRecord]
+    {
         let existing = try await admin.requireTopic(target)
         let limits = try await requireSuccess(
             await admin.topicConfig(Self.sizeLimitKey, of: [target]))
@@ -159,12 +158,29 @@ struct TopicRestore {
                 "\(target) is not an unfinished restore of \(topic) with this --time, so it cannot "
                     + "be resumed. Nothing was changed.")
         }
-        let ends = try await requireSuccess(await admin.sendToLeaders(.endOffsets(of: existing)))
-        var counts: [Int32: Int64] = [:]
-        for (partition, end) in ends {
-            counts[partition.partition] = try end.mapError(ToolFailure.init).get().offset.rawValue
+        let client = try host.clientConfiguration(arguments)
+        let ranges = try await BoundedReader.offsetRanges(of: target, client, on: host)
+        let reader = try await BoundedReader(ranges.mapValues { $0.suffix(1) }, client, on: host)
+        var records: [Int32: ConsumerRecord] = [:]
+        while let batch = try await reader.next() {
+            for record in batch.records { records[record.partition.partition] = record }
         }
-        return counts
+        await reader.close()
+        return records
+    }
+
+    /// Checks that the interrupted restore has left no gap. A broker may have rejected one batch and accepted later
+    /// batches, and the last record then has a lower offset than its position in the backup.
+    private func check(_ written: ConsumerRecord, equals expected: ProducerRecord?)
+        throws(ToolFailure)
+    {
+        guard let expected, expected.key == written.key, expected.value == written.value,
+            expected.timestamp ?? written.timestamp == written.timestamp
+        else {
+            throw .failed(
+                "Offset \(written.offset.rawValue) of \(written.partition) differs from the backup, so the "
+                    + "restore cannot be resumed. Delete \(target), and restore without --resume.")
+        }
     }
 
     /// Replaces the temporary configs with the topic's own configs, except for its retention.
@@ -189,7 +205,7 @@ struct TopicRestore {
 
     /// Writes the committed records, and returns their number.
     private func produce(
-        _ filters: [LogID: CommittedRecordFilter], skipping written: [Int32: Int64]
+        _ filters: [LogID: CommittedRecordFilter], after written: [Int32: ConsumerRecord]
     ) async throws(ToolFailure) -> Int64 {
         var settings = ProducerConfiguration()
         (settings.requestBytesMax, settings.bufferBytes) = (
@@ -206,9 +222,13 @@ struct TopicRestore {
             let index = partition.log.partition.partition
             for batch in try filters[chunk.log]?.committedBatches(in: chunk) ?? [] {
                 let records = try records(of: batch, in: partition)
-                let skipped = max(0, written[index, default: 0] - counts[index, default: 0])
+                let end = written[index].map { $0.offset.rawValue + 1 } ?? 0
+                let skipped = Int(max(0, end - counts[index, default: 0]))
+                if let last = written[index], skipped > 0, skipped <= records.count {
+                    try check(last, equals: records[skipped - 1])
+                }
                 counts[index, default: 0] += Int64(records.count)
-                await producer.enqueue(Array(records.dropFirst(Int(skipped)))) { _, result in
+                await producer.enqueue(Array(records.dropFirst(skipped))) { _, result in
                     if let error = result.error { failure.error.withLock { $0 = $0 ?? error } }
                 }
                 if let error = failure.error.withLock({ $0 }) { throw error }
@@ -216,6 +236,10 @@ struct TopicRestore {
         }
         await producer.flush()
         if let error = failure.error.withLock({ $0 }) { throw ToolFailure(error) }
+        for (index, last) in written.sorted(by: { $0.key < $1.key })
+        where last.offset.rawValue >= counts[index, default: 0] {
+            try check(last, equals: nil)
+        }
         return counts.values.reduce(0, +)
     }
 
