@@ -28,7 +28,26 @@ package struct OffsetCoverage {
             covered[chunk.log] =
                 gap.isEmpty ? earlier.lowerBound..<chunk.offsets.upperBound : chunk.offsets
         }
-        guard manifest.hasPoint else { return }
+        if manifest.hasPoint { try checkCuts(of: manifest) }
+        findOffsetsMissedAfterLastChunks()
+    }
+
+    /// Finds the logs whose position has passed their last chunk, because their log start offset has advanced.
+    private mutating func findOffsetsMissedAfterLastChunks() {
+        let skipping = state.progress.filter { $0.value.position != covered[$0.key]?.upperBound }
+        for (id, progress) in skipping.sorted(by: { $0.key < $1.key }) {
+            if let end = covered[id]?.upperBound {
+                guard end < progress.position, let log = state.logs[id] else { continue }
+                missed.append((log.partition, end..<progress.position))
+            } else if state.cuts[id] == nil {
+                // A copy that begins at the log start offset has missed nothing.
+                continue
+            }
+            covered[id] = progress.position..<progress.position
+        }
+    }
+
+    private func checkCuts(of manifest: ObjectManifest) throws(BackupError) {
         let incomplete = state.cuts.filter { id, cut in
             !cut.offsets.isEmpty && covered[id]?.clamped(to: cut.offsets) != cut.offsets
         }
