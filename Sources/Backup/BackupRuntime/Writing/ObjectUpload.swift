@@ -5,6 +5,9 @@ internal import ObjectAccess
 internal import Ports
 
 extension BackupLocation {
+    /// The delay between two series of attempts. A series can fail at once, for example if a read is denied.
+    private static let uploadRetryDelay = Duration.seconds(1)
+
     /// Creates an object. Fails with `fenced` if another writer has created it first.
     ///
     /// - Parameter shouldRetry: Receives the failure after each series of attempts. The next object depends on this
@@ -15,7 +18,9 @@ extension BackupLocation {
     ) {
         func retry(after error: BackupError) {
             guard shouldRetry(error) else { return then(.failure(error)) }
-            create(name, pieces: pieces, shouldRetry: shouldRetry, then: then)
+            loop.scheduleTimer(at: loop.now + Self.uploadRetryDelay) {
+                create(name, pieces: pieces, shouldRetry: shouldRetry, then: then)
+            }
         }
         retrying({
             store.write(

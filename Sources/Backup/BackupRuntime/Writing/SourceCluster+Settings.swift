@@ -121,14 +121,17 @@ extension SourceCluster {
     ) {
         let isTopic = found.resourceType == ConfigRecord.topicResource
         let isGroup = found.resourceType == ConfigRecord.groupResource
-        if found.errorCode != .none {
-            guard !isTopic || found.errorCode == .topicAuthorizationFailed else {
-                let subject = "The configs of \(found.resourceName)"
-                reading.failure = BackupError("\(subject) cannot be read: \(found.errorCode).")
-                return
-            }
-            let owner: Identifier = isTopic || isGroup ? found.resourceName : "the brokers"
+        let owner: Identifier = isTopic || isGroup ? found.resourceName : "the brokers"
+        switch found.errorCode {
+        case .none: break
+        case .topicAuthorizationFailed, .groupAuthorizationFailed, .clusterAuthorizationFailed:
             return reading.deniedConfigs.append(owner)
+        case let code where isTopic || ClientError.rejected(code, message: nil).isTransient:
+            reading.failure = BackupError("The configs of \(owner) cannot be read: \(code).")
+            return
+        case let code:
+            return reading.settings.omissions.append(
+                "The configs of \(owner) are not in the backup: \(code).")
         }
         for config in found.configs {
             guard let value = config.value else { continue }
