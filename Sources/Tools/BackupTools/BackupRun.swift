@@ -29,16 +29,21 @@ enum BackupRun {
             "The address at which to serve /metrics and /status."),
         Flag(
             "timeout-ms", .value("ms"),
-            "With --once, how long to continue without progress. Default: 60000."),
+            "With --once, how long to continue without progress. Default: default.api.timeout.ms, "
+                + "which is 60000."),
     ]
 
     static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure) -> Int32
     {
-        let configuration = try configuration(arguments)
-        let topics = try selection(arguments)
         let client = try host.clientConfiguration(arguments, named: "martlet-backup")
+        let configuration = try configuration(arguments, timeout: client.operationTimeout)
+        let topics = try selection(arguments)
         let backup = try BackupAccess(
             url: try arguments.required("to"), arguments, on: host, createsDirectory: true)
+        if configuration.onceTimeout != nil {
+            InterruptHandler.exitOnSignal()
+            try await host.connect(client, within: ToolContext.bootstrapTimeout).close()
+        }
         let monitor = BackupMonitor(url: backup.location.url, interval: configuration.interval)
         let server = try serve(monitor, at: arguments.value("http-listener"))
         defer { server?.stop() }
@@ -58,7 +63,7 @@ enum BackupRun {
         return ExitCode.success
     }
 
-    private static func configuration(_ arguments: Arguments) throws(ToolFailure)
+    private static func configuration(_ arguments: Arguments, timeout: Duration) throws(ToolFailure)
         -> BackupConfiguration
     {
         var configuration = BackupConfiguration()
@@ -75,11 +80,10 @@ enum BackupRun {
             }
             configuration.retention = length
         }
-        let timeout = try arguments.number("timeout-ms", in: 1...day)
-        guard arguments.has("once") || timeout == nil else {
+        guard arguments.has("once") || !arguments.has("timeout-ms") else {
             throw .usage("Option --timeout-ms can only be used with --once.")
         }
-        if arguments.has("once") { configuration.onceTimeout = .milliseconds(timeout ?? 60_000) }
+        if arguments.has("once") { configuration.onceTimeout = timeout }
         return configuration
     }
 

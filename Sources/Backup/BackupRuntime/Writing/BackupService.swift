@@ -18,10 +18,9 @@ package final class BackupService {
         _ configuration: BackupConfiguration, topics: TopicSelection, client: ClientConfiguration,
         runtime: ClientRuntime, location: BackupLocation, onEvent: @escaping (BackupEvent) -> Void
     ) {
-        let admin = LoopAdmin(
-            client, runtime: runtime, attemptTimeout: SourceCluster.requestTimeout)
         context = ChainWriter.Context(
-            configuration, source: SourceCluster(admin, selection: topics), location: location,
+            configuration, source: SourceCluster(client, runtime: runtime, selection: topics),
+            location: location,
             entropy: runtime.entropy, onEvent: onEvent)
     }
 
@@ -125,7 +124,12 @@ package final class BackupService {
     private func delete(_ chains: ArraySlice<ChainListing>, then: @escaping () -> Void) {
         guard let chain = chains.first, onEnd != nil else { return then() }
         location.delete(chain, from: chain.lastSequence) { [self] result in
-            context.onEvent(result.error.map { .retrying($0) } ?? .chainDeleted(chain.number))
+            let failure = result.error.map {
+                BackupError(
+                    "Chain \(chain.number) has expired, but cannot be deleted. That is expected while the "
+                        + "bucket locks its objects. \($0)")
+            }
+            context.onEvent(failure.map { .retrying($0) } ?? .chainDeleted(chain.number))
             delete(chains.dropFirst(), then: then)
         }
     }

@@ -20,13 +20,14 @@ final class SourceCluster {
         }
     }
 
-    /// The time limit of one request.
-    static let requestTimeout = Duration.seconds(15)
+    /// The time limit of one request, unless `default.api.timeout.ms` is lower.
+    private static let requestTimeoutMax = Duration.seconds(15)
     /// The size limit of one Fetch response. The allocator maps new memory for each larger buffer, which costs CPU
     /// time.
     private static let responseBytesMax = 3 << 20
 
     let admin: LoopAdmin
+    private let requestTimeout: Duration
     private let selection: TopicSelection
     /// Caches whether each topic in the last metadata matches the topic filter, because matching a pattern is slow.
     private var isObserved: [Identifier: Bool] = [:]
@@ -34,8 +35,9 @@ final class SourceCluster {
     private var untriedBrokers: [BrokerID] = []
     private var knownBrokers: [BrokerID] = []
 
-    init(_ admin: LoopAdmin, selection: TopicSelection) {
-        self.admin = admin
+    init(_ client: ClientConfiguration, runtime: ClientRuntime, selection: TopicSelection) {
+        requestTimeout = min(Self.requestTimeoutMax, client.operationTimeout)
+        admin = LoopAdmin(client, runtime: runtime, attemptTimeout: requestTimeout)
         self.selection = selection
     }
 
@@ -61,7 +63,7 @@ final class SourceCluster {
         versions: ClosedRange<Int16> = Request.validVersions,
         then: @escaping LoopAdmin.Completion<Request.Response>
     ) {
-        admin.send(request, to: destination, versions: versions, within: Self.requestTimeout) {
+        admin.send(request, to: destination, versions: versions, within: requestTimeout) {
             then($0.map(\.message))
         }
     }
@@ -97,10 +99,14 @@ final class SourceCluster {
     private func topology(
         from source: RequestDestination, then: @escaping Completion<ClusterTopology>
     ) {
-        admin.metadata(of: nil, from: source, within: Self.requestTimeout) { [self] result in
+        admin.metadata(of: nil, from: source, within: requestTimeout) { [self] result in
             then(
                 Result { () throws(ClientError) in try topology(of: result.get()) }.mapError {
-                    BackupError("The cluster's metadata cannot be read: \($0)")
+                    let remedy =
+                        $0.isTransient
+                        ? ". Check that the brokers run, and that this host can reach their addresses."
+                        : ""
+                    return BackupError("The cluster's metadata cannot be read: \($0)\(remedy)")
                 })
         }
     }

@@ -37,7 +37,8 @@ extension ToolContext {
                 ? Self.bootstrapTimeout : Self.diagnosticConnectTimeout)
     }
 
-    private func connect(
+    /// Returns a connected admin client. If no server is reachable within `limit`, the error names a remedy.
+    package func connect(
         _ configuration: ClientConfiguration, within limit: Duration
     ) async throws(ToolFailure) -> Admin {
         let admin = Admin(configuration, runtime: try runtime())
