@@ -1,5 +1,6 @@
 internal import BackupCore
 internal import BackupRuntime
+internal import Diagnostics
 internal import Model
 internal import TextFormats
 package import ToolKit
@@ -60,11 +61,9 @@ package enum BackupCommand: Tool {
         for chain in try await chains(of: backup) {
             let (head, damage): (ObjectManifest?, BackupError?) = try await backup.perform {
                 location, then in
-                location.newestIntactManifest(of: chain, sequence: Int64(chain.sizes.count) - 1) {
-                    then(.success(($0, $1)))
-                }
+                location.newestIntactManifest(of: chain) { then(.success(($0, $1))) }
             }
-            if let damage, damage.kind != .damagedObject { throw .failed(damage.description) }
+            if let damage, !damage.isUnreadableObject { throw .failed(damage.description) }
             if let damage {
                 damages.append("\(damage) Later points of its chain cannot be restored.")
             }
@@ -72,8 +71,8 @@ package enum BackupCommand: Tool {
         }
         for damage in damages { output.error(damage) }
         guard let (chain, head) = found.last else {
-            throw .failed(
-                "\(backup.location.url) has no restore point. Its first copy is incomplete.")
+            let cause = damages.isEmpty ? ". Its first copy is incomplete." : " that can be read."
+            throw .failed("\(backup.location.url) has no restore point\(cause)")
         }
         let point = try await backup.perform {
             $0.loadPoint(head.newestPointSequence, of: chain, then: $1)
@@ -174,10 +173,7 @@ package enum BackupCommand: Tool {
 
 extension RestorePoint {
     var summary: String {
-        func counted(_ count: Int, _ noun: String) -> String {
-            "\(count) \(noun)\(count == 1 ? "" : "s")"
-        }
-        return "\(counted(topicCount, "topic")), \(counted(partitions.count, "partition")) and the "
+        "\(counted(topicCount, "topic")), \(counted(partitions.count, "partition")) and the "
             + "offsets of \(counted(groupCount, "group"))"
     }
 

@@ -4,7 +4,7 @@ internal import TextFormats
 /// A failure of a backup, a verification or a restore. The description is a complete message for the user.
 package struct BackupError: Error, Hashable, Sendable, CustomStringConvertible {
     package enum Kind: Hashable, Sendable {
-        /// An object is missing or corrupt. Restore points in earlier objects are not affected.
+        /// An object is missing or corrupt.
         case damagedObject
         /// The encryption key is wrong, missing or not needed.
         case wrongKey
@@ -22,6 +22,9 @@ package struct BackupError: Error, Hashable, Sendable, CustomStringConvertible {
         self.kind = kind
         self.description = description
     }
+
+    /// True if one object cannot be read. The restore points in earlier objects are not affected.
+    package var isUnreadableObject: Bool { kind == .damagedObject || kind == .newerFormat }
 
     /// Returns the error for an object whose content is invalid.
     package static func corrupt(_ object: ObjectName, _ cause: String) -> BackupError {

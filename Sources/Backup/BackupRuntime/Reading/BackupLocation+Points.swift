@@ -59,27 +59,24 @@ extension BackupLocation {
         laterDamage: BackupError? = nil, then: @escaping Completion<LocatedPoint>
     ) {
         guard let chain = chains.last else {
-            return then(.failure(noPoint(at: time, firstPoint: laterPoint)))
+            let error = laterDamage?.naming(nearestPoint: laterPoint ?? .none)
+            return then(.failure(error ?? noPoint(at: time, firstPoint: laterPoint)))
         }
-        newestIntactManifest(of: chain, sequence: Int64(chain.sizes.count) - 1) { head, damage in
+        newestIntactManifest(of: chain) { head, damage in
+            if let damage, !damage.isUnreadableObject { return then(.failure(damage)) }
             let newest = head?.newestPointTime ?? .none
-            let isBeyondNewest = time.map { $0 > newest } ?? true
-            if let damage, damage.kind != .damagedObject { return then(.failure(damage)) }
-            // The point for `time` may be in the damaged part of this chain.
-            if let damage, isBeyondNewest,
-                head?.pointCount ?? 0 > 0 || time == nil || chains.count == 1
-            {
-                return then(.failure(damage.naming(nearestPoint: newest)))
-            }
             guard let head, head.pointCount > 0, time ?? newest >= head.firstPointTime else {
                 let first = head.flatMap { $0.pointCount > 0 ? $0.firstPointTime : nil }
                 return findPoint(
                     at: time, in: chains.dropLast(), laterPoint: first ?? laterPoint,
                     laterDamage: first == nil ? damage ?? laterDamage : nil, then: then)
             }
-            if let time, isBeyondNewest, laterPoint == nil || laterDamage != nil {
-                let error =
-                    laterDamage ?? BackupError("\(time.iso8601) is after the end of the backup.")
+            // The requested point may be in an object that cannot be read.
+            if let error = damage ?? laterDamage, time.map({ $0 > newest }) ?? true {
+                return then(.failure(error.naming(nearestPoint: newest)))
+            }
+            if let time, time > newest, laterPoint == nil {
+                let error = BackupError("\(time.iso8601) is after the end of the backup.")
                 return then(.failure(error.naming(nearestPoint: newest)))
             }
             search(chain, for: time ?? newest, in: 0...head.newestPointSequence, then: then)
@@ -96,21 +93,48 @@ extension BackupLocation {
             .naming(nearestPoint: firstPoint)
     }
 
-    /// Returns the newest readable manifest up to `sequence`. If a later object is missing or unreadable, `damage` is
-    /// that error.
+    /// Returns the newest manifest before the object `end` that can be read. `damage` is the reason why the chain's
+    /// next object cannot be read, or the failure of a request.
     package func newestIntactManifest(
-        of chain: ChainListing, sequence: Int64, damage: BackupError? = nil,
+        of chain: ChainListing, before end: Int64 = .max,
         then: @escaping (ObjectManifest?, _ damage: BackupError?) -> Void
     ) {
-        let damage = damage ?? chain.missingObject.map(BackupError.missing)
-        guard sequence >= 0 else { return then(nil, damage) }
-        load(chain.name(sequence)) { result in
-            switch result {
-            case .success(let object): then(object.manifest, damage)
-            case .failure(let error) where error.kind == .damagedObject:
-                newestIntactManifest(of: chain, sequence: sequence - 1, damage: error, then: then)
-            case .failure(let error): then(nil, error)
+        var intact: ObjectManifest?
+        var damage = chain.missingObject.map(BackupError.missing)
+        var candidates = 0..<min(end, Int64(chain.sizes.count))
+        // If the last object is unreadable, a binary search follows, because many objects may have a newer format.
+        func examine(_ sequence: Int64) {
+            guard !candidates.isEmpty else { return then(intact, damage) }
+            load(chain.name(sequence)) { result in
+                switch result {
+                case .success(let object):
+                    (intact, candidates) = (object.manifest, sequence + 1..<candidates.upperBound)
+                case .failure(let error):
+                    guard error.isUnreadableObject else { return then(nil, error) }
+                    (damage, candidates) = (error, candidates.lowerBound..<sequence)
+                }
+                examine((candidates.lowerBound + candidates.upperBound) / 2)
             }
+        }
+        examine(candidates.upperBound - 1)
+    }
+
+    /// Adds the newest restore point before an unreadable object to the error. That point may be in an earlier chain.
+    /// Other errors are returned unchanged, and so is any error if the store fails during the search.
+    func explain(_ error: BackupError, at name: ObjectName, then: @escaping (BackupError) -> Void) {
+        guard error.isUnreadableObject else { return then(error) }
+        func examine(_ chains: ArraySlice<ChainListing>) {
+            guard let chain = chains.last else { return then(error.naming(nearestPoint: .none)) }
+            let end = chain.number == name.chain ? name.sequence : .max
+            newestIntactManifest(of: chain, before: end) { head, damage in
+                guard damage?.isUnreadableObject ?? true else { return then(error) }
+                guard let head, head.pointCount > 0 else { return examine(chains.dropLast()) }
+                then(error.naming(nearestPoint: head.newestPointTime))
+            }
+        }
+        listChains { result in
+            guard case .success(let chains) = result else { return then(error) }
+            examine(chains.prefix { $0.number <= name.chain })
         }
     }
 
@@ -132,7 +156,7 @@ extension BackupLocation {
             case .success(let object) where object.manifest.newestPointTime <= time:
                 search(chain, for: time, in: middle...range.upperBound, damage: damage, then: then)
             case .success: search(chain, for: time, in: range.lowerBound...middle - 1, then: then)
-            case .failure(let error) where error.kind == .damagedObject && range.count > 1:
+            case .failure(let error) where error.isUnreadableObject && range.count > 1:
                 search(
                     chain, for: time, in: range.lowerBound...middle - 1, damage: error, then: then)
             case .failure(let error): explain(error, at: chain.name(middle)) { then(.failure($0)) }

@@ -88,27 +88,3 @@ package final class ObjectScan {
         }
     }
 }
-
-extension BackupLocation {
-    /// The number of objects before a damaged object that `explain` searches for an intact manifest.
-    private static let explainedObjectsMax = 16
-
-    /// Adds the newest restore point before a damaged object to the error. Other errors are returned unchanged.
-    func explain(
-        _ error: BackupError, at name: ObjectName, attempts: Int = 0,
-        then: @escaping (BackupError) -> Void
-    ) {
-        guard error.kind == .damagedObject, attempts < Self.explainedObjectsMax else {
-            return then(error)
-        }
-        guard name.sequence > 0 else { return then(error.naming(nearestPoint: .none)) }
-        let previous = ObjectName(chain: name.chain, sequence: name.sequence - 1)
-        load(previous) { result in
-            switch result {
-            case .success(let object):
-                then(error.naming(nearestPoint: object.manifest.newestPointTime))
-            case .failure: explain(error, at: previous, attempts: attempts + 1, then: then)
-            }
-        }
-    }
-}

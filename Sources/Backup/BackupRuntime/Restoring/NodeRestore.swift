@@ -5,6 +5,7 @@ internal import LogStorage
 internal import Model
 internal import Ports
 internal import Records
+internal import TextFormats
 
 /// The restore of one node's partition logs (decision 0270). It blocks its loop on disk I/O, while the store's threads
 /// read ahead.
@@ -33,6 +34,8 @@ package final class NodeRestore {
     private var bytesSinceCheckpoint: Int64 = 0
     /// The first object that has batches beyond the restore point. A restore to a later point starts at this object.
     private var firstUnfinishedObject: Int64?
+    /// The newest restore point of the objects that have been written to the logs.
+    private var writtenPointTime = Timestamp.none
 
     /// Checks the directories and reads the progress of an earlier restore. Changes nothing.
     package init(
@@ -48,8 +51,8 @@ package final class NodeRestore {
         let place = Array("\(directories.nodeID.rawValue) \(directories.logDirectories)".utf8)
         let layout = "\(plan.layoutID)-\(CRC32C.checksum(place))"
         progress = RestoreProgress(layout: layout, pointSequence: sequence)
-        let stored = try Self.onDisk {
-            try directories.checkUnused()
+        let stored = try onDisk {
+            try directories.checkUnused(for: plan.point.time)
             return try RestoreProgress.read(
                 in: directories.metadataDirectory, on: directories.fileSystem)
         }
@@ -101,34 +104,41 @@ package final class NodeRestore {
             for lock in locks { lock.release() }
             then(result)
         }
-        do { try Self.onDisk(openLogs) } catch { return end(.failure(error)) }
+        do { try onDisk(openLogs) } catch { return end(.failure(error)) }
         scan.forEach { [self] object throws(BackupError) in
             let size = source.chain.sizes[Int(object.manifest.name.sequence)]
-            try Self.onDisk { try append(object, size: size) }
+            try onDisk { try append(object, size: size) }
             onProgress(size)
         } then: { [self] result in
             end(
                 Result { () throws(BackupError) in
                     try result.get()
-                    try Self.onDisk(closeLogs)
+                    try onDisk(closeLogs)
                     try format()
                 })
         }
     }
 
     /// Runs `body`, and converts the errors of the disk to messages.
-    private static func onDisk<Value>(_ body: () throws -> Value) throws(BackupError) -> Value {
+    private func onDisk<Value>(_ body: () throws -> Value) throws(BackupError) -> Value {
         do { return try body() } catch let error as BackupError {
             throw error
         } catch {
             let isFull =
                 (error as? LogError)?.isNoSpace ?? ((error as? FileError)?.kind == .noSpace)
-            let remedy =
-                isFull
-                ? "Free some space and run the same command again, which resumes the restore."
-                : "Remove the cause and run the same command again, or empty the log directories."
-            throw BackupError("The restore has stopped: \(error). \(remedy)")
+            throw BackupError("The restore has stopped: \(error). \(remedy(isDiskFull: isFull))")
         }
+    }
+
+    private func remedy(isDiskFull: Bool) -> String {
+        let again = "run the command again with --time \(plan.point.time.iso8601)"
+        guard isDiskFull else {
+            return "Remove the cause and \(again), or empty the log directories."
+        }
+        let resume = "Free some space and \(again), which resumes the restore."
+        guard writtenPointTime != .none, writtenPointTime < plan.point.time else { return resume }
+        return "\(resume) The nearest point whose objects have fit on the disk is --time "
+            + "\(writtenPointTime.iso8601). Empty the log directories before you restore that point."
     }
 
     // MARK: Steps
@@ -199,6 +209,7 @@ package final class NodeRestore {
             } ?? false
         }
         if isUnfinished { firstUnfinishedObject = firstUnfinishedObject ?? sequence }
+        writtenPointTime = object.manifest.newestPointTime
         bytesSinceCheckpoint += size
         if bytesSinceCheckpoint >= checkpointBytes { try checkpoint(nextSequence: sequence + 1) }
     }

@@ -3,6 +3,7 @@ internal import Bytes
 internal import LogStorage
 package import Model
 package import Ports
+internal import TextFormats
 
 /// The directories of the node that a restore fills.
 package struct RestoreDirectories: Sendable {
@@ -30,7 +31,10 @@ package struct RestoreDirectories: Sendable {
     var all: [String] { [metadataDirectory] + logDirectories.filter { $0 != metadataDirectory } }
 
     /// Throws unless each directory is missing, is empty, or holds a restore on which no node has started yet.
-    func checkUnused() throws {
+    ///
+    /// - Parameter time: The time of the selected restore point, which the error names.
+    func checkUnused(for time: Timestamp) throws {
+        let next = "Then the point --time \(time.iso8601) can be restored."
         for directory in all where fileSystem.exists(directory) {
             let names = try fileSystem.list(directory).map(\.name).filter {
                 !["lost+found", ".lock", RestoreProgress.fileName + AtomicFile.temporarySuffix]
@@ -42,14 +46,14 @@ package struct RestoreDirectories: Sendable {
             else {
                 throw BackupError(
                     "\(directory) is not empty, and a restore never replaces a node's data. Move the "
-                        + "directory away, or change log.dirs.")
+                        + "directory away, or change log.dirs. \(next)")
             }
             // A directory from another node's restore may have been used by that node.
             if !names.isEmpty,
                 !fileSystem.exists(PathName.join(metadataDirectory, RestoreProgress.fileName))
             {
                 throw BackupError(
-                    "\(directory) belongs to another restore. Move the directory away.")
+                    "\(directory) belongs to another restore. Move the directory away. \(next)")
             }
         }
     }
