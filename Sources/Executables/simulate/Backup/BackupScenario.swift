@@ -30,6 +30,8 @@ package final class BackupScenario: @unchecked Sendable {
     /// The time at which the workload stopped.
     private var idleSince = Timestamp(.max)
     private var restoreDisk: SimulatedDisk
+    /// The logs that the cluster lost when it returned to a snapshot, and the time of that loss.
+    private var lostHistory: (logs: [TopicPartition: RestoredLog], end: Timestamp)?
 
     /// Runs a seed.
     package init(seed: UInt64) {
@@ -67,13 +69,14 @@ package final class BackupScenario: @unchecked Sendable {
         ]
         try createTopic(BankApplication.lastTransfers, partitions: 1, configs: compaction)
         observeStoreAndDelayRequests()
-        bank.start(tellers: 3)
+        bank.start()
         startBackup()
         for number in 0..<Self.faultCount {
             if number == Self.faultCount / 2 { try addAccounts() }
             injectFault()
             cluster.time.advance(.milliseconds(cluster.randomInt(300...1_500)))
         }
+        if cluster.seed % 3 == 0 { try returnToSnapshot() }
         heal()
         (bank.isStopped, idleSince) = (true, cluster.time.wallTime)
         cluster.time.advance(.seconds(8))
@@ -104,8 +107,7 @@ package final class BackupScenario: @unchecked Sendable {
     }
 
     private func addAccounts() throws {
-        heal()
-        _ = cluster.waitUntilAllServing(within: Self.timeout)
+        healAndWait()
         try createTopic(BankApplication.lateLedger, partitions: 2)
         bank.accounts += (0..<2).map { TopicPartition(BankApplication.lateLedger, $0) }
     }
@@ -210,6 +212,40 @@ package final class BackupScenario: @unchecked Sendable {
         }
     }
 
+    /// Returns all nodes to volume snapshots, after the backup has copied records that the snapshots lack.
+    private func returnToSnapshot() throws {
+        healAndWait()
+        // The nodes start from the same state twice, so both histories are likely to use the same leader epochs.
+        for node in cluster.nodes { node.losePower() }
+        let (snapshots, acknowledged) = (
+            cluster.nodes.map { $0.disk.snapshot() }, bank.acknowledged
+        )
+        bank.kill()
+        bank.start()
+        healAndWait()
+        let start = cluster.time.wallTime + .milliseconds(cluster.randomInt(500...1_500))
+        _ = cluster.time.advance(atMost: Self.timeout) { points.last ?? .none > start }
+
+        log.append("all nodes return to their snapshots")
+        bank.kill()
+        lostHistory = (try killNodesAndReadLogs(), cluster.time.wallTime)
+        for (node, snapshot) in zip(cluster.nodes, snapshots) { node.restoreDisk(from: snapshot) }
+        bank.acknowledged = acknowledged
+        bank.start()
+        // Unless the backup keeps running, the new logs grow beyond its copy before it sees them.
+        let (isPaused, isKilled) = (cluster.randomInt(0...3) > 0, cluster.randomInt(0...1) == 0)
+        if isPaused { for backup in backups { backup.pause() } }
+        healAndWait()
+        cluster.time.advance(.milliseconds(cluster.randomInt(2_000...6_000)))
+        for backup in backups { isKilled ? backup.end() : backup.resume() }
+        if isKilled { startBackup() }
+    }
+
+    private func healAndWait() {
+        heal()
+        _ = cluster.waitUntilAllServing(within: Self.timeout)
+    }
+
     private func heal() {
         cluster.heal()
         store.faults = SimulatedObjectStore.Faults()
@@ -222,7 +258,7 @@ package final class BackupScenario: @unchecked Sendable {
     // MARK: Restores
 
     private func checkPoints() throws {
-        let history = try sourceLogs()
+        let finalLogs = try killNodesAndReadLogs()
         var transfers: Set<String> = []
         for time in points.sorted() {
             if cluster.randomInt(0...19) == 0 { restoreDisk = restoreDisk.wipe() }
@@ -239,6 +275,7 @@ package final class BackupScenario: @unchecked Sendable {
                     in: "\(Self.restoreDirectory)/\(name)", on: fileSystem)
             }
             log.append("checking point \(time.rawValue)")
+            let history = lostHistory.flatMap { time <= $0.end ? $0.logs : nil } ?? finalLogs
             transfers = try RestoreChecker(history: history, restored: restored, plan: plan).check()
         }
         if let lost = bank.acknowledged.subtracting(transfers).min() {
@@ -248,7 +285,7 @@ package final class BackupScenario: @unchecked Sendable {
     }
 
     /// Reads the longest replica of each partition that is not compacted.
-    private func sourceLogs() throws -> [TopicPartition: RestoredLog] {
+    private func killNodesAndReadLogs() throws -> [TopicPartition: RestoredLog] {
         var logs: [TopicPartition: RestoredLog] = [:]
         for node in cluster.nodes {
             let fileSystem = SimulatedFileSystem(

@@ -21,23 +21,37 @@ final class BankApplication: @unchecked Sendable {
     static let audit: Identifier = "audit"
     static let auditGroup: Identifier = "auditor"
     static let partitionCount: Int32 = 3
+    private static let tellerCount = 3
 
     /// The transfers whose commit was acknowledged.
-    private(set) var acknowledged: Set<String> = []
+    var acknowledged: Set<String> = []
     var accounts = (0..<partitionCount).map { TopicPartition(ledger, $0) }
     var isStopped = false
     private let cluster: SimulatedCluster
+    private var hosts: [SimulatedClientHost] = []
     private var transferCount = 0
 
     init(in cluster: SimulatedCluster) { self.cluster = cluster }
 
-    func start(tellers: Int) {
-        for teller in 0..<tellers {
-            let host = cluster.makeClient()
+    func start() {
+        for teller in 0..<Self.tellerCount {
+            let host = addHost()
             host.runtime.loop.post { [self] in startTeller("teller-\(teller)", on: host) }
         }
-        let host = cluster.makeClient()
+        let host = addHost()
         host.runtime.loop.post { [self] in startAuditor(on: host) }
+    }
+
+    /// Ends the processes of the tellers and of the auditor.
+    func kill() {
+        for host in hosts { host.losePower() }
+        hosts = []
+    }
+
+    private func addHost() -> SimulatedClientHost {
+        let host = cluster.makeClient()
+        hosts.append(host)
+        return host
     }
 
     private func makeProducer(_ id: Identifier, on host: SimulatedClientHost) -> LoopProducer {

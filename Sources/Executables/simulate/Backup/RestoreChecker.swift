@@ -12,7 +12,7 @@ struct RestoreChecker {
         init(_ invariant: String, _ details: String) { description = "\(invariant): \(details)" }
     }
 
-    /// The final logs of the source cluster's topics, except the compacted topic.
+    /// The final logs of the history to which the point belongs, except the log of the compacted topic.
     let history: [TopicPartition: RestoredLog]
     let restored: [TopicPartition: RestoredLog]
     let plan: RestorePlan

@@ -37,7 +37,7 @@ public final class SimulatedClientHost: @unchecked Sendable {
     func run(_ work: @escaping @Sendable () -> Void) { runtime.loop.post(work) }
 
     /// Cuts the host's power. Peers are not notified.
-    func losePower() {
+    package func losePower() {
         network.hostStopped(host)
         process.end()
     }
