@@ -1,5 +1,6 @@
 """The commands, the workload and the checks that the tests of backup and restore share."""
 
+import glob
 import json
 import os
 import subprocess
@@ -10,10 +11,18 @@ import unittest
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
-from cluster import BINARY, run
-from console_data import client_settings
+from cluster import BINARY, PORT_BASE, Cluster, run
+from console_data import SINGLE_NODE, client_settings, produce
+from object_store import BUCKET, CREDENTIALS, SeaweedFS
 
 LIMIT = 90
+SETTINGS = {
+    **SINGLE_NODE,
+    "log.cleaner.backoff.ms": 200,
+    "log.flush.offset.checkpoint.interval.ms": 500,
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "allow.everyone.if.no.acl.found": "true",
+}
 
 
 def read(cluster, topic, partition=0):
@@ -117,6 +126,18 @@ class BackupTestCase(unittest.TestCase):
         self.url = "file://" + self.path
         self.variables = {}
 
+    def start_seaweedfs(self):
+        """Starts an S3 server, makes it the backup's location, and returns the server."""
+        store = SeaweedFS(PORT_BASE + 50)
+        self.addCleanup(store.stop)
+        self.use_s3(f"http://127.0.0.1:{store.port}")
+        store.wait_until_ready()
+        return store
+
+    def use_s3(self, endpoint, prefix="backup"):
+        self.url = f"s3://{BUCKET}/{prefix}?endpoint={endpoint}&path-style=true"
+        self.variables = CREDENTIALS
+
     def tool(self, *arguments, check=True):
         return run(*arguments, check=check, timeout=2 * LIMIT, variables=self.variables)
 
@@ -191,3 +212,39 @@ class BackupTestCase(unittest.TestCase):
         self.until("the auditor", lambda: {record[2] for record in read(cluster, "audit")} >= set(expected))
         bank.stop()
         self.assertEqual(sorted(record[2] for record in read(cluster, "audit")), expected)
+
+
+class OneBroker(BackupTestCase):
+    def setUp(self):
+        super().setUp()
+        self.source = self.cluster(1)
+        self.source.start(LIMIT)
+        self.source.create_topic("orders", 2)
+        self.fill("orders", "a")
+
+    def cluster(self, nodes):
+        """Returns a new cluster. A restored cluster has other ports than the source cluster."""
+        port_base = PORT_BASE + (10 if hasattr(self, "source") else 0)
+        return self.enterContext(Cluster(nodes, port_base, **SETTINGS))
+
+    def admin(self, tool, *arguments, cluster=None):
+        return self.tool(tool, "--bootstrap-server", (cluster or self.source).bootstrap, *arguments).stdout
+
+    def fill(self, topic, prefix, count=10, size=1):
+        produce(self.source, topic, [{"value": f"{prefix}{n}" * size, "partition": 0} for n in range(count)])
+
+    def replace_source(self, *more, nodes=1):
+        """Stops the source cluster, and returns a running cluster that was restored from its backup."""
+        self.source.nodes[1].kill()
+        target = self.cluster(nodes)
+        self.restore(target, *more)
+        self.start_restored(target)
+        return target
+
+    def objects(self):
+        return sorted(glob.glob(os.path.join(self.path, "chain-*", "*")))
+
+    def refused(self, *arguments):
+        done = self.tool(*arguments, check=False)
+        self.assertEqual(done.returncode, 1, done.stdout + done.stderr)
+        return done.stderr

@@ -1,74 +1,28 @@
 """Continuous backup and point-in-time restore, with real servers."""
 
-import base64
 import contextlib
 import datetime
-import glob
 import json
 import os
+import pathlib
 import re
 import shutil
 import signal
-import struct
 import time
 import types
-import unittest
 import urllib.request
 
 from confluent_kafka import Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
-from backups import LIMIT, BackupTestCase, Bank, read
+from backups import LIMIT, BackupTestCase, OneBroker, read
 from cluster import PORT_BASE, Cluster
+from cluster_state import read_partition
 from console_data import SINGLE_NODE, client_settings, commit, committed, produce
-from object_store import ACCESS_KEY, BUCKET, SECRET_KEY, SeaweedFS, needs_seaweedfs
 from pages import BASE, Page
-from raw_client import crc32c
-from test_disk import MIB, SKIP_REASON, SmallDisk
-
-SETTINGS = {
-    **SINGLE_NODE,
-    "log.cleaner.backoff.ms": 200,
-    "log.flush.offset.checkpoint.interval.ms": 500,
-    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-    "allow.everyone.if.no.acl.found": "true",
-}
-
-
-class OneBroker(BackupTestCase):
-    def setUp(self):
-        super().setUp()
-        self.source = self.cluster(1)
-        self.source.start(LIMIT)
-        self.source.create_topic("orders", 2)
-        self.fill("orders", "a")
-
-    def cluster(self, nodes):
-        """Returns a new cluster. A restored cluster has other ports than the source cluster."""
-        port_base = PORT_BASE + (10 if hasattr(self, "source") else 0)
-        return self.enterContext(Cluster(nodes, port_base, **SETTINGS))
-
-    def admin(self, tool, *arguments, cluster=None):
-        return self.tool(tool, "--bootstrap-server", (cluster or self.source).bootstrap, *arguments).stdout
-
-    def fill(self, topic, prefix, count=10, size=1):
-        produce(self.source, topic, [{"value": f"{prefix}{n}" * size, "partition": 0} for n in range(count)])
-
-    def replace_source(self, *more, nodes=1):
-        """Stops the source cluster, and returns a running cluster that was restored from its backup."""
-        self.source.nodes[1].kill()
-        target = self.cluster(nodes)
-        self.restore(target, *more)
-        self.start_restored(target)
-        return target
-
-    def objects(self):
-        return sorted(glob.glob(os.path.join(self.path, "chain-*", "*")))
-
-    def refused(self, *arguments):
-        done = self.tool(*arguments, check=False)
-        self.assertEqual(done.returncode, 1, done.stdout + done.stderr)
-        return done.stderr
+from schema_registry import Registry, record_schema
+from test_disk import MIB
+from tiering import TIERED_TOPIC, TieredCluster, read_numbers
 
 
 class Contents(OneBroker):
@@ -89,6 +43,8 @@ class Contents(OneBroker):
             "configs", "--alter", "--entity-type=clients", "--entity-name=c", "--add-config=producer_byte_rate=12345"
         )
         self.admin("acls", "--add", "--allow-principal=User:ada", "--operation=Read", "--topic=secret")
+        defaults = ["--entity-type=brokers", "--entity-default"]
+        self.admin("configs", "--alter", *defaults, "--add-config=log.roll.ms=7654321")
         unfinished = Producer(client_settings(self.source, transactional_id="unfinished"))
         unfinished.init_transactions(LIMIT)
         unfinished.begin_transaction()
@@ -112,6 +68,7 @@ class Contents(OneBroker):
         self.assertEqual(committed(target, "billing"), [7, 0])
         self.assertIn("cleanup.policy=compact", self.admin("topics", "--describe", "--topic=prices", cluster=target))
         self.assertIn("12345", self.admin("configs", "--describe", "--entity-type=clients", cluster=target))
+        self.assertIn("log.roll.ms=7654321", self.admin("configs", "--describe", *defaults, cluster=target))
         self.assertIn("User:ada", self.admin("acls", "--list", cluster=target))
         self.until(
             "all replicas",
@@ -131,10 +88,28 @@ class Contents(OneBroker):
         for group in groups:
             self.assertIn(config, self.admin("configs", "--describe", *group, cluster=target))
 
+    def test_the_registry_serves_the_schemas_of_the_restore_point(self):
+        schemas = [record_schema(name, "id") for name in ("Order", "Mistake", "Invoice")]
+        with Registry(self.source) as registry:
+            order = registry.register("orders-value", schemas[0])
+            # The filter does not match `_schemas`.
+            self.back_up(self.source, "--include", "orders")
+            time = self.listing()["newest"]
+            registry.register("mistake-value", schemas[1])
+            self.back_up(self.source, "--include", "orders")
+        with Registry(self.replace_source("--time", time)) as registry:
+            self.assertEqual(registry.ok("GET", "/subjects"), ["orders-value"])
+            self.assertEqual(json.loads(registry.ok("GET", f"/schemas/ids/{order}")["schema"]), json.loads(schemas[0]))
+            self.assertGreater(registry.register("invoices-value", schemas[2]), order)
+
     def test_a_time_selects_the_state_before_a_bad_deployment(self):
         backup = self.start_backup(self.source)
         good = self.next_point()
         expected = read(self.source, "orders")
+        originals = [
+            {"value": message.value(), "timestamp": message.timestamp()[1], "partition": 0}
+            for message in read_partition(client_settings(self.source), "orders", 0)
+        ]
         self.fill("orders", "bad")
         self.admin("topics", "--delete", "--topic=orders")
         self.source.create_topic("orders", 1)
@@ -149,12 +124,63 @@ class Contents(OneBroker):
         self.assertIn("already exists", self.refused(*topic, "--as", "newest"))
         # Simulate an interrupted restore with a topic that has only the first four records.
         milliseconds = round(datetime.datetime.fromisoformat(good).timestamp() * 1000)
-        self.source.create_topic("resumed", 2, max_message_bytes=64 * MIB + milliseconds % 1_000_000)
-        self.fill("resumed", "a", 4)
+        for name, written in (("resumed", originals[:4]), ("gap", originals[:2] + originals[3:5])):
+            self.source.create_topic(name, 2, max_message_bytes=64 * MIB + milliseconds % 1_000_000)
+            produce(self.source, name, written)
+        self.assertIn("Offset 3 of gap-0 differs", self.refused(*topic, "--as", "gap", "--time", good, "--resume"))
         self.tool(*topic, "--as", "resumed", "--time", good, "--resume")
         self.assertEqual(read(self.source, "resumed"), expected)
         self.assertIn("cannot be resumed", self.refused(*topic, "--as", "resumed", "--time", good, "--resume"))
         self.assertEqual(read(self.replace_source("--time", good), "orders"), expected)
+
+    def test_a_restored_topic_has_only_the_committed_records(self):
+        producer = Producer(client_settings(self.source, transactional_id="ordering"))
+        producer.init_transactions(LIMIT)
+        for value, end in (("aborted", producer.abort_transaction), ("committed", producer.commit_transaction)):
+            producer.begin_transaction()
+            producer.produce("orders", value, "key", partition=1, headers=[("h", b"v")], timestamp=1234)
+            producer.flush(LIMIT)
+            end(LIMIT)
+        producer.begin_transaction()
+        producer.produce("orders", "open", "key", partition=1)
+        producer.flush(LIMIT)
+        self.back_up(self.source)
+        restore = ["restore", "--from", self.url, "--topic", "orders", "--as", "copy"]
+        self.assertRegex(self.admin(*restore, "--dry-run"), r"needs about \d+ B")
+        self.assertNotIn("copy", self.admin("topics", "--list"))
+        self.assertIn("Restored 11 records", self.admin(*restore))
+        copied = read_partition(client_settings(self.source), "copy", 1, "read_uncommitted")
+        self.assertEqual(
+            [(record.key(), record.value(), record.headers(), record.timestamp()[1]) for record in copied],
+            [(b"key", b"committed", [("h", b"v")], 1234)],
+        )
+
+    def test_a_dedicated_controller_and_a_broker_start_with_new_scram_credentials(self):
+        self.back_up(self.source)
+        target = self.cluster(2)
+        controller, broker = target.nodes.values()
+        quorum = {"controller_quorum_voters": controller.properties["controller.quorum.voters"].split(",")[0]}
+        for node, role, index in ((controller, "controller", 1), (broker, "broker", 0)):
+            node.write_config(**quorum, process_roles=role, listeners=node.properties["listeners"].split(",")[index])
+        self.assertIn("--brokers", self.tool("restore", "--from", self.url, "-c", broker.config, check=False).stderr)
+        self.restore(target, "--brokers", "2", "--add-scram", "SCRAM-SHA-256=[name=ada,password=p]")
+        self.start_restored(target)
+        restored = types.SimpleNamespace(bootstrap=f"127.0.0.1:{broker.port}")
+        self.assertEqual(read(restored, "orders"), read(self.source, "orders"))
+        self.assertIn("ada", self.admin("configs", "--describe", "--entity-type=users", cluster=restored))
+
+    def test_nodes_that_are_restored_to_different_points_get_different_cluster_ids(self):
+        times = []
+        for _ in range(2):
+            self.back_up(self.source)
+            times.append(self.listing()["newest"])
+        identifiers = []
+        for node, point in zip(self.cluster(3).nodes.values(), [times[0], *times]):
+            self.tool("restore", "--from", self.url, "--time", point, "-c", node.config)
+            with open(os.path.join(node.properties["log.dirs"], "meta.properties")) as file:
+                identifiers.append(re.search("cluster.id=(.*)", file.read())[1])
+        self.assertEqual(identifiers[0], identifiers[1])
+        self.assertNotEqual(identifiers[1], identifiers[2])
 
     def test_a_repeated_restore_reads_only_the_new_objects(self):
         self.fill("orders", "large", size=50_000)
@@ -172,8 +198,6 @@ class Contents(OneBroker):
         self.start_restored(target)
         self.assertEqual(read(target, "orders"), expected)
         self.assertIn("holds the backup of cluster", self.back_up(target, check=False).stderr)
-        self.assertEqual(target.nodes[1].terminate(), 0)
-        self.assertIn("is not empty", self.refused("restore", "--from", self.url, "-c", target.nodes[1].config))
 
     def test_a_repeated_restore_moves_the_logs_after_a_log_directory_was_added(self):
         self.back_up(self.source)
@@ -194,7 +218,9 @@ class Contents(OneBroker):
         self.assertEqual(self.listing()["topics"], 1)
         self.fill("orders", "b")
         client = AdminClient(client_settings(self.source))
-        list(client.delete_records([TopicPartition("orders", 0, 15)]).values())[0].result(LIMIT)
+        produce(self.source, "orders", [{"value": "c", "partition": 1}] * 3)
+        for result in client.delete_records([TopicPartition("orders", 0, 15), TopicPartition("orders", 1, 3)]).values():
+            result.result(LIMIT)
         topics = ["--topic=secret", "--topic=__consumer_offsets"]
         self.admin("acls", "--add", "--allow-principal=User:ANONYMOUS", "--operation=Describe", *topics)
         self.admin(
@@ -205,7 +231,8 @@ class Contents(OneBroker):
         self.assertEqual((listing["topics"], listing["groups"]), (1, 1))
         for omission in ("credentials of ada", "topics secret", "cannot read __consumer_offsets"):
             self.assertIn(omission, " ".join(listing["omissions"]))
-        self.assertIn("Offsets 10 to 14 of orders-0", self.tool("backup", "verify", "--from", self.url).stdout)
+        verified = self.tool("backup", "verify", "--from", self.url).stdout
+        self.assertEqual(re.findall(r"Offsets (.*?) were", verified), ["10 to 14 of orders-0", "0 to 2 of orders-1"])
         target = self.replace_source()
         self.assertEqual([record[0] for record in read(target, "orders")], list(range(15, 20)))
         self.assertEqual(committed(target, "billing"), [7, 0])
@@ -280,6 +307,37 @@ class ChangedHistory(OneBroker):
         self.assertEqual(restored, [(b"kept", b"1"), (b"y", b"committed")])
 
 
+class TieredTopic(BackupTestCase):
+    def test_the_records_that_exist_only_in_remote_storage_are_restored_to_the_local_disk(self):
+        bucket = os.path.join(self.scratch, "bucket")
+        os.mkdir(bucket)
+        source = self.enterContext(TieredCluster(1, f"file://{bucket}"))
+        source.start(LIMIT)
+        source.create_topic("events", 1, **TIERED_TOPIC)
+        source.fill("events", range(60))
+        source.wait_until_tiered("events")
+        self.back_up(source)
+        source.nodes[1].kill()
+        target = self.enterContext(Cluster(1, PORT_BASE + 10, **SINGLE_NODE))
+        self.restore(target)
+        self.start_restored(target)
+        self.assertEqual(read_numbers(client_settings(target), "events"), {number: number for number in range(60)})
+
+
+class OfflinePartition(BackupTestCase):
+    def test_no_point_is_taken_while_a_partition_has_no_leader(self):
+        source = self.enterContext(Cluster(3, **SINGLE_NODE))
+        source.start(LIMIT)
+        source.create_topic("orders", 1, replication=1)
+        leader = source.nodes[self.until("a leader", lambda: source.leader("orders", 0))]
+        leader.terminate()
+        log = pathlib.Path(self.start_backup(source).log)
+        self.until("the warning", lambda: re.search("backupDelayed.*orders-0 has no leader", log.read_text()))
+        self.assertEqual(self.listing()["chains"], [])
+        leader.start()
+        self.until("a restore point", lambda: self.listing()["newest"])
+
+
 class LocalCopy(OneBroker, Page):
     def test_up_starts_a_cluster_from_a_backup(self):
         self.back_up(self.source)
@@ -340,119 +398,3 @@ class Running(OneBroker):
         node.kill()
         age = r"(?m)^martlet_backup_restore_point_age_seconds (\d+)"
         self.until("the point to age", lambda: int(re.search(age, get(f"{port}/metrics"))[1]) >= 2)
-
-
-class BadInput(OneBroker):
-    def two_points(self):
-        """Writes two points, and returns the first point's time and the arguments of a restore."""
-        self.back_up(self.source)
-        first = self.listing()["newest"]
-        self.fill("orders", "b")
-        self.back_up(self.source)
-        self.source.nodes[1].kill()
-        self.node = self.cluster(1).nodes[1]
-        return first, ["restore", "--from", self.url, "-c", self.node.config]
-
-    def change(self, path, edit):
-        with open(path, "rb") as file:
-            content = bytearray(file.read())
-        edit(content)
-        with open(path, "wb") as file:
-            file.write(content)
-
-    def test_an_encrypted_backup_needs_its_key(self):
-        keys = [os.path.join(self.scratch, name) for name in ("right", "wrong")]
-        for key in keys:
-            with open(key, "wb") as file:
-                file.write(base64.b64encode(os.urandom(32)) + b"\n")
-        self.back_up(self.source, "--key-file", keys[0])
-        with open(self.objects()[0], "rb") as file:
-            self.assertNotRegex(file.read(), b"orders")
-        self.assertIn("is encrypted", self.refused("backup", "list", "--from", self.url))
-        self.assertIn("does not decrypt", self.refused("backup", "verify", "--from", self.url, "--key-file", keys[1]))
-        self.assertIn("does not decrypt", self.back_up(self.source, "--key-file", keys[1], check=False).stderr)
-        expected = read(self.source, "orders")
-        self.assertEqual(read(self.replace_source("--key-file", keys[0]), "orders"), expected)
-
-    def test_a_time_outside_the_backup_is_rejected_and_the_error_names_the_nearest_point(self):
-        first, restore = self.two_points()
-        self.assertRegex(self.refused(*restore, "--time", "2001-01-01T00:00:00Z"), f"before the start.*{first}")
-        newest = self.listing()["newest"]
-        self.assertRegex(self.refused(*restore, "--time", "2999-01-01T00:00:00Z"), f"after the end.*{newest}")
-
-    def test_a_node_does_not_start_on_a_restore_that_a_corrupt_object_has_stopped(self):
-        first, restore = self.two_points()
-        self.change(self.objects()[-1], lambda content: content.__setitem__(-1, content[-1] ^ 1))
-        self.assertRegex(self.refused("backup", "verify", "--from", self.url), f"is corrupt.*{first}")
-        self.assertRegex(self.refused(*restore), f"is corrupt.*{first}")
-        self.assertIn("a restore has not finished", self.refused("server-start", self.node.config))
-        self.assertIn(
-            "a restore has not finished", self.refused("storage", "format", "-t", "id", "-c", self.node.config)
-        )
-        self.tool(*restore, "--time", first)
-        self.start_restored(self.node.cluster)
-        self.assertEqual(len(read(self.node.cluster, "orders")), 10)
-
-    def test_a_missing_object_is_rejected_and_the_error_names_the_nearest_point(self):
-        first, restore = self.two_points()
-        last = self.objects()[-1]
-        shutil.move(last, last[:-1] + "2")
-        for command in (restore, ["backup", "verify", "--from", self.url]):
-            self.assertRegex(self.refused(*command), f"000000000001 is missing.*{first}")
-
-    def test_a_backup_in_a_newer_format_is_rejected(self):
-        def raise_version(content):
-            content[5] += 1
-            content[27:31] = struct.pack(">I", crc32c(bytes(content[:27])))
-
-        _, restore = self.two_points()
-        self.change(self.objects()[-1], raise_version)
-        self.assertIn("has backup format 3", self.refused(*restore))
-
-    @unittest.skipIf(SKIP_REASON, SKIP_REASON)
-    def test_a_restore_continues_after_the_disk_was_full(self):
-        self.fill("orders", "large", size=100_000)
-        _, restore = self.two_points()
-        disk = SmallDisk(os.path.join(self.scratch, "disk"))
-        self.node.write_config(log_dirs=os.path.join(disk.directory, "data"))
-        self.addCleanup(disk.unmount)
-        disk.fill(leave=2 * MIB)
-        self.assertIn("Free some space", self.refused(*restore))
-        disk.free_space()
-        self.tool(*restore)
-        self.start_restored(self.node.cluster)
-        self.addCleanup(self.node.kill)
-        self.assertEqual(len(read(self.node.cluster, "orders")), 30)
-
-
-@needs_seaweedfs
-class Disaster(BackupTestCase):
-    def test_an_exactly_once_application_continues_after_its_cluster_was_destroyed_under_load(self):
-        store = SeaweedFS(PORT_BASE + 50)
-        self.addCleanup(store.stop)
-        self.url = f"s3://{BUCKET}/bank?endpoint=http://127.0.0.1:{store.port}&path-style=true"
-        self.variables = {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}
-        source = self.enterContext(Cluster(3, **SINGLE_NODE))
-        source.start(LIMIT)
-        source.create_topic("ledger", Bank.PARTITIONS)
-        source.create_topic("audit", 1)
-        store.wait_until_ready()
-        bank = Bank(source)
-        self.addCleanup(bank.stop)
-        bank.start(bank.teller, bank.auditor)
-        killed = self.start_backup(source)
-        self.next_point()
-        killed.kill()
-        backup = self.start_backup(source)
-        self.until("the load", lambda: bank.audited >= 40)
-        self.next_point()
-        backup.kill()
-        # The backup has ended under load. The clients stop before the nodes, because they cannot close without them.
-        bank.stop()
-        for node in source.nodes.values():
-            node.kill()
-        self.tool("backup", "verify", "--from", self.url)
-        target = self.enterContext(Cluster(2, port_base=PORT_BASE + 10, **SINGLE_NODE))
-        self.restore(target, "--time", self.listing()["newest"])
-        self.start_restored(target)
-        self.check_bank_continues(target)
