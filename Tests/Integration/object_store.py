@@ -40,7 +40,8 @@ def reserve_grpc_ports():
     SeaweedFS creates Unix sockets in /tmp and names them after its gRPC ports. Two servers with the same gRPC ports
     would therefore receive each other's requests, even if they run in separate network namespaces.
     """
-    for port in range(31000, 32000, 4):
+    # The range lies between the ports of the interoperability tests and the ephemeral ports.
+    for port in range(32500, 32764, 4):
         lock = open(f"/tmp/martlet-seaweedfs-{port}.lock", "w")
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)

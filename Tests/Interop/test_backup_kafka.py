@@ -1,18 +1,24 @@
-"""Backs up Apache Kafka, and starts Apache Kafka on restored directories."""
+"""Backs up Apache Kafka, starts Apache Kafka on restored directories, and lets Java applications continue."""
 
-from confluent_kafka import Consumer, TopicPartition
+import collections
+import itertools
+import os
+import threading
 
+from confluent_kafka import Consumer, Producer, TopicPartition
+
+import distribution
 from backups import LIMIT, BackupTestCase, Bank, read
 from cluster import PORT_BASE
 from console_data import client_settings, committed, produce
 from mixed_cluster import KAFKA, MARTLET, InteropTest, MixedCluster
+from object_store import needs_seaweedfs
+from zookeeper_cluster import ZooKeeperCluster, needs_kafka3
 
 
 class BackupAndRestore(BackupTestCase, InteropTest):
-    def move(self, source_implementation, *target_implementations):
+    def move(self, source, *target_implementations, **target_settings):
         """Backs a cluster up under load, destroys it, and lets the applications continue on a restored cluster."""
-        source = self.own(MixedCluster(1))
-        source.start(source_implementation)
         for topic, partitions in (("ledger", Bank.PARTITIONS), ("audit", 1), ("orders", 1)):
             source.create_topic(topic, partitions)
         produce(source, "orders", [{"value": f"order-{number}"} for number in range(5)])
@@ -33,7 +39,7 @@ class BackupAndRestore(BackupTestCase, InteropTest):
         source.nodes[1].kill()
         self.assertEqual(self.listing()["omissions"], [])
 
-        target = self.own(MixedCluster(len(target_implementations), port_base=PORT_BASE + 10))
+        target = self.own(MixedCluster(len(target_implementations), port_base=PORT_BASE + 10, **target_settings))
         self.restore(target, "--time", time, "--replication-factor", str(len(target_implementations)))
         for node, implementation in zip(target.nodes.values(), target_implementations):
             node.implementation = implementation
@@ -45,10 +51,87 @@ class BackupAndRestore(BackupTestCase, InteropTest):
         consumed = target.tool("console-consumer", *arguments, implementation=KAFKA).stdout
         self.assertEqual([line for line in consumed.splitlines() if line.startswith("order-")], ["order-3", "order-4"])
         self.check_bank_continues(target)
-        target.assert_kafka_read_all_records()
+        # A Kafka broker may begin to load a coordinator partition just before its registration changes the leader.
+        target.assert_kafka_read_all_records(ignoring="is no longer the leader")
+        return target
 
     def test_martlet_continues_from_a_backup_of_kafka(self):
-        self.move(KAFKA, MARTLET)
+        self.move(self.own(MixedCluster(1)).start(KAFKA), MARTLET)
 
     def test_kafka_continues_from_a_backup_of_martlet(self):
-        self.move(MARTLET, KAFKA, KAFKA)
+        self.move(self.own(MixedCluster(1)).start(MARTLET), KAFKA, KAFKA)
+
+    @needs_kafka3
+    def test_martlet_continues_from_a_backup_of_a_zookeeper_cluster_with_its_configs_acls_and_quotas(self):
+        allow = {"allow.everyone.if.no.acl.found": "true"}
+        source = self.own(ZooKeeperCluster(authorizer_class_name="kafka.security.authorizer.AclAuthorizer", **allow))
+        source.start().create_topic("prices", 1, cleanup_policy="compact")
+        source.tool("acls", "--add", "--allow-principal=User:ada", "--operation=Read", "--topic=secret")
+        source.tool(
+            "configs", "--alter", "--entity-type=clients", "--entity-name=c", "--add-config=producer_byte_rate=12345"
+        )
+        authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+        target = self.move(source, MARTLET, authorizer_class_name=authorizer, **allow)
+        self.assertIn("cleanup.policy=compact", target.tool("topics", "--describe", "--topic=prices").stdout)
+        self.assertIn("User:ada", target.tool("acls", "--list").stdout)
+        self.assertIn("12345", target.tool("configs", "--describe", "--entity-type=clients").stdout)
+
+    @needs_kafka3
+    def test_martlet_continues_from_a_backup_of_a_zookeeper_cluster_without_topic_ids(self):
+        settings = {"inter.broker.protocol.version": "2.7", "log.message.format.version": "2.7"}
+        self.move(self.own(ZooKeeperCluster(**settings)).start(), MARTLET)
+
+
+@needs_seaweedfs
+class JavaApplications(BackupTestCase, InteropTest):
+    def start_word_count(self, cluster):
+        """Starts the application with an empty state directory."""
+        command = [*distribution.program("WordCount"), cluster.bootstrap, "classic", cluster.directory]
+        return self.spawn(command, os.path.join(cluster.directory, "application.log"))
+
+    def consume_orders(self, cluster):
+        """Reads three records with a Java consumer, which commits its offset for the group `billing`."""
+        arguments = ["--topic", "orders", "--group", "billing", "--from-beginning", "--max-messages", "3"]
+        output = cluster.tool("console-consumer", *arguments, "--timeout-ms", "120000", implementation=KAFKA).stdout
+        return [line for line in output.splitlines() if line.startswith("order-")]
+
+    def write_words(self, cluster, stop):
+        producer = Producer(client_settings(cluster, enable_idempotence=True))
+        for number in itertools.count():
+            if stop.wait(0.02):
+                return
+            producer.produce("words", f"word-{number % 10}", partition=number % 3)
+            producer.poll(0)
+
+    def test_a_consumer_group_and_kafka_streams_continue_after_the_cluster_was_destroyed_under_load(self):
+        self.start_seaweedfs()
+        source = self.own(MixedCluster()).start(MARTLET)
+        for topic, partitions in (("words", 3), ("counts", 1), ("orders", 1)):
+            source.create_topic(topic, partitions)
+        produce(source, "orders", [{"value": f"order-{number}"} for number in range(6)])
+        self.assertEqual(self.consume_orders(source), ["order-0", "order-1", "order-2"])
+        application, backup, stop = self.start_word_count(source), self.start_backup(source), threading.Event()
+        self.addCleanup(stop.set)
+        threading.Thread(target=self.write_words, args=(source, stop), daemon=True).start()
+        self.until("the first counts", lambda: len(read(source, "counts")) >= 100)
+        self.next_point()
+        for process in (*source.nodes.values(), application, backup):
+            process.kill()
+        stop.set()
+
+        target = self.own(MixedCluster(2, port_base=PORT_BASE + 10))
+        self.restore(target, "--time", self.listing()["newest"])
+        for node in target.nodes.values():
+            node.implementation = MARTLET
+        self.start_restored(target)
+        target.wait_in_sync()
+        self.assertEqual(self.consume_orders(target), ["order-3", "order-4", "order-5"])
+        self.assertGreaterEqual(len(read(target, "counts")), 100)
+        produce(target, "words", [{"value": f"word-{number}"} for number in range(10)])
+        words = collections.Counter(record[2] for number in range(3) for record in read(target, "words", number))
+        self.start_word_count(target)
+        self.until("all counts", lambda: len(read(target, "counts")) >= words.total())
+        counts = collections.defaultdict(list)
+        for _, word, count in read(target, "counts"):
+            counts[word].append(int(count))
+        self.assertEqual(counts, {word: list(range(1, count + 1)) for word, count in words.items()})
