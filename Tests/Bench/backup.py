@@ -4,6 +4,7 @@ usage: backup.py [MEGABYTES [PARTITIONS]]
 """
 
 import datetime
+import glob
 import json
 import os
 import shutil
@@ -51,11 +52,19 @@ class Benchmark:
         arguments = ["--bootstrap-server", self.cluster.bootstrap, "--to", self.url, "--include", topic]
         return [BINARY, "backup", "run", *arguments, *more]
 
+    def evict_backup(self):
+        """Removes the backup's files from the page cache, so that the next reader gets them from the disk."""
+        for path in glob.glob(os.path.join(self.path, "chain-*", "*")):
+            with open(path, "rb") as file:
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
     def restore_ratio(self):
         """Returns the rate of a restore, relative to a durable copy of the backup's files."""
+        self.evict_backup()
         copy = os.path.join(self.directory, "copy")
         copying = usage_of("sh", "-c", 'cp -r --reflink=never "$0" "$1" && sync "$1"/chain-*/*', self.path, copy)[0]
         shutil.rmtree(copy)
+        self.evict_backup()
         with Cluster(1, PORT_BASE + 10) as target:
             return copying / usage_of(BINARY, "restore", "--from", self.url, "-c", target.nodes[1].config)[0]
 

@@ -19,13 +19,16 @@ final class DirectoryObjectStore: BlockingObjectStore {
     private static let publishAttemptsMax = 16
 
     private let root: String
+    private let bypassesPageCache: Bool
     private let warn: @Sendable (String) -> Void
     private let files = LinuxFileSystem()
     private let entropy = LinuxEntropy()
     private let lister: DirectoryLister
     private let nextCleanup = Mutex(Instant.zero)
 
-    init(root: String, warn: @escaping @Sendable (String) -> Void) {
+    init(root: String, bypassesPageCache: Bool = false, warn: @escaping @Sendable (String) -> Void)
+    {
+        self.bypassesPageCache = bypassesPageCache
         self.root = root
         self.warn = warn
         lister = DirectoryLister(root: root)
@@ -61,11 +64,7 @@ final class DirectoryObjectStore: BlockingObjectStore {
             removeTemporaryFile(temporary)
         }
         removeAbandonedUploadsIfDue()
-        var size: Int64 = 0
-        while let piece = try content.nextPiece() {
-            try converting { () throws(FileError) in try file.write([piece], at: size) }
-            size += Int64(piece.count)
-        }
+        try bypassesPageCache ? writeDirectly(content, to: file) : write(content, to: file)
         try converting { () throws(FileError) in
             try file.sync()
             try publish(temporary, as: path, in: folders(of: key), mode: mode)
@@ -97,6 +96,24 @@ final class DirectoryObjectStore: BlockingObjectStore {
     }
 
     // MARK: Uploads
+
+    private func write(_ content: any ObjectContent, to file: any File) throws(ObjectStorageError) {
+        var size: Int64 = 0
+        while let piece = try content.nextPiece() {
+            try converting { () throws(FileError) in try file.write([piece], at: size) }
+            size += Int64(piece.count)
+        }
+    }
+
+    private func writeDirectly(_ content: any ObjectContent, to file: any File)
+        throws(ObjectStorageError)
+    {
+        var writer = DirectFileWriter(file)
+        while let piece = try content.nextPiece() {
+            try converting { () throws(FileError) in try writer.append(piece) }
+        }
+        try converting { () throws(FileError) in try writer.finish() }
+    }
 
     /// Gives a temporary file its final name, and makes that name durable.
     private func publish(

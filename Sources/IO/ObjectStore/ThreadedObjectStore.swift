@@ -71,15 +71,17 @@ public final class ThreadedObjectStore: ObjectStorage {
 
     /// Creates a store without performing I/O, starting a thread or loading libcurl.
     ///
-    /// - Parameter warn: Receives problems that do not fail a request, such as a failed cleanup. It may run on any
-    ///   thread.
+    /// - Parameters:
+    ///   - bypassesPageCache: Whether uploads to a directory use direct I/O. It has no effect on S3.
+    ///   - warn: Receives problems that do not fail a request, such as a failed cleanup. It may run on any thread.
     public convenience init(
         _ location: ObjectStoreLocation, limits: ObjectStoreLimits = ObjectStoreLimits(),
-        warn: @escaping @Sendable (String) -> Void
+        bypassesPageCache: Bool = false, warn: @escaping @Sendable (String) -> Void
     ) {
         let backend: any BlockingObjectStore =
             switch location {
-            case .directory(let path): DirectoryObjectStore(root: path, warn: warn)
+            case .directory(let path):
+                DirectoryObjectStore(root: path, bypassesPageCache: bypassesPageCache, warn: warn)
             case .s3(let bucket):
                 S3ObjectStore(
                     bucket,

@@ -253,6 +253,15 @@ public final class LinuxFile: File {
         return written
     }
 
+    /// Turns `O_DIRECT` on or off. Returns false if the file is closed, or if its file system has no direct I/O.
+    func setDirectIO(_ isOn: Bool) -> Bool {
+        guard beginUse() else { return false }
+        defer { endUse() }
+        let flags = fcntl(raw, F_GETFL)
+        return flags >= 0
+            && fcntl(raw, F_SETFL, isOn ? flags | __O_DIRECT : flags & ~__O_DIRECT) == 0
+    }
+
     public func truncate(to size: Int64) throws(FileError) {
         precondition(size >= 0, "the file size must not be negative")
         try using("truncate") { raw throws(FileError) in

@@ -41,7 +41,8 @@ package struct BackupAccess: Sendable {
         HostProcess.keepFreedMemory(upTo: Self.freedBytesKept)
         var limits = ObjectStoreLimits()
         limits.partsInFlight = Self.partsPerObject
-        let store = ThreadedObjectStore(address, limits: limits) { [output = host.output] in
+        let store = ThreadedObjectStore(address, limits: limits, bypassesPageCache: true) {
+            [output = host.output] in
             output.error($0)
         }
         runtime = try host.runtime()

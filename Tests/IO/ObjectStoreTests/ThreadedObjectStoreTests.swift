@@ -92,6 +92,30 @@ import Testing
         #expect(outcomes.wait(for: 3) == [nil, nil, .rejected])
     }
 
+    @Test(
+        arguments: [[], [1], [2 << 20], [3, 0, 5 << 20, 4_097], [(2 << 20) - 1, 1, 2 << 20]]
+            as [[Int]])
+    func
+        `an upload that bypasses the page cache has exactly its bytes, whatever the sizes of the pieces`(
+            sizes: [Int]
+        ) throws
+    {
+        let store = DirectoryObjectStore(root: root, bypassesPageCache: true) {
+            Issue.record("\($0)")
+        }
+        // The length of the pattern is a prime number, so a misplaced block changes the bytes.
+        let pattern = String((0..<251).map { Character(Unicode.Scalar(UInt8(32 + $0 % 89))) })
+        let source = SharedBytes(utf8: String(repeating: pattern, count: 24_000))
+        var (pieces, end) = ([SharedBytes](), 0)
+        for size in sizes {
+            pieces.append(source[end..<end + size])
+            end += size
+        }
+        try store.write("k", content: InMemoryContent(pieces), mode: .createOnly)
+        let isEqual = try store.read("k", range: 0..<8 << 20) == source[0..<end]
+        #expect(isEqual)
+    }
+
     @Test func `a directory lists keys in byte order for every prefix and starting key`() throws {
         let store = DirectoryObjectStore(root: root) { Issue.record("\($0)") }
         let keys = ["a-b", "a.c", "a/b/c", "a/b0", "a/c", "a0", "ab/c", "é"]
