@@ -1,4 +1,4 @@
-"""The refusals of backup and restore. Each refusal names its reason and the nearest restore point."""
+"""Bad input to backup and restore. Each error names its reason and the nearest restore point."""
 
 import base64
 import os
@@ -48,7 +48,7 @@ class BadInput(OneBroker):
         expected = read(self.source, "orders")
         self.assertEqual(read(self.replace_source("--key-file", keys[0]), "orders"), expected)
 
-    def test_a_time_outside_the_backup_is_refused_with_the_nearest_point(self):
+    def test_a_time_outside_the_backup_is_rejected_and_the_error_names_the_nearest_point(self):
         first, restore = self.two_points()
         self.assertRegex(self.refused(*restore, "--time", "2001-01-01T00:00:00Z"), f"before the start.*{first}")
         newest = self.listing()["newest"]
@@ -67,7 +67,7 @@ class BadInput(OneBroker):
         self.start_restored(self.node.cluster)
         self.assertEqual(len(read(self.node.cluster, "orders")), 10)
 
-    def test_a_missing_object_is_refused_with_the_nearest_point(self):
+    def test_a_missing_object_is_rejected_and_the_error_names_the_nearest_point(self):
         first, restore = self.two_points()
         last = self.objects()[-1]
         shutil.move(last, last[:-1] + "2")
@@ -81,7 +81,7 @@ class BadInput(OneBroker):
 
         self.change(path, edit)
 
-    def test_a_newer_format_is_refused_with_the_last_point_of_the_known_format(self):
+    def test_a_newer_format_is_rejected_and_the_error_names_the_last_readable_point(self):
         times = []
         for _ in range(6):
             self.back_up(self.source)
@@ -107,7 +107,7 @@ class BadInput(OneBroker):
             self.assertRegex(self.refused(*restore), f"is corrupt.*nearest point.*{older['to']}")
         self.tool(*restore, "--time", older["to"])
 
-    def test_a_directory_with_a_node_s_data_is_refused_with_the_selected_point(self):
+    def test_a_directory_that_is_not_empty_is_rejected_and_the_error_names_the_selected_point(self):
         first, restore = self.two_points()
         self.assertRegex(
             self.refused(*restore[:-1], self.source.nodes[1].config, "--time", first), f"is not empty.*--time {first}"
