@@ -377,18 +377,39 @@ class LostReplicas(TieredTestCase):
 
 
 class Authentication(TieredTestCase):
-    def test_the_metadata_client_uses_the_credentials_of_the_broker(self):
-        bucket = self.new_bucket()
+    @classmethod
+    def setUpClass(cls):
+        cls.bucket = cls.new_bucket()
         settings = {
             **tiering_settings(1),
-            "remote.log.storage.url": f"file://{bucket}",
+            "remote.log.storage.url": f"file://{cls.bucket}",
             "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
             "super.users": f"User:{NODE[0]};User:ann",
         }
-        cluster = self.enterContext(LoginCluster(1, "SCRAM-SHA-256", encrypted=True, **settings))
-        node = cluster.start(TIMEOUT).nodes[1]
+        cls.cluster = cluster = cls.enterClassContext(LoginCluster(1, "SCRAM-SHA-256", encrypted=True, **settings))
+        cls.node = node = cluster.start(TIMEOUT).nodes[1]
         configs = ["--config=remote.storage.enable=true", "--config=local.retention.ms=100"]
         cluster.tool("topics", "--create", "--topic", "secret", *configs)
         cluster.tool("console-producer", "--topic", "secret", input="first\n")
         eventually(lambda: has_only_active_segment(node, "secret"), node.tail)
-        self.assertEqual(len(objects_in(bucket, "secret", "log")), 1)
+
+    def test_the_metadata_client_uses_the_credentials_of_the_broker(self):
+        self.assertEqual(len(objects_in(self.bucket, "secret", "log")), 1)
+
+    def test_describing_and_verifying_remote_segments_need_their_permissions(self):
+        def allow(*permission):
+            self.cluster.tool("acls", "--add", "--allow-principal", "User:bob", "--operation", *permission)
+
+        def output(*words):
+            done = self.cluster.tool(*words, "--topic", "secret", user="bob", check=False)
+            return done.stdout + done.stderr
+
+        describe, verify = ("topics", "--describe"), ("verify", "--config", self.node.config)
+        allow("All", "--topic", "secret")
+        eventually(lambda: "Partition: 0" in output(*describe), "the permission for the topic")
+        self.assertNotIn("RemoteSize", output(*describe))
+        allow("Describe", "--cluster")
+        eventually(lambda: "RemoteSize" in output(*describe), "the remote size")
+        self.assertIn("__remote_log_metadata", output(*verify))
+        allow("Read", "--topic", "__remote_log_metadata")
+        eventually(lambda: " intact, " in output(*verify), lambda: output(*verify))
