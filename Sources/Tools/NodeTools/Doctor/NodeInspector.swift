@@ -6,6 +6,7 @@ internal import Model
 internal import Networking
 internal import Platform
 internal import Ports
+internal import RemoteStorage
 internal import ToolKit
 
 /// The checks of a node's configuration against the machine that it runs on, normally run before the node starts.
@@ -35,6 +36,7 @@ struct NodeInspector: Sendable {
         findings += NodeConfigChecks.checkReplicaCounts(node)
         findings += NodeConfigChecks.checkAdvertisedListeners(node)
         findings += checkCertificates(of: node)
+        findings += checkTieredStorage(of: node)
         findings += checkFileDescriptorLimit()
         findings += await checkPorts(of: node, directoryCheck.clusterID)
         findings += await checkQuorum(of: node, directoryCheck.clusterID)
@@ -51,6 +53,21 @@ struct NodeInspector: Sendable {
         HealthFinding(
             .error, "configuration", "\(problem.name) prevents the node from starting.",
             evidence: problem.description, remedy: "it must be \(problem.allowed)")
+    }
+
+    /// Checks the settings of the object store, without contacting the store.
+    private func checkTieredStorage(of node: NodeConfiguration) -> [HealthFinding] {
+        guard node.isBroker, node.settings.isTieredStorageEnabled else { return [] }
+        do {
+            _ = try RemoteStorageSettings(properties: node.settings.fromFile)
+            return []
+        } catch {
+            return [
+                HealthFinding(
+                    .error, "configuration", "\(error.key) prevents the node from starting.",
+                    evidence: error.description, remedy: "correct it in \(path)")
+            ]
+        }
     }
 
     // MARK: Directories
