@@ -108,7 +108,10 @@ struct ReplicaVerificationOutputTests {
         var outcome = ReplicaVerification.Outcome()
         outcome.compared = [2, 1]
         let place = TopicPartition("t", 0)
-        #expect(ReplicaVerification.lines(outcome, of: place) == ["t-0: replicas 2,1 are empty"])
+        #expect(
+            ReplicaVerification.lines(outcome, of: place) == [
+                "t-0: replicas 2,1 have no local records"
+            ])
         outcome.range = 3..<9
         #expect(
             ReplicaVerification.lines(outcome, of: place)

@@ -68,7 +68,7 @@ struct ReplicaVerification: Sendable {
         }
         let replicaList = outcome.compared.map { String($0.rawValue) }.joined(separator: ",")
         guard !outcome.range.isEmpty else {
-            return ["\(partition): replicas \(replicaList) are empty"]
+            return ["\(partition): replicas \(replicaList) have no local records"]
         }
         return [
             "\(partition): replicas \(replicaList) agree on offsets \(outcome.range.lowerBound.rawValue) to "
