@@ -96,6 +96,8 @@ class OneBroker(TieredTestCase):
             self.restart()
             self.assertEqual(self.cluster.offset("forgotten", EARLIEST), 0)
             self.assert_fetch_fails_retriably("forgotten", 0)
+            self.assert_doctor_reports("remote-configure", "forgotten-0.*remote.log.storage.url")
+            self.assertIn("[remote-configure]", self.cluster.tool("explain", "topic", "forgotten", check=False).stdout)
         finally:
             self.node.properties.update(removed)
             self.restart()
@@ -285,6 +287,13 @@ class LostLocalData(TieredTestCase):
         self.cluster.wait_until_tiered("orders")
         self.assert_reads("orders", range(52, 100))
 
+    def test_a_restarted_leader_reports_its_remote_size_before_its_tasks_run_again(self):
+        self.cluster.create_tiered_topic("orders")
+        self.node.write_config(remote_log_manager_task_interval_ms=3_600_000)
+        self.cluster.kill_and_restart(TIMEOUT)
+        self.cluster.fill("orders", [100])
+        self.assertEqual(self.cluster.remote_log("orders")["remoteSegments"], 3)
+
     def test_an_intact_leader_restarts_without_the_store(self):
         self.cluster.create_tiered_topic("orders")
         self.node.kill()
@@ -329,6 +338,16 @@ class LostReplicas(TieredTestCase):
         self.wait_until_in_sync()
         self.nodes[self.cluster.leader("orders", 0)].terminate(TIMEOUT)
         self.assert_reads("orders", range(30, 140))
+
+    def test_doctor_reports_a_follower_without_tiered_storage(self):
+        self.cluster.create_tiered_topic("orders")
+        follower = self.nodes[self.cluster.leader("orders", 0) % 3 + 1]
+        follower.terminate(TIMEOUT)
+        del follower.properties["remote.log.storage.url"]
+        follower.write_config(remote_log_storage_system_enable="false")
+        follower.start()
+        self.assert_doctor_reports("remote-configure", f"Broker {follower.number} has replicas.*orders-0")
+        eventually(lambda: self.cluster.remote_log("orders")["remoteSegments"] == 3, "the leader's status")
 
     def test_the_segments_of_a_discarded_history_are_never_served(self):
         self.create_topic_with_unclean_elections(remote_log_copy_disable="true", local_retention_bytes=-2)

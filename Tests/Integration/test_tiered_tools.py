@@ -143,6 +143,14 @@ class Status(OneBrokerTestCase):
         self.cluster.delete_records("counted", 52)
         wait_for(deleterequests_total=2, deletelagsegments=0, logmetadatacount=1)
 
+    def test_doctor_reports_an_invalid_url_in_a_configuration_file(self):
+        problem = "remote.log.storage.url prevents the node from starting"
+        self.assertNotIn(problem, run("doctor", "--config", self.node.config, check=False).stdout)
+        path = shutil.copy(self.node.config, self.node.config + ".invalid")
+        with open(path, "a") as file:
+            file.write("remote.log.storage.url=gs://bucket/prefix\n")
+        self.assertIn(problem, run("doctor", "--config", path, check=False).stdout)
+
     def test_dump_log_decodes_the_metadata_of_remote_segments(self):
         self.cluster.create_tiered_topic("dumped", 30)
         files = glob.glob(os.path.join(self.node.properties["log.dirs"], "__remote_log_metadata-*", "*.log"))

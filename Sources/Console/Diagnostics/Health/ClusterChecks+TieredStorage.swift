@@ -34,7 +34,8 @@ extension ClusterChecks {
         -> [HealthFinding]
     {
         var findings: [HealthFinding] = []
-        let loading = statuses.filter { !$0.isMetadataLoaded }.map(\.partition).sorted()
+        let loading = statuses.filter { !$0.isMetadataLoaded && $0.isConfigured }.map(\.partition)
+            .sorted()
         if !loading.isEmpty {
             findings.append(
                 HealthFinding(
@@ -81,6 +82,11 @@ extension ClusterChecks {
             problem =
                 "cannot start to lead, because \(cause). Its log may end below the remote segments, so "
                 + "the partitions are unavailable."
+        case .configure:
+            severity = .error
+            problem =
+                "has replicas of tiered topics, but \(cause). It can neither serve nor copy remote records, "
+                + "and uploads no segments."
         case .restore:
             severity = .error
             problem =
@@ -107,13 +113,19 @@ extension ClusterChecks {
             )
         case "missing-bucket":
             (
-                "the bucket or directory does not exist",
+                "the bucket or directory does not exist, or lacks the cluster's objects",
                 "correct the location in the broker's settings, create the bucket, or mount the directory"
             )
         case "unavailable":
             (
                 "the object store is unavailable",
-                "check the object store and the network path to it; the broker retries by itself"
+                "check the object store, the network path to it and the broker's source of credentials; "
+                    + "the broker retries by itself"
+            )
+        case "not-configured":
+            (
+                "no object store is configured",
+                "set remote.log.storage.url as on the other brokers, and restart the broker"
             )
         case "missing-object": ("an object is missing", restore)
         case "corrupt-object": ("an object is corrupt or truncated", restore)

@@ -13,6 +13,8 @@ package struct TieredPartitionStatus: Hashable, Sendable {
         case lead
         /// The restoration of lost producer snapshots from a remote segment.
         case restore
+        /// The configuration of the broker, which lacks tiered storage. Followers report this failure too.
+        case configure
     }
 
     /// The latest failure of an operation that has not succeeded since.
@@ -58,6 +60,9 @@ package struct TieredPartitionStatus: Hashable, Sendable {
             }
         }
     }
+
+    /// False if the reporting broker has no tiered storage.
+    var isConfigured: Bool { !failures.contains { $0.operation == .configure } }
 
     /// The sizes and the upload lag as part of a sentence.
     var summary: String {
@@ -121,7 +126,9 @@ package struct BrokerTieredPartitions: Sendable {
 extension [BrokerTieredPartitions] {
     /// The status of each partition whose leader has responded.
     package var byPartition: [TopicPartition: TieredPartitionStatus] {
-        Dictionary(flatMap { $0.result.value ?? [] }.map { ($0.partition, $0) }) { $1 }
+        Dictionary(flatMap { $0.result.value ?? [] }.map { ($0.partition, $0) }) {
+            $1.isConfigured ? $1 : $0
+        }
     }
 }
 

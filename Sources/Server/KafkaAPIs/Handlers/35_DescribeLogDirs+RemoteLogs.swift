@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Configuration
 internal import LogStorage
 internal import Model
 internal import Ports
@@ -38,12 +39,14 @@ extension DescribeLogDirsHandler {
     }
 
     private static func remoteLogs(of topics: Set<Identifier>, in shard: Shard) -> [JSONValue] {
-        guard let remoteLogs = shard.replicaManager.remoteLogs else { return [] }
         let now = shard.context.loop.wallTime
         let selected = shard.replicaManager.partitions.values.filter {
             topics.isEmpty || topics.contains($0.name.topic)
+        }.sorted { $0.name < $1.name }
+        guard let remoteLogs = shard.replicaManager.remoteLogs else {
+            return selected.filter { $0.settings.tiering != nil }.map(unconfiguredReplica)
         }
-        return selected.sorted { $0.name < $1.name }.compactMap { partition in
+        return selected.compactMap { partition in
             guard let status = remoteLogs.status(of: partition) else { return nil }
             let failures = [
                 ("upload", status.copyFailure), ("read", status.readFailure),
@@ -65,6 +68,18 @@ extension DescribeLogDirsHandler {
                 "errors": errors,
             ]
         }
+    }
+
+    /// Describes a leader or a follower of a tiered partition on a broker that has no tiered storage.
+    private static func unconfiguredReplica(_ partition: Partition) -> JSONValue {
+        let error: JSONValue = [
+            "operation": "configure", "cause": "not-configured", "ageMs": 0,
+            "message": "The broker's settings do not enable tiered storage.",
+        ]
+        return [
+            "topic": partition.name.topic, "partition": partition.name.partition,
+            "localSize": partition.log.size, "errors": [error],
+        ]
     }
 
     private static func name(of cause: RemoteLogFailure.Cause) -> String {

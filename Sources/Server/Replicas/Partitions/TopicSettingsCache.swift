@@ -52,7 +52,8 @@ package final class TopicSettingsCache {
             .warn, "tieredTopicStoredLocally", peer: topic.text,
             [
                 "topic": topic,
-                "cause": "This broker has no tiered storage. It keeps its records on disk.",
+                "cause":
+                    "This broker has no tiered storage. It cannot read remote records, and uploads nothing.",
                 "remedy": "Configure tiered storage as on the other nodes, and restart the broker.",
             ])
     }

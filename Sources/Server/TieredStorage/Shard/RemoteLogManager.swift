@@ -108,6 +108,7 @@ package final class RemoteLogManager: RemoteLogAccess {
             topicMetrics[topic] ?? TieredTopicMetrics(topic, registry: context.node.metrics)
         topicMetrics[topic] = metrics
         let created = TieredPartition(partition, manager: self, metrics: metrics)
+        created.wasLoaded = partitions[partition.key]?.isLoaded == true
         partitions[partition.key] = created
         created.loadMetadata()
         return created

@@ -217,7 +217,7 @@ extension TieredPartition {
         let parts = remote.parts()
         let awaiting = remote.segmentsAwaitingCopy(among: sealedSegments)
         var status = RemoteLogStatus()
-        status.isMetadataLoaded = isLoaded
+        status.isMetadataLoaded = isLoaded || wasLoaded && loading.failure == nil
         status.remoteBytes = parts.reduce(0) { $0 + Int64($1.segment.size) }
         status.remoteSegments = parts.count
         if remote.uploadedEnd > remote.startOffset {

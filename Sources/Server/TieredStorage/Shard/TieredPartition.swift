@@ -34,6 +34,8 @@ final class TieredPartition {
 
     /// True once the replayed metadata includes everything that was written before this object was created.
     private(set) var isLoaded = false
+    /// True if the replica had loaded the metadata in its previous role, so that it can already report its status.
+    var wasLoaded = false
     var loading = Activity()
     var copying = Activity()
     var deleting = Activity()

@@ -16,6 +16,7 @@ const PROBLEMS = {
   delete: 'Remote segments cannot be deleted.',
   lead: 'The leader cannot start, because its log may end below the remote segments.',
   restore: 'The leader cannot restore its lost producer snapshots.',
+  configure: 'The leader can neither read nor upload remote segments.',
 };
 
 export const isTiered = (partitions) => partitions.some(({ remoteLog }) => remoteLog);
