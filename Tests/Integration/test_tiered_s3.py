@@ -10,6 +10,7 @@ import yaml
 
 from cluster import PORT_BASE, ROOT
 from databases import eventually
+from metrics_page import parse, select
 from object_store import ACCESS_KEY, BUCKET, CREDENTIALS, SECRET_KEY, Endpoint, SeaweedFS, needs_seaweedfs
 from tiering import (
     TIERED_TOPIC,
@@ -143,6 +144,15 @@ class OnSeaweedFS(TieredTestCase):
         self.assertNotEqual(explained.returncode, 0)
         self.proxy.respond = self.store.forward
         self.check_recovery()
+
+    def test_every_retry_names_an_endpoint_whose_host_cannot_be_resolved(self):
+        self.enterContext(mock.patch.dict(os.environ, no_proxy="*"))
+        url = f"s3://{BUCKET}/unresolved?endpoint=http://s3.invalid&path-style=true"
+        self.start(1, url).start(TIMEOUT).create_topic("orders", **TIERED_TOPIC)
+        self.cluster.fill("orders", range(30))
+        errors = "kafka_server_brokertopicmetrics_remotecopyerrors_total"
+        eventually(lambda: sum(select(parse(self.nodes[1].metrics()), errors)) >= 3, "three failed uploads")
+        self.assertIn("Could not resolve host", self.cluster.remote_log("orders")["errors"][0]["message"])
 
     def restart(self, url, secret_key=SECRET_KEY):
         node = self.nodes[1]

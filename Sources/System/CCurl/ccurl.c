@@ -152,7 +152,9 @@ void ccurl_begin(ccurl_session *session, const char *method, const char *url) {
     } else {
         SET(session, CURLOPT_CUSTOMREQUEST, method);
     }
-    SET(session, CURLOPT_BUFFERSIZE, (long)RECEIVE_BUFFER_SIZE);
+    // After a failed host name lookup, libcurl 7.88 keeps its buffer and rejects this option until a transfer has
+    // freed the buffer. The option affects only the speed, so its failure must not fail the request.
+    (void)dl_curl_easy_setopt(session->handle, CURLOPT_BUFFERSIZE, (long)RECEIVE_BUFFER_SIZE);
     SET(session, CURLOPT_WRITEFUNCTION, receive_body);
     SET(session, CURLOPT_WRITEDATA, session);
     SET(session, CURLOPT_HEADERFUNCTION, append_header);
