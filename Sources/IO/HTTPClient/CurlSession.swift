@@ -16,7 +16,10 @@ private final class ResponseBody {
         let end = count + piece.count
         // SAFETY: each target is large enough for the bytes that are copied to it, and is not shared yet.
         if end > storage.capacity {
-            let larger = ByteStorage(capacity: expectedSize >= end ? expectedSize : 2 * end)
+            let larger =
+                expectedSize >= end
+                ? ResponseBufferPool.shared.buffer(forBytes: expectedSize)
+                : ByteStorage(capacity: 2 * end)
             unsafe bytes.withUnsafeBytes { unsafe larger.unsafeMutableBytes.copyMemory(from: $0) }
             storage = larger
         }
