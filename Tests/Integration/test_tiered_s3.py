@@ -120,6 +120,37 @@ class OnSeaweedFS(TieredTestCase):
         self.cluster.create_tiered_topic("orders", 30)
         self.assertIn("libcurl", maps.read_text())
 
+    def test_a_sequential_reader_causes_large_requests_and_a_single_fetch_downloads_one_block(self):
+        def downloads():
+            """Returns the byte ranges that the broker has requested from the segment."""
+            reads = [each for each in self.proxy.requests if each.command == "GET" and each.path.endswith(".log")]
+            bounds = (each.headers["Range"].removeprefix("bytes=").split("-") for each in reads)
+            return sorted((int(first), int(last) + 1) for first, last in bounds)
+
+        block, group = 2 << 20, 8 << 20
+        self.start(1, self.url("ahead")).start(TIMEOUT).create_tiered_topic("orders", 700, segment_bytes=25 << 20)
+        eventually(lambda: self.cluster.fetch("orders", 0)[0]["Records"], "the first records")
+        self.assertEqual(downloads(), [(0, block)])
+
+        self.assert_reads("orders", range(700))
+        blocks = [(start, start + block) for start in range(0, group, block)]
+        self.assertEqual(downloads()[:6], [*blocks, (group, 2 * group), (2 * group, 3 * group)])
+
+    def test_bytes_that_were_corrupted_during_read_ahead_are_downloaded_again(self):
+        corrupted = []
+
+        def corrupt_large_response(request):
+            status, headers, body = self.store.forward(request)
+            if request.command == "GET" and len(body) == 8 << 20:
+                corrupted.append(request)
+                body = body[: 5 << 20] + b"corrupt" + body[(5 << 20) + 7 :]
+            return status, headers, body
+
+        self.proxy.respond = corrupt_large_response
+        self.start(1, self.url("repeated")).start(TIMEOUT).create_tiered_topic("orders", 700, segment_bytes=25 << 20)
+        self.assert_reads("orders", range(700))
+        self.assertTrue(corrupted)
+
     def check_failing_store(self, cause):
         """Checks that producers and local reads continue, and that the broker keeps what it cannot upload."""
         self.cluster.fill("orders", range(100, 160))

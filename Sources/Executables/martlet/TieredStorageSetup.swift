@@ -81,7 +81,8 @@ struct TieredStorageSetup {
             store: store, settings: storage, fileSystem: world.fileSystem, entropy: world.entropy)
         let runtime = try ClientThread.startPermanently(
             name: "remote-metadata", identityProvider: identityProvider)
-        return TieredStorageBackend(storage: manager) { [metadata] node in
+        let isS3 = if case .s3 = storage.location { true } else { false }
+        return TieredStorageBackend(storage: manager, prefersLargeReads: isS3) { [metadata] node in
             MetadataTopicClient(node: node, settings: metadata, runtime: runtime) {
                 // The warnings for these properties were logged at startup.
                 try Self.configure(&$0, with: metadata.clientProperties) { _ in }

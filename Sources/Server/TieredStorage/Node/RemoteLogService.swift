@@ -14,6 +14,8 @@ package final class RemoteLogService: Sendable {
     let storage: RemoteStorageManager
     let metadata: RemoteMetadataStore
     let readCache: RemoteReadCache
+    /// The number of blocks that read-ahead downloads with one request.
+    let readAheadGroupBlocks: Int
     let ownership: BucketOwnership
     /// The rate limiters for `remote.log.manager.copy.max.bytes.per.second` and
     /// `remote.log.manager.fetch.max.bytes.per.second`.
@@ -22,6 +24,7 @@ package final class RemoteLogService: Sendable {
 
     package init(_ backend: TieredStorageBackend, node: Node) {
         storage = backend.storage
+        readAheadGroupBlocks = backend.prefersLargeReads ? 4 : 1
         metadata = RemoteMetadataStore(backend.makeMetadataClient(node), log: node.log)
         ownership = BucketOwnership(
             of: backend.storage, metadata: metadata, clusterID: node.clusterID)

@@ -22,7 +22,8 @@ final class RemoteReadCache: Sendable {
     enum Part: Hashable, Sendable {
         case manifest
         case index(RemoteIndexKind)
-        case block(Int)
+        /// The bytes of the segment at these positions: a block, or a group of blocks that was read ahead.
+        case records(Range<Int>)
     }
 
     struct Key: Hashable, Sendable {
@@ -32,12 +33,15 @@ final class RemoteReadCache: Sendable {
 
     enum Value: Sendable {
         case manifest(SegmentManifest)
-        case bytes(SharedBytes)
+        case index(SharedBytes)
+        /// The bytes of `Part.records`, in consecutive pieces.
+        case records([SharedBytes])
 
-        fileprivate var size: Int {
+        var size: Int {
             switch self {
             case .manifest(let manifest): manifest.memorySize
-            case .bytes(let bytes): bytes.count
+            case .index(let bytes): bytes.count
+            case .records(let pieces): pieces.reduce(0) { $0 + $1.count }
             }
         }
     }
@@ -99,11 +103,20 @@ final class RemoteReadCache: Sendable {
         (self.queuedLoadsMax, self.gauge) = (queuedLoadsMax, gauge)
     }
 
-    /// The preferred size of one download.
+    /// The preferred size of a download that a reader waits for.
     var blockBytes: Int { min(bytesMax / 128, 2 << 20) }
 
     /// The number of bytes that are downloaded ahead of a sequential reader.
     var readAheadBytes: Int { min(bytesMax / 4, 64 << 20) }
+
+    /// Returns true if the entry has been downloaded successfully, or if its download is in progress.
+    func contains(_ key: Key) -> Bool {
+        state.withLock { state in
+            guard let entry = state.entries[key] else { return false }
+            if case .failure? = entry.result { return false }
+            return true
+        }
+    }
 
     /// Returns an entry, or reserves `size` bytes for its download.
     ///

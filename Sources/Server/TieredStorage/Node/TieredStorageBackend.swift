@@ -38,12 +38,15 @@ public protocol RemoteLogMetadataListener: AnyObject, Sendable {
 /// The dependencies of tiered storage that a broker receives from outside: the object store and the metadata client.
 public struct TieredStorageBackend: Sendable {
     let storage: RemoteStorageManager
+    /// True if each request to the store has a high fixed cost, as a request to S3 has (decision 0295).
+    let prefersLargeReads: Bool
     let makeMetadataClient: @Sendable (Node) -> any RemoteLogMetadataClient
 
     public init(
-        storage: RemoteStorageManager,
+        storage: RemoteStorageManager, prefersLargeReads: Bool = false,
         makeMetadataClient: @escaping @Sendable (Node) -> any RemoteLogMetadataClient
     ) {
         (self.storage, self.makeMetadataClient) = (storage, makeMetadataClient)
+        self.prefersLargeReads = prefersLargeReads
     }
 }

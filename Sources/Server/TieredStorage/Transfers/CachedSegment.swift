@@ -17,9 +17,14 @@ enum ReadInterruption: Error {
 
 /// A view of a remote segment through the `RemoteReadCache`. Each method returns immediately. If data is not cached,
 /// the method starts its download and throws.
+///
+/// A reader that misses the cache downloads one block. Read-ahead downloads a group of blocks with one request, and
+/// stores the group as one cache entry (decision 0295).
 struct CachedSegment {
     /// The delay before a reader tries again after the cache was full.
     private static let fullCacheBackoff = Duration.milliseconds(20)
+    /// The maximum number of pieces of a cache entry. A download that consists of more chunks is copied into one piece.
+    private static let piecesMax = 8
 
     let metadata: RemoteSegmentMetadata
     private let objects: RemoteSegment
@@ -27,8 +32,8 @@ struct CachedSegment {
     private let loop: any EventLoop
     /// The reader to wake after a download, or nil if the segment is only read ahead.
     var waiter: ReadWaiter?
-    /// The block that was used last, so that a sequence of batches needs one lookup.
-    private var currentBlock: (positions: Range<Int>, bytes: SharedBytes)?
+    /// The piece of a cache entry that was used last, so that a sequence of batches needs one lookup.
+    private var currentPiece: (positions: Range<Int>, bytes: SharedBytes)?
 
     init(
         _ metadata: RemoteSegmentMetadata, of name: RemotePartitionName, service: RemoteLogService,
@@ -79,9 +84,9 @@ struct CachedSegment {
         guard manifest.hasIndex(kind) else { return .empty }
         // With the default index interval, no index is larger than this estimate.
         let found = try value(of: .index(kind), size: size / 256) { done in
-            service.storage.readIndex(kind, of: manifest) { done($0.map { .bytes($0) }) }
+            service.storage.readIndex(kind, of: manifest) { done($0.map { .index($0) }) }
         }
-        guard case .bytes(let bytes) = found else {
+        guard case .index(let bytes) = found else {
             preconditionFailure("an index consists of bytes")
         }
         return bytes
@@ -95,56 +100,82 @@ struct CachedSegment {
         return max(preferred / manifest.chunkSize, 1) * manifest.chunkSize
     }
 
-    private func block(_ index: Int, _ manifest: SegmentManifest) throws(ReadInterruption)
-        -> (positions: Range<Int>, bytes: SharedBytes)
+    /// Returns the positions of the block that contains `position`, and the positions of that block's group.
+    private func ranges(at position: Int, _ manifest: SegmentManifest)
+        -> (block: Range<Int>, group: Range<Int>)
     {
-        let start = index * blockSize(manifest)
-        let positions = start..<min(start + blockSize(manifest), size)
-        let found = try value(of: .block(index), size: positions.count) { done in
+        func alignedRange(ofSize step: Int) -> Range<Int> {
+            let start = position / step * step
+            return start..<min(start + step, size)
+        }
+        let blockSize = blockSize(manifest)
+        let preferred = service.readAheadGroupBlocks * service.readCache.blockBytes
+        let groupSize = max(preferred / blockSize, 1) * blockSize
+        return (alignedRange(ofSize: blockSize), alignedRange(ofSize: groupSize))
+    }
+
+    /// Returns the positions of the cache entry from which `position` is read: its group if the group has been read
+    /// ahead, and otherwise its block.
+    private func entryRange(at position: Int, _ manifest: SegmentManifest) -> Range<Int> {
+        let (block, group) = ranges(at: position, manifest)
+        return service.readCache.contains(key(.records(group))) ? group : block
+    }
+
+    /// Returns the bytes of the block or group at `positions`, in consecutive pieces.
+    private func pieces(at positions: Range<Int>, _ manifest: SegmentManifest)
+        throws(ReadInterruption) -> [SharedBytes]
+    {
+        let found = try value(of: .records(positions), size: positions.count) { done in
             service.storage.readRange(positions, of: manifest) { result in
-                done(result.map { .bytes(Self.joined($0)) })
+                done(result.map { .records($0.count > Self.piecesMax ? [Self.joined($0)] : $0) })
             }
         }
-        guard case .bytes(let bytes) = found, bytes.count == positions.count else {
-            throw corruption("its object is truncated", in: [.block(index)])
+        guard case .records(let pieces) = found, found.size == positions.count else {
+            throw corruption("its object is truncated", in: [.records(positions)])
         }
-        return (positions, bytes)
+        return pieces
     }
 
     /// Returns the bytes at `positions`, which must be a non-empty range within the segment.
     mutating func bytes(at positions: Range<Int>) throws(ReadInterruption) -> SharedBytes {
-        if let (held, bytes) = currentBlock, held.lowerBound <= positions.lowerBound,
+        if let (held, bytes) = currentPiece, held.lowerBound <= positions.lowerBound,
             positions.upperBound <= held.upperBound
         {
             let start = positions.lowerBound - held.lowerBound
             return bytes[start..<start + positions.count]
         }
         let manifest = try manifest()
-        let step = blockSize(manifest)
-        guard positions.count <= max(service.readCache.bytesMax / 2, 2 * step) else {
+        guard positions.count <= max(service.readCache.bytesMax / 2, 2 * blockSize(manifest)) else {
             throw corruption(
                 "a batch claims \(positions.count) bytes, which is too large for "
                     + "remote.log.reader.cache.bytes", at: positions.prefix(1))
         }
-        var pieces: [SharedBytes] = []
+        var slices: [SharedBytes] = []
         var interruption: ReadInterruption?
+        var remaining = positions
         // All missing blocks are requested before the first interruption is thrown.
-        for index in positions.lowerBound / step...(positions.upperBound - 1) / step {
+        while !remaining.isEmpty {
+            let entry = entryRange(at: remaining.lowerBound, manifest)
             do throws(ReadInterruption) {
-                let (held, bytes) = try block(index, manifest)
-                let wanted = positions.clamped(to: held)
-                let start = wanted.lowerBound - held.lowerBound
-                pieces.append(bytes[start..<start + wanted.count])
-                currentBlock = (held, bytes)
+                var held = entry.prefix(0)
+                for piece in try pieces(at: entry, manifest) {
+                    held = held.upperBound..<held.upperBound + piece.count
+                    guard held.overlaps(remaining) else { continue }
+                    let wanted = remaining.clamped(to: held)
+                    let start = wanted.lowerBound - held.lowerBound
+                    slices.append(piece[start..<start + wanted.count])
+                    currentPiece = (held, piece)
+                }
             } catch {
                 interruption = interruption ?? error
             }
+            remaining = min(entry.upperBound, positions.upperBound)..<positions.upperBound
         }
         if let interruption { throw interruption }
-        return Self.joined(pieces)
+        return Self.joined(slices)
     }
 
-    /// Starts the downloads for at most `count` bytes from `position` on. Returns false if the cache is full.
+    /// Starts the downloads that cover `count` bytes from `position` on. Returns false if the cache is full.
     ///
     /// A failure is not reported here, because the reader encounters it when it reaches the data.
     func readAhead(from position: Int, count: Int) -> Bool {
@@ -156,10 +187,14 @@ struct CachedSegment {
         } catch {
             return error.isDownloading
         }
-        let (step, end) = (blockSize(manifest), min(position + count, size))
-        for start in stride(from: position / step * step, to: end, by: step) {
+        var next = position
+        while next < min(position + count, size) {
+            // The rest of a group that the reader has entered through single blocks is also downloaded in blocks.
+            let group = ranges(at: next, manifest).group
+            let entry = group.lowerBound == next ? group : entryRange(at: next, manifest)
+            next = entry.upperBound
             do throws(ReadInterruption) {
-                _ = try copy.block(start / step, manifest)
+                _ = try copy.pieces(at: entry, manifest)
             } catch {
                 guard error.isDownloading else { return false }
             }
@@ -167,21 +202,31 @@ struct CachedSegment {
         return true
     }
 
-    /// Allows the eviction of the blocks that a reader has finished with after reading `positions`.
+    /// Returns the positions of all blocks and groups that overlap `positions`.
+    private func entryRanges(overlapping positions: Range<Int>) throws(ReadInterruption)
+        -> [Range<Int>]
+    {
+        let manifest = try manifest()
+        let step = blockSize(manifest)
+        return stride(from: positions.lowerBound / step * step, to: positions.upperBound, by: step)
+            .map { ranges(at: $0, manifest) }.flatMap { [$0.block, $0.group] }
+    }
+
+    /// Allows the eviction of the blocks and groups that a reader has finished with after reading `positions`.
     func release(_ positions: Range<Int>) throws(ReadInterruption) {
-        let step = blockSize(try manifest())
-        let end = (positions.upperBound + (positions.upperBound == size ? step - 1 : 0)) / step
-        for index in positions.lowerBound / step..<end {
-            service.readCache.release(key(.block(index)))
+        for entry in try entryRanges(overlapping: positions)
+        where entry.upperBound <= positions.upperBound {
+            service.readCache.release(key(.records(entry)))
         }
     }
 
-    /// Discards the cached blocks at `positions`, and returns the failure that describes their corruption.
+    /// Discards the cached bytes at `positions` and directly after them, and returns the failure that describes their
+    /// corruption.
     func corruption(_ reason: String, at positions: Range<Int>) -> ReadInterruption {
         do throws(ReadInterruption) {
-            let step = blockSize(try manifest())
-            let blocks = positions.lowerBound / step...positions.upperBound / step
-            return corruption(reason, in: blocks.map { .block($0) })
+            let suspect = positions.lowerBound..<min(positions.upperBound + 1, size)
+            return corruption(
+                reason, in: try entryRanges(overlapping: suspect).map { .records($0) })
         } catch {
             return error
         }
