@@ -68,7 +68,7 @@ PARTS = {
     "console": (console_bench.measure, 80, 150),
     "streams": (streams.compare, 260, 25),
     "streams-recovery": (streams.recover, 40, 2),
-    "tiered": (tiered_storage.measure, 180, 90),
+    "tiered": (tiered_storage.measure, 190, 200),
 }
 QUICK = ("loads", "start", "idle")
 WORKLOAD_SECONDS = (3, 4)

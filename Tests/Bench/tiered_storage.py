@@ -10,6 +10,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from functools import partial
 from unittest import mock
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "Interop"))
@@ -91,9 +92,9 @@ def create_archive(cluster, load, programs):
     eventually(lambda: segments() == [load.records], "the upload of the archive", timeout=600)
 
 
-def read_archive(cluster, load, programs):
+def read_archive(cluster, load, programs, topic="archive"):
     """Reads the archive with each of the load's clients, and returns the duration in seconds."""
-    return send(replace(load, way="fetch"), cluster.bootstrap, "archive", programs)["seconds"]
+    return send(replace(load, way="fetch"), cluster.bootstrap, topic, programs)["seconds"]
 
 
 def download(port, keys):
@@ -127,12 +128,14 @@ def produce_p99(cluster, load, programs, is_tiered=False):
 
 
 @contextlib.contextmanager
-def reading_repeatedly(cluster, archive, programs):
+def reading_repeatedly(read_once, policy):
+    """Calls `read_once` repeatedly on a thread with this scheduling policy, which its child processes inherit."""
     is_done = threading.Event()
 
     def read():
+        os.sched_setscheduler(0, policy, os.sched_param(0))
         while not is_done.is_set():
-            read_archive(cluster, archive, programs)
+            read_once()
 
     with ThreadPoolExecutor(1) as thread:
         reader = thread.submit(read)
@@ -143,16 +146,56 @@ def reading_repeatedly(cluster, archive, programs):
         reader.result()
 
 
-def measure_latency(table, runs, cluster, archive, steady, programs):
-    alone, uploading, reading = [], [], []
+def for_each_thread(pid, change):
+    for thread in os.listdir(f"/proc/{pid}/task"):
+        # A thread may have ended since the listing.
+        with contextlib.suppress(ProcessLookupError):
+            change(int(thread))
+
+
+@contextlib.contextmanager
+def separate_cores(broker, store):
+    """Gives the broker half of the cores, and runs the clients, the relay and the store on the other half.
+
+    This models a broker that has its own machine. The relay and the store also get the lowest priority, so that they do
+    not delay the producer. They keep that priority, because raising it needs privileges.
+    """
+    cores = sorted(os.sched_getaffinity(0))
+    half, main_thread = len(cores) // 2, threading.get_native_id()
+
+    def assign(broker_cores, other_cores):
+        for pid, allowed in (broker, broker_cores), (store, other_cores), (os.getpid(), other_cores):
+            for_each_thread(pid, lambda thread, allowed=allowed: os.sched_setaffinity(thread, allowed))
+
+    def lower_priority(thread):
+        if thread != main_thread:
+            os.sched_setscheduler(thread, os.SCHED_IDLE, os.sched_param(0))
+
+    for pid in store, os.getpid():
+        for_each_thread(pid, lower_priority)
+    assign(cores[:half] or cores, cores[half:])
+    try:
+        yield
+    finally:
+        assign(cores, cores)
+
+
+def measure_latency(table, runs, cluster, loads, programs, *, has_separate_cores):
+    """`loads` are the archive and the steady load. The local reads are a control: they show the effect of a consumer
+    that reads at full speed without tiered storage."""
+    archive, steady = loads
+    layout, policy = ("separate cores", os.SCHED_IDLE) if has_separate_cores else ("shared cores", os.SCHED_OTHER)
+    alone, uploading, reading = [], [], {"archive": [], "local": []}
     for _ in range(runs):
         alone.append(produce_p99(cluster, steady, programs))
         uploading.append(produce_p99(cluster, steady, programs, is_tiered=True) / alone[-1])
-        with reading_repeatedly(cluster, archive, programs):
-            reading.append(produce_p99(cluster, steady, programs) / alone[-1])
-    table.row("tiered: produce p99 without uploads or remote reads", alone, "ms")
-    table.row("tiered: produce p99 while uploading", uploading, "x")
-    table.row("tiered: produce p99 during remote reads", reading, "x")
+        for topic, ratios in reading.items():
+            with reading_repeatedly(partial(read_archive, cluster, archive, programs, topic), policy):
+                ratios.append(produce_p99(cluster, steady, programs) / alone[-1])
+    table.row(f"tiered, {layout}: produce p99 alone", alone, "ms")
+    table.row(f"tiered, {layout}: p99 while uploading", uploading, "x")
+    table.row(f"tiered, {layout}: p99 during remote reads", reading["archive"], "x")
+    table.row(f"tiered, {layout}: p99 during local reads", reading["local"], "x")
 
 
 def measure_consumer_memory(table, cluster, archive, programs):
@@ -190,7 +233,13 @@ def measure_on_s3(table, runs, archive, steady, programs):
         table.row("tiered: parallel download, 30 ms per request", plain, "MB/s", digits=0)
         table.row("tiered: one consumer, 30 ms per request", consumed, "MB/s", digits=0)
         table.row("tiered: one consumer / parallel download", [a / b for a, b in zip(consumed, plain)], "x")
-        measure_latency(table, runs, cluster, archive, steady, programs)
+        cluster.create_topic("local")
+        send(archive, cluster.bootstrap, "local", programs)
+        # The writeback of the new topic must not delay the producer.
+        os.sync()
+        measure_latency(table, runs, cluster, (archive, steady), programs, has_separate_cores=False)
+        with separate_cores(cluster.nodes[1].process.pid, store.process.pid):
+            measure_latency(table, runs, cluster, (archive, steady), programs, has_separate_cores=True)
         measure_consumer_memory(table, cluster, archive, programs)
 
 
