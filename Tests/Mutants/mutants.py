@@ -52,7 +52,7 @@ class Mutant:
         self.name = patch.stem if patch else "unmodified tree"
         self.binary = WORK / "binaries" / (patch.stem if patch else "tree")
         # A line such as "Seeds: --slow" selects another kind of seed than the default mix.
-        self.kind = re.findall(r"^Seeds: (--\w+)$", patch.read_text(), re.MULTILINE) if patch else []
+        self.kind = re.findall(r"^Seeds: (--[\w-]+)$", patch.read_text(), re.MULTILINE) if patch else []
         self.seed = None
         self.rule = ""
         # All seeds up to and including this one have passed.

@@ -30,7 +30,8 @@ SEEDS = (
     "3-6 --registry",
     "1-6 --connect",
     "1-4 --backup",
-    "1-3 --tiered",
+    "2-4 --tiered",
+    "1-11 --tiered-targeted",
 )
 # Further samples of the same kinds of seed. A time budget may defer them.
 DEFERRABLE_SEEDS = ("regressions", "11-20", "21-30")

@@ -46,7 +46,17 @@ struct CommittedLog {
         ends.append((epoch, end))
     }
 
-    /// Discards batches from `offset` onward. Batches committed without an fsync can legitimately be lost.
+    /// Returns the offset up to which `log` has the committed batches. The offsets below its first segment count as
+    /// present.
+    func sharedEnd(with log: OnDiskLogView) -> Offset {
+        let found = log.fingerprints(in: .zero..<end)
+        let expected = fingerprints[fingerprints.firstIndex(endingAfter: log.start)...]
+        let shared = zip(found, expected).prefix { $0 == $1 }
+        return min(shared.last?.0.nextOffset ?? log.start, end)
+    }
+
+    /// Discards batches from `offset` onward. Batches committed without an fsync can legitimately be lost, and so can
+    /// the batches that the leader of an unclean election lacks.
     mutating func forget(from offset: Offset) {
         fingerprints.removeLast(fingerprints.count - fingerprints.firstIndex(endingAfter: offset))
         ends = ends.map { ($0.epoch, min($0.end, end)) }

@@ -95,6 +95,17 @@ public enum Invariant: String, CaseIterable, Sendable {
     case noObjectsLeak
     /// No broker uploads to a bucket that belongs to another cluster.
     case foreignBucketsAreUntouched
+    /// An unclean election loses no uploaded record, unless the metadata topic is unavailable and the new leader's log
+    /// looks intact (decision 0267).
+    case uncleanElectionKeepsUploads
+    /// A replica whose remote segments are missing from the metadata topic neither uploads nor deletes segments.
+    case lostMetadataStopsTiering
+    /// The metadata topic has three replicas, of which two must be in sync (KAFKA-19858).
+    case metadataTopicIsReplicated
+    /// Only the leader reports a copy lag or a deletion lag, and it also does so while the store is down.
+    case lagMetricsAreCurrent
+    /// A `read_committed` fetch downloads only the transaction indexes that it needs (KAFKA-16780).
+    case remoteReadsAreBounded
 
     // Client-visible invariants.
     /// A leader rejects a request whose leader epoch differs from its own (KIP-320).

@@ -156,6 +156,14 @@ public final class InvariantChecker {
             partitions.deletions[topicPartition] ?? .zero, offset)
     }
 
+    /// Allows one unclean election in a partition. `body` is called when the elected replica starts to lead.
+    package func allowUncleanElection(
+        in topicPartition: TopicPartition, _ body: @escaping (UncleanElectionResult) -> Void
+    ) {
+        guard let key = metadata.key(of: topicPartition) else { return }
+        partitions.partitionStates[key]?.onUncleanElection = body
+    }
+
     /// Returns the offset below which all records of the partition are committed.
     package func committedEnd(of topicPartition: TopicPartition) -> Offset {
         metadata.key(of: topicPartition).map { partitions.committedEnd(of: $0) } ?? .zero
@@ -209,7 +217,10 @@ public final class InvariantChecker {
             metadata.state(of: status.key, at: epoch)
         }
         setAside.observe(status, of: incarnation)
-        tiering?.observe(status, committed: partitions.partitionStates[status.key]?.committed)
+        guard let tiering, let track = partitions.partitionStates[status.key],
+            track.divergedReplicas[incarnation.node] == nil
+        else { return }
+        tiering.observe(status, committed: track.committed)
     }
 
     /// Observes the leader lease and the metadata image of one of a node's event loops. `image` is called only if the

@@ -60,6 +60,12 @@ final class PartitionCheckState {
     var isVolatile = false
     /// True if the topic is deleted. Followers may remove their logs before the leader applies the deletion.
     var isDeleted = false
+    /// The receiver of the result of an unclean election that a client has requested. Nil if none is allowed.
+    var onUncleanElection: ((UncleanElectionResult) -> Void)?
+    /// The node that the unclean election has chosen, until that node starts to lead.
+    var uncleanLeader: BrokerID?
+    /// For each node that may still have records which an unclean election has discarded, the first such offset.
+    var divergedReplicas: [BrokerID: Offset] = [:]
 
     init(_ name: TopicPartition) { self.name = name }
 
@@ -68,6 +74,6 @@ final class PartitionCheckState {
 
     /// Returns whether the node is allowed to lack committed records.
     func isExempt(_ node: BrokerID) -> Bool {
-        exempted.contains(node) || corruptReplicas.contains(node)
+        exempted.contains(node) || corruptReplicas.contains(node) || uncleanLeader == node
     }
 }

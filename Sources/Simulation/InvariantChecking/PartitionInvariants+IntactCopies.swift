@@ -14,7 +14,9 @@ extension PartitionInvariants {
         else { return }
         // If the node's disk was replaced or restored, only its own high watermark shows which records it has.
         let replicated = exempted.contains(node) ? .zero : track.replicatedEnds[node] ?? .zero
-        let intactEnd = min(max(replicated, before.highWatermark), before.logEndOffset)
+        let intactEnd = min(
+            max(replicated, before.highWatermark), before.logEndOffset,
+            track.divergedReplicas[node] ?? Offset(.max))
         let start = max(after.logEndOffset, track.committed.start)
         guard start < intactEnd else { return }
         violations.report(

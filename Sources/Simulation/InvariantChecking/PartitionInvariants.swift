@@ -77,6 +77,10 @@ final class PartitionInvariants {
         // An undeleted topic continues above the partition epochs that it had.
         if state.partitionEpoch != track.newest?.partitionEpoch { track.isDeleted = false }
         track.newest = state
+        if track.onUncleanElection != nil, state.recoveryState == .recovering {
+            track.uncleanLeader = state.leader
+        }
+        for member in state.isr { track.divergedReplicas[member] = nil }
         let candidates = track.candidates
         for node in track.exempted where !candidates.contains(node) {
             track.exempted.remove(node)
@@ -137,6 +141,8 @@ final class PartitionInvariants {
         } else if let before, before.isLeader, status.highWatermark > track.committed.end {
             commit(status.asLeader(before, committed), incarnation, track)
         }
+        // The log of a diverged replica is compared again when the replica joins the ISR.
+        guard track.divergedReplicas[incarnation.node] == nil else { return }
         if status.highWatermark > before?.highWatermark ?? .zero {
             checkMatch(status, incarnation, track, from: before?.highWatermark ?? .zero)
         }
@@ -176,6 +182,9 @@ final class PartitionInvariants {
         guard !track.corruptReplicas.contains(incarnation.node),
             let log = disks.log(of: incarnation.node, track.name, .visible)
         else { return }
+        if track.uncleanLeader == incarnation.node {
+            discardRecords(missingFrom: log, of: incarnation.node, status, track)
+        }
         let end = track.committed.end(through: status.leaderEpoch)
         guard let difference = track.committed.difference(from: log, in: .zero..<end) else {
             return

@@ -115,6 +115,17 @@ public final class ProduceConsumeHistory {
 
     public func recordFailure() { failedCount += 1 }
 
+    /// Removes the acknowledgements and the reads from `offset` on, because an unclean election has lost these records.
+    package func forget(from offset: Offset, of topicPartition: TopicPartition) {
+        func isKept(_ slot: RecordLocation) -> Bool {
+            slot.topicPartition != topicPartition || slot.offset < offset
+        }
+        acknowledgedRecords = acknowledgedRecords.filter { isKept($0.slot) }
+        acknowledgedValues = acknowledgedValues.filter { isKept($0.key) }
+        reads = reads.filter { isKept($0.key) }
+        lastAcknowledgedOffsets[topicPartition] = acknowledgedOffsets(of: topicPartition).max()
+    }
+
     /// Restarts the measurement of `longestGap`.
     public func resetLongestGap() {
         longestGap = .zero

@@ -13,14 +13,26 @@ package final class TieredStorageInvariants {
         var localStart = Offset.zero
         /// The highest offset below which a client has requested the deletion of records.
         var requestedStart = Offset.zero
+        var uncleanElections: [UncleanElectionResult] = []
+
+        /// Returns the offsets of `segment` that no unclean election has discarded.
+        func validOffsets(of segment: Segment) -> Range<Offset>? {
+            let end = uncleanElections.filter { $0.leaderEpoch > segment.lastEpoch }
+                .map(\.epochStart).min()
+            return segment.offsets?.clamped(to: .zero..<(end ?? Offset(.max)))
+        }
     }
 
     private struct Segment {
         var objects: Set<RemoteObjectKind> = []
         var offsets: Range<Offset>?
+        /// The leader epoch of the last batch.
+        var lastEpoch = LeaderEpoch.none
         /// True once any object of the segment has been deleted. A later write leaves an orphan object that no broker
         /// tracks.
         var wasDeleted = false
+
+        var isComplete: Bool { objects.count == RemoteObjectKind.allCases.count }
     }
 
     private let keys = RemoteObjectKeys(prefix: "")
@@ -55,7 +67,43 @@ package final class TieredStorageInvariants {
         partitions[partition].map { $0.start..<$0.localStart } ?? Offset.zero..<Offset.zero
     }
 
-    func observe(_ status: LocalReplicaStatus, committed: CommittedLog?) {
+    /// Checks an unclean election, and from then on ignores the remote records that the election has discarded.
+    package func recordUncleanElection(
+        _ result: UncleanElectionResult, in partition: TopicPartition, mayDiscardUploads: Bool
+    ) {
+        let remote = remoteOffsets(of: partition)
+        if !mayDiscardUploads, !remote.isEmpty, result.keptEnd < remote.upperBound {
+            report(
+                .uncleanElectionKeepsUploads,
+                "\(partition): the new leader has the records below \(result.keptEnd.rawValue), but the "
+                    + "bucket has those below \(remote.upperBound.rawValue)")
+        }
+        var state = partitions[partition] ?? PartitionState()
+        state.start = min(state.start, result.keptEnd)
+        state.localStart = min(state.localStart, result.keptEnd)
+        state.requestedStart = min(state.requestedStart, result.keptEnd)
+        state.uncleanElections.append(result)
+        partitions[partition] = state
+    }
+
+    /// Returns the end of the first segment that begins inside an earlier segment, or nil if there is no such segment.
+    package func overlapEnd(in partition: TopicPartition) -> Offset? {
+        let complete = completeSegments(of: partition)
+        return zip(complete, complete.dropFirst()).first { earlier, later in
+            earlier.lowerBound < later.lowerBound && later.lowerBound < earlier.upperBound
+                && earlier.upperBound < later.upperBound
+        }?.1.upperBound
+    }
+
+    /// Returns the valid offsets of each segment that has all its objects, in ascending order.
+    private func completeSegments(of partition: TopicPartition) -> [Range<Offset>] {
+        let state = partitions[partition] ?? PartitionState()
+        return segments[partition, default: [:]].values.filter(\.isComplete)
+            .compactMap(state.validOffsets)
+            .sorted { ($0.lowerBound, $0.upperBound) < ($1.lowerBound, $1.upperBound) }
+    }
+
+    func observe(_ status: LocalReplicaStatus, committed: CommittedLog) {
         guard let retentionBytes = topics[status.partition.topic] else { return }
         var state = partitions[status.partition] ?? PartitionState()
         guard status.earliestOffset > state.start || status.logStartOffset > state.localStart else {
@@ -63,11 +111,11 @@ package final class TieredStorageInvariants {
         }
         if status.earliestOffset > max(state.start, state.requestedStart) {
             // Retention counts the overlap between the segments of different leaders twice, as Kafka does.
-            let left = committed?.byteCount(from: status.earliestOffset) ?? 0
+            let left = committed.byteCount(from: status.earliestOffset)
             // The retention of a log without remote segments also counts the uncommitted records.
             let countsUncommitted =
                 retentionBytes != nil && status.earliestOffset == status.logStartOffset
-                && status.logEndOffset > committed?.end ?? .zero
+                && status.logEndOffset > committed.end
             if left < retentionBytes.map({ $0 / 2 }) ?? .max, !countsUncommitted {
                 report(
                     .logStartRespectsRetention,
@@ -87,7 +135,7 @@ package final class TieredStorageInvariants {
         var segment = segments[partition]?[name] ?? Segment()
         if let content {
             if !segment.wasDeleted { segment.objects.insert(kind) }
-            if kind == .log { segment.offsets = Self.offsets(in: content) }
+            if kind == .log { (segment.offsets, segment.lastEpoch) = Self.extent(of: content) }
             if kind == .manifest { uploadCount += 1 }
         } else {
             segment.objects.remove(kind)
@@ -97,28 +145,27 @@ package final class TieredStorageInvariants {
         if content == nil { checkBucket(partition) }
     }
 
-    /// Returns the offsets of the batches in a segment, or nil if the segment is empty or corrupt.
-    private static func offsets(in segment: SharedBytes) -> Range<Offset>? {
-        var (batches, offsets) = (RecordBatchSequence(segment), Range<Offset>?.none)
+    /// Returns the offsets and the last leader epoch of a segment. The offsets are nil if it is empty or corrupt.
+    private static func extent(of segment: SharedBytes) -> (Range<Offset>?, LeaderEpoch) {
+        var batches = RecordBatchSequence(segment)
+        var (offsets, epoch) = (Range<Offset>?.none, LeaderEpoch.none)
         do throws(RecordBatchError) {
             while let batch = try batches.next() {
                 try batch.checkCRC()
                 offsets = (offsets?.lowerBound ?? batch.baseOffset)..<batch.nextOffset
+                epoch = BatchFingerprint(batch).leaderEpoch
             }
-            return offsets
+            return (offsets, epoch)
         } catch {
-            return nil
+            return (nil, epoch)
         }
     }
 
     private func checkBucket(_ partition: TopicPartition) {
         guard topics[partition.topic] != nil else { return }
         let needed = remoteOffsets(of: partition)
-        let complete = segments[partition, default: [:]].values
-            .filter { $0.objects.count == RemoteObjectKind.allCases.count }.compactMap(\.offsets)
         var end = needed.lowerBound
-        for offsets in complete.sorted(by: { $0.lowerBound < $1.lowerBound })
-        where offsets.lowerBound <= end {
+        for offsets in completeSegments(of: partition) where offsets.lowerBound <= end {
             end = max(end, offsets.upperBound)
         }
         guard end < needed.upperBound else { return }
@@ -146,10 +193,13 @@ package final class TieredStorageInvariants {
     package func leak(below starts: [TopicPartition: Offset] = [:]) -> String? {
         segments.flatMap { partition, segments in
             let start = topics[partition.topic] == nil ? Offset(.max) : starts[partition] ?? .zero
-            return segments.filter {
-                let isIncomplete = $0.value.objects.count < RemoteObjectKind.allCases.count
-                return !$0.value.objects.isEmpty
-                    && (isIncomplete || $0.value.offsets?.upperBound ?? .zero <= start)
+            let state = partitions[partition] ?? PartitionState()
+            return segments.filter { _, segment in
+                // An unfinished copy of discarded records stays until the new history has reached its end.
+                let isAbandoned =
+                    !segment.isComplete && state.validOffsets(of: segment) == segment.offsets
+                return !segment.objects.isEmpty
+                    && (isAbandoned || segment.offsets?.upperBound ?? .zero <= start)
             }.map { keys.key(.log, of: $0.key) }
         }.min()
     }

@@ -35,6 +35,20 @@ struct TieredLogTests {
         #expect(test.log.epoch(at: 1) == 0)
     }
 
+    /// KAFKA-20091. `RemoteLogTests` tests the same boundary for remote segments.
+    @Test func `a local segment expires only when it is older than the local retention time`()
+        throws
+    {
+        var test = try TestLog()
+        for time: Int64 in [499, 500] {
+            try test.append([1], time: time)
+            try test.log.roll(now: 1000)
+        }
+        _ = try test.log.deleteUploadedSegments(
+            below: 2, age: .milliseconds(500), bytes: nil, highWatermark: 2, now: 1000)
+        #expect(test.log.logStartOffset == 1)
+    }
+
     @Test(arguments: UInt64(1)...20)
     func `a power failure after local retention keeps the log start and the leader epochs`(
         seed: UInt64

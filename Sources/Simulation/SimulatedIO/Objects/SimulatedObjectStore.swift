@@ -34,6 +34,8 @@ public final class SimulatedObjectStore: @unchecked Sendable {
     public var onChange: ((_ key: String, _ newContent: SharedBytes?) -> Void)?
     /// Called when a deletion finds no object.
     public var onEmptyDeletion: ((_ key: String) -> Void)?
+    /// Called when a download reaches the store.
+    public var onRead: ((_ key: String) -> Void)?
     /// The number of requests that have reached the store.
     public private(set) var requestCount = 0
     /// The number of failed uploads and deletions that will still take effect.
@@ -100,6 +102,7 @@ public final class SimulatedObjectStore: @unchecked Sendable {
     }
 
     func read(_ key: String, range: Range<Int64>) -> Result<SharedBytes, ObjectStorageError> {
+        onRead?(key)
         guard let content = self[key] else {
             return .failure(ObjectStorageError(.noSuchKey, "The object \(key) does not exist."))
         }

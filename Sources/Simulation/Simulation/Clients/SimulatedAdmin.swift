@@ -132,6 +132,20 @@ public final class SimulatedAdmin: @unchecked Sendable {
         perform("elect preferred leaders", request) { $0.errorCode }
     }
 
+    /// Triggers an unclean leader election for a partition that has no leader.
+    func electUncleanLeader(of topicPartition: TopicPartition, through node: BrokerID) {
+        let request = ElectLeadersRequest(
+            electionType: 1,
+            topicPartitions: [
+                .init(topic: topicPartition.topic, partitions: [topicPartition.partition])
+            ], timeoutMs: Self.serverTimeout)
+        perform("elect an unclean leader of \(topicPartition)", request, to: .node(node)) {
+            let result = $0.replicaElectionResults.first?.partitionResult.first
+            let error = result?.errorCode ?? .unknownServerError
+            return error == .electionNotNeeded ? .none : error
+        }
+    }
+
     /// Reassigns a partition to `replicas`.
     public func assign(
         _ replicas: [BrokerID], to topicPartition: TopicPartition, then: @escaping () -> Void = {}

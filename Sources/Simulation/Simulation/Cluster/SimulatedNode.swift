@@ -43,6 +43,8 @@ public final class SimulatedNode: @unchecked Sendable {
     private var servers: [(server: BrokerServer, loops: [SimulatedLoop])] = []
     /// The bucket of the node's tiered storage, or nil if the node has no tiered storage.
     var objectStore: SimulatedObjectStore?
+    /// The metrics of the node's latest process.
+    private(set) var metrics = Metrics()
     /// True while the node serves clients.
     public private(set) var isServing = false
     /// The error with which the node exited on its own, or nil.
@@ -152,6 +154,7 @@ public final class SimulatedNode: @unchecked Sendable {
         guard !isRunning else { return }
         incarnation += 1
         failure = nil
+        metrics = Metrics()
         network.hostStarted(host)
         let process = SimulatedProcess(host: host, time: time, clock: clock)
         self.process = process
@@ -169,7 +172,7 @@ public final class SimulatedNode: @unchecked Sendable {
         timeline.add("node \(id.rawValue) starts, incarnation \(incarnation)")
         do throws(StartError) {
             let server = try BrokerServer.start(
-                configuration, world: world, logging: logging(), metrics: Metrics(),
+                configuration, world: world, logging: logging(), metrics: metrics,
                 processStats: { nil },
                 tieredStorage: objectStore?.backend(for: process, in: world, configuration),
                 serving: { [weak self] in self?.isServing = true },

@@ -42,6 +42,7 @@ public struct SimulationConfig: Equatable, Sendable {
         case .balancer: BalancerScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .targeted: TargetedFaultScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .tiered: TieredStorageScenario(seed: seed, recordsTimeline: recordsTimeline)
+        case .tieredTargeted: TargetedTieringScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .streams: ConsumerGroupScenario(seed: seed, .streams, recordsTimeline: recordsTimeline)
         }
     }

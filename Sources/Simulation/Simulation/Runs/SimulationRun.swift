@@ -26,6 +26,7 @@ extension WipedVotersScenario: SimulationRun {}
 extension BalancerScenario: SimulationRun {}
 extension TargetedFaultScenario: SimulationRun {}
 extension TieredStorageScenario: SimulationRun {}
+extension TargetedTieringScenario: SimulationRun {}
 
 /// The kind of simulation that a seed executes. The raw values are the command-line flags.
 public enum SimulationKind: String, Sendable {
@@ -48,6 +49,8 @@ public enum SimulationKind: String, Sendable {
     case targeted = "--targeted"
     /// The simulation of tiered storage. It runs only when requested explicitly.
     case tiered = "--tiered"
+    /// The simulation of the known faults of tiered storage. It runs only when requested explicitly.
+    case tieredTargeted = "--tiered-targeted"
 
     /// Derives the simulation kind from a seed. Of every eight seeds, one tests consumer groups, one transactions and
     /// one share groups.

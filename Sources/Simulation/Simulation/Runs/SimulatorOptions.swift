@@ -12,7 +12,7 @@ public struct SimulatorOptions: Equatable, Sendable {
     public static let usage = """
         usage: simulate [SEED | FIRST-LAST | regressions] [--faults | --groups | --transactions |
                         --shares | --streams | --restores | --slow | --wiped | --balancer | --targeted |
-                        --tiered]
+                        --tiered | --tiered-targeted]
                         [--timeline] [--twice] [--until-failure] [--nodes N] [--seconds N]
 
         Runs the given seeds (default: 1-200) and prints one line for each. `regressions` selects
@@ -20,7 +20,7 @@ public struct SimulatorOptions: Equatable, Sendable {
         invariant, the preceding events and the command to reproduce it. The exit code is then 1.
 
         By default, five of every eight seeds test general faults, one tests consumer groups, one
-        transactions and one share groups. The first eleven options select one kind for all seeds:
+        transactions and one share groups. The first twelve options select one kind for all seeds:
 
         --faults     producers, standalone consumers and admin operations under all faults
         --groups     consumer groups
@@ -33,6 +33,7 @@ public struct SimulatorOptions: Equatable, Sendable {
         --balancer   self-balancing while brokers join and die and controllers fail over
         --targeted   scripted sequences of faults that random faults rarely produce
         --tiered     tiered storage with an object store that is slow, fails and is down
+        --tiered-targeted  scripted sequences for the known faults of tiered storage
         --timeline   print every event
         --twice      run each seed twice and check that the traces match
         --until-failure  stop after the first failing seed
@@ -60,7 +61,8 @@ public struct SimulatorOptions: Equatable, Sendable {
                 }
                 size.faultTime = .seconds(count)
             case "--faults", "--groups", "--transactions", "--shares", "--streams", "--slow",
-                "--wiped", "--balancer", "--restores", "--targeted", "--tiered":
+                "--wiped", "--balancer", "--restores", "--targeted", "--tiered",
+                "--tiered-targeted":
                 kind = SimulationKind(rawValue: argument)
             case "--until-failure": stopsAtFailure = true
             case "regressions": wantsRegressions = true

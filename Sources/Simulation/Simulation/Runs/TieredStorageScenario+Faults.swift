@@ -5,7 +5,7 @@ internal import SimulatedIO
 
 /// The faults of the tiered storage simulation.
 extension TieredStorageScenario {
-    private func pick<Element>(_ elements: [Element]) -> Element {
+    func pick<Element>(_ elements: [Element]) -> Element {
         elements[cluster.randomInt(0...elements.count - 1)]
     }
 
@@ -23,7 +23,8 @@ extension TieredStorageScenario {
         case 4: cluster.isolate(node)
         case 5: loseDerivedFiles(of: partition, on: node)
         case 6, 7, 8: reassign(partition)
-        case 9: orders.admin.move(partition, of: node.id, to: pick(node.directories))
+        case 9 where node.role.isBroker:
+            orders.admin.move(partition, of: node.id, to: pick(node.directories))
         case 10: deleteRecords(of: pick(orders.partitions))
         case 11: store.outage = pick([.unavailable, .accessDenied, .noSuchBucket])
         case 12, 13: degradeStore()
@@ -35,7 +36,7 @@ extension TieredStorageScenario {
     }
 
     /// Makes the store slow and unreliable. A failed upload leaves some of its objects behind (Redpanda issue 8959).
-    private func degradeStore() {
+    func degradeStore() {
         var faults = SimulatedObjectStore.Faults()
         faults.latency = 2_000...pick([30_000, 600_000])
         (faults.failurePercent, faults.lostResponsePercent) = (pick([0, 15]), pick([0, 15]))
@@ -43,7 +44,14 @@ extension TieredStorageScenario {
         store.faults = faults
     }
 
-    func healStore() {
+    /// Heals the store, the links and the nodes, and cancels the power losses that have not happened yet.
+    func healEverything() {
+        healStore()
+        cluster.healAllFaults()
+        for node in cluster.nodes { node.disk.cancelPowerFailure() }
+    }
+
+    private func healStore() {
         (store.outage, store.faults) = (nil, SimulatedObjectStore.Faults())
         for (key, content) in damagedObjects where store[key] != nil { store[key] = content }
         damagedObjects = []
@@ -70,7 +78,7 @@ extension TieredStorageScenario {
 
     /// Moves a partition to three random brokers. A new replica starts from the bucket, and may become the leader.
     private func reassign(_ partition: TopicPartition) {
-        var brokers = cluster.nodes.map(\.id)
+        var brokers = tiered.brokers.map(\.id)
         let replicas = (0..<3).map { _ in
             brokers.remove(at: cluster.randomInt(0...brokers.count - 1))
         }
@@ -93,14 +101,9 @@ extension TieredStorageScenario {
     private func loseDerivedFiles(of partition: TopicPartition, on node: SimulatedNode) {
         node.kill()
         let suffix = faultCount % 2 == 0 ? "/leader-epoch-checkpoint" : ".snapshot"
-        for path in paths(of: partition, on: node, endingIn: suffix) { node.disk.remove(path) }
+        for path in tiered.paths(of: partition, on: node, endingIn: suffix) {
+            node.disk.remove(path)
+        }
         node.start()
-    }
-
-    func paths(of partition: TopicPartition, on node: SimulatedNode, endingIn suffix: String)
-        -> [String]
-    {
-        let directory = "/\(partition)/"
-        return node.disk.paths.filter { $0.hasSuffix(suffix) && $0.contains(directory) }
     }
 }

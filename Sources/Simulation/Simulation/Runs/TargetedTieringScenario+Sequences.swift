@@ -1,0 +1,322 @@
+internal import ClientRuntime
+internal import Model
+internal import Ports
+internal import SimulatedIO
+internal import Telemetry
+internal import Wire
+internal import WireMessages
+
+/// The sequences of the scripted tiered storage simulation. Each sequence starts with a healthy cluster and a running
+/// producer.
+extension TargetedTieringScenario {
+    /// The number of leader changes within which two leaders must upload overlapping segments.
+    private static let leaderChangesMax = 30
+
+    // MARK: Uploads and deletions
+
+    /// Elects a stale replica, and then writes past the former log end. If the election discards uploaded records, the
+    /// new leader must upload its own records at these offsets (KAFKA-15241).
+    func electUncleanly(_ kind: TieredCluster.UncleanElection) {
+        let hasDiscardedUploads = tiered.electUncleanly(kind, in: partition, of: workload)
+        require(
+            hasDiscardedUploads || kind != .metadataOutage, .clusterRecovers,
+            "the election has not discarded any uploaded record")
+        advance(milliseconds: 1_000...2_000)
+        changeLeader()
+        verifyRecords()
+        deleteRecords(below: committedEnd)
+        verifyNoObjectsLeak()
+    }
+
+    /// Changes the leader until a new leader uploads a segment that begins inside its predecessor's last segment.
+    /// Retention then passes both segments while consumers read them (KAFKA-16890).
+    func expireOverlappingSegments() {
+        let invariants = tiered.invariants
+        for _ in 0..<Self.leaderChangesMax where invariants.overlapEnd(in: partition) == nil {
+            changeLeader()
+            advance(milliseconds: 400...700)
+        }
+        guard let end = invariants.overlapEnd(in: partition) else {
+            return require(false, .clusterRecovers, "no remote segments overlap")
+        }
+        var reader: SimulatedConsumer?
+        tiered.waitUntil("retention has passed the overlap") {
+            reader?.close()
+            reader = tiered.readFromStart(workload)
+            return invariants.remoteOffsets(of: partition).lowerBound >= end
+        }
+        reader?.close()
+        verifyRecords()
+        verifyNoObjectsLeak()
+    }
+
+    /// Kills the leader of an idle partition after each object of an upload (Redpanda issue 8959), and then after the
+    /// first object of a deletion (KAFKA-16511, KAFKA-17062 and KAFKA-17428).
+    func interruptTransfers() {
+        for suffix in [".log", ".indexes", ".rsm-manifest"] {
+            waitUntilAllIsRemote()
+            tiered.store.outage = .unavailable
+            startProducer()
+            advance(milliseconds: 200...500)
+            stopProducers()
+            endOutageAndKillLeader { key, isDeletion in key.hasSuffix(suffix) && !isDeletion }
+        }
+        verifyRecords()
+        verifyNoObjectsLeak()
+        tiered.store.outage = .unavailable
+        deleteRecords(below: committedEnd)
+        endOutageAndKillLeader { _, isDeletion in isDeletion }
+        verifyNoObjectsLeak()
+    }
+
+    /// Ends the store's outage, and kills the leader at the first change of an object that satisfies `isTrigger`.
+    private func endOutageAndKillLeader(at isTrigger: @escaping (String, Bool) -> Bool) {
+        let (store, checkChange) = (tiered.store, tiered.store.onChange)
+        var leader = inSync.last
+        store.onChange = { key, content in
+            checkChange?(key, content)
+            if isTrigger(key, content == nil) { leader.take()?.kill() }
+        }
+        store.outage = nil
+        tiered.waitUntil("the leader is killed") { leader == nil }
+        store.onChange = checkChange
+        advance(milliseconds: 0...1_000)
+        tiered.waitUntilHealthy()
+    }
+
+    /// Moves the log start offset into a sealed segment that is not uploaded yet (Redpanda issue 26052).
+    func deleteRecordsInsideSegment() {
+        waitUntilAllIsRemote()
+        let base = committedEnd
+        tiered.store.outage = .unavailable
+        startProducer(every: .milliseconds(10))
+        advance(milliseconds: 400...600)
+        stopProducers()
+        let bases = inSync.flatMap { tiered.paths(of: partition, on: $0, endingIn: ".log") }
+            .compactMap { Int64($0.dropLast(".log".count).suffix(20)) }
+        let inside = (base.rawValue..<committedEnd.rawValue).first { !bases.contains($0) }
+        guard let inside else {
+            return require(false, .clusterRecovers, "every segment has only one record")
+        }
+        deleteRecords(below: Offset(inside))
+        tiered.store.outage = nil
+        verifyRecords()
+        verifyNoObjectsLeak()
+    }
+
+    // MARK: The metadata topic
+
+    /// Restarts all replicas while the only broker of the metadata topic is down. A follower and a consumer need remote
+    /// segments meanwhile. Both must continue afterwards, and so must local retention (KAFKA-19425, KAFKA-19523 and
+    /// KAFKA-19599).
+    func restartWithoutMetadata() {
+        var replicas = tiered.brokers
+        let metadataBroker = replicas.remove(at: cluster.randomInt(0...3))
+        let metadataPartitions = [0, 1].map { TopicPartition(TieredCluster.metadataTopic, $0) }
+        workload.admin.assign(replicas.map(\.id), to: partition)
+        for each in metadataPartitions { workload.admin.assign([metadataBroker.id], to: each) }
+        tiered.waitUntil("the partitions are reassigned") {
+            inSync.map(\.id).sorted() == replicas.map(\.id)
+                && metadataPartitions.allSatisfy {
+                    cluster.checker.inSync($0) == [metadataBroker.id]
+                }
+        }
+        guard let stale = tiered.leaveFollowerBehind(in: partition) else { return }
+        metadataBroker.kill()
+        for node in inSync {
+            node.kill()
+            tiered.waitUntil("the killed broker has left the ISR") { inSync.count == 1 }
+            node.start()
+            tiered.waitUntil("the restarted broker has joined the ISR") { inSync.count == 2 }
+        }
+        stopProducers()
+        startProducer(every: .milliseconds(500))
+        stale.start()
+        let reader = tiered.readFromStart(workload)
+        cluster.time.advance(TieredCluster.metadataTimeout + .seconds(2))
+        require(workload.history.longestGap < .seconds(10), .clusterRecovers, "the writes stalled")
+        require(
+            inSync.count == 2 && reader.records.isEmpty, .clusterRecovers,
+            "a follower or a consumer has advanced without the metadata topic")
+        metadataBroker.start()
+        tiered.waitUntil("the waiting consumer continues") { reader.hasReached(workload.history) }
+        reader.close()
+        verifyRecords()
+    }
+
+    /// Deletes the metadata topic and restarts all brokers. Tiering must stop until a client gives up the remote
+    /// records (decision 0267).
+    func deleteMetadataTopic() {
+        waitUntilAllIsRemote()
+        let (admin, lostEnd) = (workload.admin, committedEnd)
+        admin.configure(TieredCluster.metadataTopic, "deletion.protection.enable", "false")
+        tiered.waitUntil("the protection is disabled") { admin.isIdle }
+        admin.deleteTopic(TieredCluster.metadataTopic)
+        tiered.waitUntil("the metadata topic is deleted") { admin.isIdle }
+        restartBrokers { _ in }
+        let uploadCount = tiered.invariants.uploadCount
+        let reader = tiered.readFromStart(workload)
+        startProducer()
+        tiered.waitUntil("several segments are written") { committedEnd > lostEnd + 30 }
+        advance(milliseconds: 1_000...2_000)
+        require(
+            tiered.invariants.uploadCount == uploadCount
+                && tiered.localStart(of: partition) == lostEnd, .lostMetadataStopsTiering,
+            "a replica has uploaded or deleted a segment")
+        reader.close()
+        deleteRecords(below: lostEnd)
+        verifyRecords()
+    }
+
+    /// Kills all brokers, calls `change` for each of them, and waits until they have recovered.
+    private func restartBrokers(after change: (SimulatedNode) -> Void) {
+        for node in tiered.brokers {
+            node.kill()
+            change(node)
+        }
+        tiered.waitUntil("the partition has no leader") { inSync.isEmpty }
+        tiered.waitUntilHealthy()
+    }
+
+    // MARK: Metrics
+
+    /// Compares the lag gauges with the segments on disk while the store is down (KAFKA-19530 and KAFKA-19995), and
+    /// after a leader change (KAFKA-16948).
+    func changeLeaderDuringOutage() {
+        waitUntilAllIsRemote()
+        let uploadedEnd = committedEnd
+        tiered.store.outage = .unavailable
+        for _ in 0..<2 {
+            startProducer()
+            advance(milliseconds: 500...1_000)
+            stopProducers()
+            expectLag(hasDeletions: false)
+        }
+        deleteRecords(below: uploadedEnd)
+        expectLag(hasDeletions: true)
+        changeLeader()
+        expectLag(hasDeletions: true)
+        tiered.store.outage = nil
+        verifyRecords()
+        expectLag(hasDeletions: false)
+    }
+
+    /// Waits until the leader reports each of its local segments as copy lag, and the followers report no lag.
+    /// Local retention rolls the active segment of the idle partition, so that segment counts too.
+    private func expectLag(hasDeletions: Bool) {
+        tiered.expect(.lagMetricsAreCurrent, "a broker reports a wrong lag") {
+            tiered.brokers.allSatisfy { node in
+                let isLeader = node === inSync.last
+                let segmentCount = tiered.segmentCount(of: partition, on: node)
+                return gauge(MetricCatalog.remoteCopyLagSegments, of: node)
+                    == (isLeader ? segmentCount : 0)
+                    && (gauge(MetricCatalog.remoteDeleteLagSegments, of: node) > 0)
+                        == (isLeader && hasDeletions)
+            }
+        }
+    }
+
+    private func gauge(_ metric: MetricDefinition, of node: SimulatedNode) -> Int {
+        node.metrics.snapshot(at: cluster.time.now).reduce(0) { sum, sample in
+            guard sample.metric.name == metric.name, case .integer(let value) = sample.value else {
+                return sum
+            }
+            return sum + Int(value)
+        }
+    }
+
+    // MARK: Transactions
+
+    /// Fetches a transactional record that many remote segments follow. The broker may download only from the record's
+    /// segment and from the next segment that aborts a transaction (KAFKA-16780).
+    func countDownloadsOfCommittedReads() {
+        waitUntilAllIsRemote()
+        let firstOffset = committedEnd
+        let producer = tiered.makeTransactionalProducer(id: 0, workload, transactionLength: nil)
+        producer.start()
+        tiered.waitUntil("many transactions are aborted") { tiered.transactions.abortCount >= 20 }
+        finish(producer)
+        // The last transaction has one record, which its marker follows.
+        let lastOffset = committedEnd - 2
+        startProducer()
+        advance(milliseconds: 1_500...2_000)
+        waitUntilAllIsRemote()
+        for offset in [firstOffset, lastOffset] {
+            let count = downloadedSegmentCount(fetching: offset)
+            require(
+                (1...2).contains(count), .remoteReadsAreBounded,
+                "the fetch at offset \(offset.rawValue) has downloaded from \(count) segments")
+        }
+        verifyTransactions()
+    }
+
+    /// Fetches one batch with `read_committed`, and returns the number of segments from which the leader downloads.
+    private func downloadedSegmentCount(fetching offset: Offset) -> Int {
+        guard let leader = inSync.last, let key = cluster.checker.key(of: partition) else {
+            return 0
+        }
+        var segments: Set<Substring> = []
+        tiered.store.onRead = { segments.insert($0.prefix { $0 != "." }) }
+        defer { tiered.store.onRead = nil }
+        var topic = FetchRequest.FetchTopic(
+            topic: partition.topic,
+            partitions: [.init(partition: 0, fetchOffset: offset.rawValue, partitionMaxBytes: 1)])
+        topic.topicID = key.topicID.uuid
+        let request = FetchRequest(
+            maxWaitMs: 2_000, minBytes: 1, isolationLevel: 1, topics: [topic])
+        workload.admin.perform("fetch offset \(offset.rawValue)", request, to: .node(leader.id)) {
+            $0.responses.first?.partitions.first?.errorCode ?? .unknownServerError
+        }
+        tiered.waitUntil("the fetch has ended") { workload.admin.isIdle }
+        return segments.count
+    }
+
+    /// Aborts a transaction whose record is only in the bucket and whose marker is local. All replicas then lose the
+    /// files from which they know of that transaction (decision 0267).
+    func loseSnapshots() {
+        let crashed = tiered.makeTransactionalProducer(
+            id: 0, workload, transactionLength: .seconds(9))
+        crashed.start()
+        tiered.waitUntil("the transaction has begun") {
+            inSync.last.map { cluster.checker.values(of: partition, on: $0.id) }?
+                .contains { $0.hasPrefix("t0/") } == true
+        }
+        let recordEnd = committedEnd.next
+        advance(milliseconds: 1_000...1_500)
+        stopProducers()
+        crashed.crash()
+        let successor = tiered.makeTransactionalProducer(
+            id: 0, incarnation: 1, workload, transactionLength: nil)
+        successor.start()
+        finish(successor)
+        tiered.waitUntil("the aborted record is only in the bucket") {
+            tiered.localStart(of: partition) >= recordEnd
+        }
+        advance(milliseconds: 1_000...1_500)
+        restartBrokers { node in
+            for suffix in [".snapshot", ".txnindex"] {
+                for path in tiered.paths(of: partition, on: node, endingIn: suffix) {
+                    node.disk.remove(path)
+                }
+            }
+        }
+        verifyTransactions()
+    }
+
+    /// Waits until `producer` has committed its last transaction, and the marker is committed.
+    private func finish(_ producer: SimulatedTransactionalProducer) {
+        producer.finish()
+        tiered.waitUntil("the last transaction is committed") { producer.isDone }
+        advance(milliseconds: 200...300)
+    }
+
+    private func verifyTransactions() {
+        let reader = tiered.readCommitted(workload)
+        guard tiered.waitUntil("all transactions are read", { tiered.transactions.isAllRead })
+        else {
+            return
+        }
+        tiered.transactions.verify()
+        reader.close()
+    }
+}

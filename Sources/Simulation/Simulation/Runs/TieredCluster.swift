@@ -1,0 +1,229 @@
+internal import Bytes
+internal import ClientRuntime
+internal import Model
+internal import SimulatedIO
+
+/// A cluster with tiered storage, its bucket, and the steps that the tiered storage simulations share.
+final class TieredCluster {
+    /// The circumstances of an unclean election.
+    enum UncleanElection: CaseIterable {
+        /// The elected replica has missed uploaded records. The other brokers return right after the election.
+        case staleReplica
+        /// The other brokers stay down for so long that the elected replica leads without the metadata topic.
+        case metadataOutage
+        /// The elected replica has an empty disk, and must wait until the other brokers have returned.
+        case emptyDisk
+    }
+
+    static let metadataTopic: Identifier = "__remote_log_metadata"
+    /// The time after which a broker's request to the metadata topic fails.
+    static let metadataTimeout = Duration.seconds(20)
+    private static let settlingTime = Duration.seconds(90)
+    private static let pollInterval = Duration.milliseconds(100)
+
+    let cluster: SimulatedCluster
+    let store: SimulatedObjectStore
+    let invariants: TieredStorageInvariants
+    let transactions: TransactionHistory
+    /// The number of records that consumers have read from the bucket.
+    private(set) var remoteReadCount = 0
+
+    init(seed: UInt64, _ plan: ClusterSpec) {
+        var plan = plan
+        plan.settings += [
+            "remote.log.storage.system.enable=true", "remote.log.manager.task.interval.ms=300",
+            "remote.log.manager.task.retry.backoff.max.ms=2000",
+            "log.retention.check.interval.ms=300",
+            "remote.log.reader.cache.bytes=1048576", "log.segment.delete.delay.ms=100",
+            "rlmm.config.remote.log.metadata.topic.num.partitions=2",
+            "transaction.state.log.num.partitions=1", "deleted.topic.retention.ms=8000",
+            "transaction.abort.timed.out.transaction.cleanup.interval.ms=1000",
+        ]
+        cluster = SimulatedCluster(seed: seed, plan)
+        store = SimulatedObjectStore(time: cluster.time, seed: seed)
+        for node in cluster.nodes { node.objectStore = store }
+        let report = { [unowned checker = cluster.checker] in checker.report($0, $1) }
+        invariants = TieredStorageInvariants(store, report: report)
+        cluster.checker.tiering = invariants
+        transactions = TransactionHistory(report: report)
+    }
+
+    /// Returns the configuration of a tiered topic with small segments.
+    static func topicSettings(localRetentionBytes: Int) -> [(name: String, value: String)] {
+        [
+            ("remote.storage.enable", "true"), ("internal.segment.bytes", "1024"),
+            ("index.interval.bytes", "256"), ("local.retention.bytes", "\(localRetentionBytes)"),
+        ]
+    }
+
+    var brokers: [SimulatedNode] { cluster.nodes.filter(\.role.isBroker) }
+
+    /// Returns the ISR members, with the leader last. The result is empty while the partition has no leader.
+    func inSync(_ partition: TopicPartition) -> [SimulatedNode] {
+        cluster.checker.inSync(partition).map { cluster[Int($0.rawValue)] }
+    }
+
+    /// Returns the highest offset at which the local log of any replica has begun.
+    func localStart(of partition: TopicPartition) -> Offset {
+        invariants.remoteOffsets(of: partition).upperBound
+    }
+
+    /// Returns the paths of a replica's files, without the files that the node has set aside.
+    func paths(of partition: TopicPartition, on node: SimulatedNode, endingIn suffix: String)
+        -> [String]
+    {
+        let directories = node.directories.map { "\($0)/\(partition)/" }
+        return node.disk.paths.filter {
+            $0.hasSuffix(suffix) && directories.contains(where: $0.hasPrefix)
+        }
+    }
+
+    /// Returns the number of a replica's local segments that have records.
+    func segmentCount(of partition: TopicPartition, on node: SimulatedNode) -> Int {
+        paths(of: partition, on: node, endingIn: ".log")
+            .filter { node.disk.bytes(of: $0)?.isEmpty == false }.count
+    }
+
+    /// Returns true if no replica of the partition has a local record.
+    func isOnlyRemote(_ partition: TopicPartition) -> Bool {
+        brokers.allSatisfy { segmentCount(of: partition, on: $0) == 0 }
+    }
+
+    // MARK: Clients
+
+    /// Starts to check the topic of `workload`.
+    func watch(_ workload: Workload, retentionBytes: Int?) {
+        invariants.watch(workload.topic, retentionBytes: retentionBytes)
+        // The general checker sees only the local logs, so `invariants` checks the start offsets instead.
+        for partition in workload.partitions {
+            cluster.checker.allowDeletion(partition, upTo: Offset(.max))
+        }
+    }
+
+    /// Starts a consumer at the earliest offset of a topic without transactions.
+    func readFromStart(_ workload: Workload) -> SimulatedConsumer {
+        let reader = workload.makeReader()
+        var positions: [TopicPartition: Offset] = [:]
+        reader.onRecord = { [unowned self] text, offset, partition in
+            invariants.checkRead(of: partition, from: positions[partition] ?? .zero, at: offset)
+            positions[partition] = offset.next
+            workload.history.recordReread(text, at: offset, of: partition)
+            if invariants.remoteOffsets(of: partition).contains(offset) { remoteReadCount += 1 }
+        }
+        reader.start()
+        return reader
+    }
+
+    /// Starts a `read_committed` consumer at the earliest offset, which passes its records to `transactions`.
+    func readCommitted(_ workload: Workload) -> SimulatedConsumer {
+        let reader = workload.makeReader(isolation: .readCommitted)
+        reader.onRecord = { [transactions] text, _, _ in transactions.read(text) }
+        reader.start()
+        return reader
+    }
+
+    /// Creates a transactional producer that has not started. The ID 0 uses version 2 of the transaction protocol.
+    func makeTransactionalProducer(
+        id: Int, incarnation: Int = 0, _ workload: Workload, transactionLength: Duration?
+    ) -> SimulatedTransactionalProducer {
+        let producer = SimulatedTransactionalProducer(
+            on: cluster.makeClient(), id: "t\(id)", incarnation: incarnation, workload,
+            usesTransactionV2: id == 0, history: transactions, timeline: cluster.timeline)
+        producer.transactionLength = transactionLength
+        return producer
+    }
+
+    // MARK: Steps
+
+    /// Advances time until `condition` holds. Reports `rule` and returns false if that takes too long. Also returns
+    /// false if the simulation has halted.
+    @discardableResult
+    func expect(_ rule: Invariant, _ cause: @autoclosure () -> String, _ condition: () -> Bool)
+        -> Bool
+    {
+        let deadline = cluster.time.now + Self.settlingTime
+        while !cluster.time.isHalted, cluster.time.now < deadline {
+            if condition() { return true }
+            cluster.time.advance(Self.pollInterval)
+        }
+        if !cluster.time.isHalted { cluster.checker.report(rule, cause()) }
+        return false
+    }
+
+    /// Advances time until a step has taken effect, as `expect` does.
+    @discardableResult
+    func waitUntil(_ expectation: String, _ condition: () -> Bool) -> Bool {
+        expect(.clusterRecovers, "timed out waiting until \(expectation)", condition)
+    }
+
+    /// Starts the nodes that are down, and waits until all replicas are in sync.
+    @discardableResult
+    func waitUntilHealthy() -> Bool {
+        expect(.clusterRecovers, cluster.checker.unhealthyReason ?? "a node does not serve") {
+            if cluster.nodes.contains(where: { !$0.isRunning }) { cluster.healAllFaults() }
+            return cluster.nodes.allSatisfy(\.isServing) && cluster.checker.unhealthyReason == nil
+        }
+    }
+
+    /// Kills a follower of a healthy partition, and returns it once the other replicas have deleted records that it
+    /// lacks. A producer must be running.
+    func leaveFollowerBehind(in partition: TopicPartition, replacingDisk: Bool = false)
+        -> SimulatedNode?
+    {
+        let followers = inSync(partition).dropLast()
+        guard !followers.isEmpty else { return nil }
+        let follower = followers[cluster.randomInt(0...followers.count - 1)]
+        if replacingDisk { follower.replaceDisk() } else { follower.kill() }
+        waitUntil("the killed follower has left the ISR") {
+            !inSync(partition).contains { $0 === follower }
+        }
+        let end = cluster.checker.committedEnd(of: partition)
+        let isBehind = waitUntil("later records are only in the bucket") {
+            localStart(of: partition) > end
+        }
+        return isBehind ? follower : nil
+    }
+
+    /// Elects a replica that lacks uploaded records, and waits until the cluster is healthy again. The cluster must be
+    /// healthy and have a dedicated controller. The topic must have a running producer and no consumer.
+    ///
+    /// - Returns: True if the election has discarded uploaded records.
+    @discardableResult
+    func electUncleanly(
+        _ kind: UncleanElection, in partition: TopicPartition, of workload: Workload
+    )
+        -> Bool
+    {
+        guard let elected = leaveFollowerBehind(in: partition, replacingDisk: kind == .emptyDisk)
+        else { return false }
+        cluster.time.advance(.milliseconds(cluster.randomInt(0...600)))
+        for broker in brokers { broker.kill() }
+        waitUntil("the partition has no leader") { inSync(partition).isEmpty }
+        elected.start()
+        waitUntil("the stale replica's broker serves") { elected.isServing }
+        let timeout = cluster.time.now + Self.metadataTimeout
+        var hasDiscardedUploads: Bool?
+        cluster.checker.allowUncleanElection(in: partition) { [unowned self] result in
+            hasDiscardedUploads = result.keptEnd < localStart(of: partition)
+            workload.history.forget(from: result.keptEnd, of: partition)
+            invariants.recordUncleanElection(
+                result, in: partition,
+                mayDiscardUploads: kind == .metadataOutage && cluster.time.now >= timeout)
+        }
+        workload.admin.electUncleanLeader(of: partition, through: elected.id)
+        waitUntil("the stale replica is elected") { inSync(partition).last === elected }
+        if kind != .staleReplica {
+            _ = cluster.time.advance(atMost: Self.metadataTimeout + .seconds(2)) {
+                hasDiscardedUploads != nil
+            }
+        }
+        cluster.healAllFaults()
+        waitUntil("the elected replica leads") { hasDiscardedUploads != nil }
+        let end = cluster.checker.committedEnd(of: partition)
+        waitUntil("the new leader commits records") {
+            cluster.checker.committedEnd(of: partition) > end
+        }
+        waitUntilHealthy()
+        return hasDiscardedUploads == true
+    }
+}
