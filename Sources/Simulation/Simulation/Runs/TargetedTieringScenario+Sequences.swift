@@ -39,13 +39,15 @@ extension TargetedTieringScenario {
         guard let end = invariants.overlapEnd(in: partition) else {
             return require(false, .clusterRecovers, "no remote segments overlap")
         }
-        var reader: SimulatedConsumer?
+        // At this rate, retention rarely passes both segments in one step.
+        stopProducers()
+        startProducer(every: .milliseconds(200))
         tiered.waitUntil("retention has passed the overlap") {
-            reader?.close()
-            reader = tiered.readFromStart(workload)
+            let reader = tiered.readFromStart(workload)
+            advance(milliseconds: 200...400)
+            reader.close()
             return invariants.remoteOffsets(of: partition).lowerBound >= end
         }
-        reader?.close()
         verifyRecords()
         verifyNoObjectsLeak()
     }
