@@ -8,6 +8,7 @@ public enum RegressionSeeds {
         ofFaults.map { (SimulationConfig($0.seed, .faults), $0.bug) }
         + ofGroups.map { (SimulationConfig($0.seed, .groups), $0.bug) }
         + ofLongFaults.map { (SimulationConfig($0.seed, .faults, long), $0.bug) }
+        + ofTiered.map { (SimulationConfig($0.seed, .tiered), $0.bug) }
 
     private static let long = FaultInjectionScenario.Size(nodeCount: 5, faultTime: .seconds(40))
 
@@ -124,6 +125,10 @@ public enum RegressionSeeds {
             "a member connected only to an isolated broker retried FindCoordinator there forever"
         ),
         (17_982_992, "the checker assumed that no outage outlasts a member's session"),
+    ]
+
+    private static let ofTiered: [(seed: UInt64, bug: String)] = [
+        (37, "the checker did not let retention overtake the final consumer")
     ]
 
     private static let ofLongFaults: [(seed: UInt64, bug: String)] = [

@@ -160,7 +160,7 @@ final class TargetedTieringScenario {
         let reader = tiered.readFromStart(workload)
         guard tiered.waitUntil("all records are read", { reader.hasReached(workload.history) })
         else { return }
-        workload.history.verify(reader.records)
+        tiered.verify(workload, against: reader)
         reader.close()
     }
 

@@ -114,6 +114,20 @@ final class TieredCluster {
         return reader
     }
 
+    /// Verifies the history of `workload` against a consumer from `readFromStart` that has reached the end.
+    ///
+    /// Retention may have overtaken the consumer, so only the records after its last reset count. `checkRead` has
+    /// already checked that each reset skipped only deleted records.
+    func verify(_ workload: Workload, against reader: SimulatedConsumer) {
+        workload.history.verify(
+            reader.records.mapValues { records in
+                let lastReset = records.indices.dropFirst().last {
+                    records[$0].offset != records[$0 - 1].offset.next
+                }
+                return Array(records[(lastReset ?? 0)...])
+            })
+    }
+
     /// Starts a `read_committed` consumer at the earliest offset, which passes its records to `transactions`.
     func readCommitted(_ workload: Workload) -> SimulatedConsumer {
         let reader = workload.makeReader(isolation: .readCommitted)

@@ -191,7 +191,7 @@ public final class TieredStorageScenario {
         else { return false }
         cluster.time.advance(.seconds(1))
         transactions.verify()
-        for (workload, reader) in plain { workload.history.verify(reader.records) }
+        for (workload, reader) in plain { tiered.verify(workload, against: reader) }
         for reader in [committed] + plain.map(\.reader) { reader.close() }
         return !cluster.time.isHalted
     }
