@@ -101,12 +101,13 @@ package final class LogDirectoryHandle: Sendable {
 
     // MARK: Checkpoints
 
-    /// Records that a log was deleted, so that a new log of the same name does not inherit its checkpoint entries.
+    /// Records that a log was deleted or has lost committed records, so that later records under the same name do not
+    /// inherit its checkpoint entries.
     package func markCheckpointsStale(_ name: TopicPartition) {
         stale.withLock { $0.names[name] = $0.round }
     }
 
-    /// Returns true if the checkpoint files may still have entries for an earlier log of this name.
+    /// Returns true if the checkpoint files may still have entries that `markCheckpointsStale` has invalidated.
     package func hasStaleCheckpoints(_ name: TopicPartition) -> Bool {
         stale.withLock { $0.names[name] != nil }
     }

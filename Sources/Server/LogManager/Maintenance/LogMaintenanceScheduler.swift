@@ -131,8 +131,8 @@ package final class LogMaintenanceScheduler {
         }
     }
 
-    /// Ends a round of writing all checkpoint files. If a full disk prevented a write, the round is retried after a
-    /// delay, and the logs that wait for it stay blocked.
+    /// Ends a round of writing all checkpoint files. If a write was skipped or the disk was full, the round is retried
+    /// after a delay, and the logs that wait for it stay blocked.
     private func roundEnded(_ isAllWritten: Bool) {
         isRoundRunning = false
         guard isAllWritten else {
@@ -192,6 +192,8 @@ package final class LogMaintenanceScheduler {
         // raise a recovery point that a truncation has lowered since.
         let own = kinds.filter { newestCollection[$0] == number }
             .map { (kind: $0, rows: gathered.offsets[$0]?[id] ?? [:]) }
+        // A round that skips a file does not count, because the newer collection may not be written to this directory.
+        let isComplete = own.count == kinds.count
         open.handle.flusher.perform { [shards] in
             do throws(FileError) {
                 try open.directory.checkPresent()
@@ -204,13 +206,13 @@ package final class LogMaintenanceScheduler {
                 }
                 return
             }
-            if let round { open.handle.checkpointsWritten(in: round) }
+            if let round, isComplete { open.handle.checkpointsWritten(in: round) }
             for (kind, rows) in own where kind == .recoveryPoint {
                 for shard in shards {
                     shard.post { $0.recoveryPointsWritten(rows, in: id, of: number) }
                 }
             }
-            me.post { scheduler, done in done(scheduler, true) }
+            me.post { scheduler, done in done(scheduler, isComplete) }
         }
     }
 

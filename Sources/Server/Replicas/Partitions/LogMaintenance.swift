@@ -46,7 +46,7 @@ package final class LogMaintenance: LogMaintainer {
         for partition in replicaManager.partitions.values + replicaManager.placement.duplicateLogs {
             let offset: Offset
             switch kind {
-            case .highWatermark: offset = partition.highWatermark
+            case .highWatermark: offset = partition.beginHighWatermarkCheckpoint()
             case .recoveryPoint: offset = partition.log.beginRecoveryPointCheckpoint()
             case .logStart: offset = partition.log.earliestOffset
             case .cleaner:
@@ -69,7 +69,8 @@ package final class LogMaintenance: LogMaintainer {
         {
             guard let point = points[partition.name] else { continue }
             let waited = partition.log.isRecoveryPointLowered
-            // The entries are not valid while the files may still list an earlier partition of the same name.
+            // The entries are not valid while the files may still list an earlier partition of the same name, or a high
+            // watermark above the log end offset.
             guard !partition.directory.hasStaleCheckpoints(partition.name) else { continue }
             partition.log.recoveryPointWritten(point)
             if waited, !partition.log.isRecoveryPointLowered {

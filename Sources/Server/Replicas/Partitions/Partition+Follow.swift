@@ -51,8 +51,7 @@ extension Partition {
         removeTruncatedCorruptRanges()
         self.follower?.truncated(to: log.logEndOffset)
         future?.sourceChanged()
-        // Appends are blocked until the lowered recovery point has been checkpointed.
-        if log.isRecoveryPointLowered { context.controlPlane?.run { $0.requestCheckpoints() } }
+        lowerCheckpointsToLogEnd()
         syncIfNeeded()
         replicaManager.followerListener?.followerOffsetsChanged(self)
     }
@@ -92,7 +91,7 @@ extension Partition {
         truncationClassifier.truncated(to: offset)
         corruptRanges = []
         idleHighWatermark = offset
-        if log.isRecoveryPointLowered { context.controlPlane?.run { $0.requestCheckpoints() } }
+        lowerCheckpointsToLogEnd()
         follower?.restarted(at: offset, acknowledgedEnd: acknowledgeableEnd)
         future?.sourceChanged()
         fetchWatches.recordChange()

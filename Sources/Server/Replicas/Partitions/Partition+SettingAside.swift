@@ -175,8 +175,8 @@ extension Partition {
         }
         guard state.leader != .none else { return }
         reportMissingRecords(isLeader: state.leader == context.nodeID)
-        // A log that has lost its end blocks appends until its lower recovery point has been checkpointed.
-        if log.isRecoveryPointLowered { context.controlPlane?.run { $0.requestCheckpoints() } }
+        // The log may have lost its end, or the previous process may have stopped right after a truncation.
+        lowerCheckpointsToLogEnd()
     }
 
     /// Reports the records that were missing at startup as lost if this replica leads without them. A follower fetches

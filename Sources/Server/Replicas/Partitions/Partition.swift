@@ -46,6 +46,9 @@ package final class Partition {
     var tailBatchHandle: TailBatchCache.Handle?
     /// The high watermark while the replica is neither leader nor follower.
     var idleHighWatermark: Offset
+    /// The highest high watermark that the checkpoint file may contain, including the writes in flight. It does not
+    /// cover an entry that is already marked as stale.
+    var maxCheckpointedHighWatermark: Offset
     /// True once this process has confirmed that the local log does not end below the records in tiered storage.
     var isLogEndConfirmed = false
     var remoteEndCheck: RemoteEndCheck?
@@ -85,6 +88,7 @@ package final class Partition {
         truncationClassifier = TruncationClassifier(logEnd: log.logEndOffset)
         self.replicaManager = replicaManager
         context = replicaManager.context
+        maxCheckpointedHighWatermark = highWatermark
         idleHighWatermark = min(max(highWatermark, log.logStartOffset), log.logEndOffset)
         log.highWatermarkAdvanced(to: idleHighWatermark)
     }

@@ -1,0 +1,29 @@
+internal import LogManager
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import ServerCore
+
+/// The rule that a replica never appends below an offset that its directory's checkpoint files may contain.
+///
+/// After a crash, the broker treats the records below the checkpointed recovery point as synced, and the records below
+/// the checkpointed high watermark as committed. Neither is true for records that replace a removed end of the log.
+extension Partition {
+    /// Returns the high watermark for a checkpoint write, and records that the file may contain this value from now on.
+    func beginHighWatermarkCheckpoint() -> Offset {
+        maxCheckpointedHighWatermark = max(maxCheckpointedHighWatermark, highWatermark)
+        return highWatermark
+    }
+
+    /// Requests new checkpoints if the log ends below the checkpointed recovery point or high watermark. Appends are
+    /// blocked until the new checkpoints have been written.
+    func lowerCheckpointsToLogEnd() {
+        if log.logEndOffset < maxCheckpointedHighWatermark {
+            // The recovery point of a log with stale entries stays unknown until all checkpoint files are rewritten.
+            directory.markCheckpointsStale(name)
+            log.markRecoveryPointUnknown()
+            maxCheckpointedHighWatermark = highWatermark
+        }
+        if log.isRecoveryPointLowered { context.controlPlane?.run { $0.requestCheckpoints() } }
+    }
+}
