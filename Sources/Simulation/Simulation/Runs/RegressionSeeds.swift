@@ -128,7 +128,9 @@ public enum RegressionSeeds {
     ]
 
     private static let ofTiered: [(seed: UInt64, bug: String)] = [
-        (37, "the checker did not let retention overtake the final consumer")
+        (37, "the checker did not let retention overtake the final consumer"),
+        (88, "the scenario required uploads to a degraded store to finish within a deadline"),
+        (130, "a high watermark checkpoint from before a truncation committed later records"),
     ]
 
     private static let ofLongFaults: [(seed: UInt64, bug: String)] = [

@@ -19,6 +19,8 @@ final class TieredCluster {
     /// The time after which a broker's request to the metadata topic fails.
     static let metadataTimeout = Duration.seconds(20)
     private static let settlingTime = Duration.seconds(90)
+    /// The time for which a step waits for uploads to a degraded store before it heals the store.
+    private static let degradedUploadTime = Duration.seconds(45)
     private static let pollInterval = Duration.milliseconds(100)
 
     let cluster: SimulatedCluster
@@ -181,6 +183,9 @@ final class TieredCluster {
 
     /// Kills a follower of a healthy partition, and returns it once the other replicas have deleted records that it
     /// lacks. A producer must be running.
+    ///
+    /// A degraded store can fail five of six upload attempts, so no deadline holds for its uploads. If the uploads take
+    /// too long, this method heals the store until they have finished.
     func leaveFollowerBehind(in partition: TopicPartition, replacingDisk: Bool = false)
         -> SimulatedNode?
     {
@@ -192,8 +197,11 @@ final class TieredCluster {
             !inSync(partition).contains { $0 === follower }
         }
         let end = cluster.checker.committedEnd(of: partition)
+        let (faults, healingTime) = (store.faults, cluster.time.now + Self.degradedUploadTime)
+        defer { store.faults = faults }
         let isBehind = waitUntil("later records are only in the bucket") {
-            localStart(of: partition) > end
+            if cluster.time.now >= healingTime { store.faults = SimulatedObjectStore.Faults() }
+            return localStart(of: partition) > end
         }
         return isBehind ? follower : nil
     }
