@@ -94,6 +94,23 @@ struct BackupSessionTests {
         #expect(session.takeNotices() == [])
     }
 
+    @Test(arguments: [false, true])
+    mutating func `a lower log start offset causes a new copy only if the last batch differs`(
+        differs: Bool
+    ) throws {
+        try fetch(0)
+        try fetch(1)
+        session.receive(logStarts: [partition: Offset(2)], now: Timestamp(0))
+        try interrupt(differs ? .reconnection : .leaderChange)
+        #expect(fetchOffset == Offset(2))
+        session.receive(logStarts: [partition: Offset(0)], now: Timestamp(0))
+        #expect(fetchOffset == Offset(1))
+        try fetch(1, value: differs ? "another history" : "secret")
+        let expected: [BackupSession.Notice] = differs ? [.truncated(partition)] : []
+        #expect(session.takeNotices() == expected)
+        #expect(fetchOffset == Offset(differs ? 0 : 2))
+    }
+
     @Test mutating func `a log is copied again if all brokers report a lower leader epoch`() throws
     {
         try fetch(0, epoch: LeaderEpoch(3))

@@ -29,7 +29,11 @@ struct LogTracker {
     private(set) var progress: LogProgress
     /// The batch that ends at `progress.position`, or nil if that batch was not copied.
     private(set) var lastBatch: BatchFingerprint?
+    /// The highest log start offset that any leader has reported.
     private(set) var logStartOffset = Offset.zero
+    /// The latest reported log start offset. It decreases if a broker returns to an earlier state, and also if a new
+    /// leader has deleted fewer records than its predecessor.
+    private var leaderStartOffset = Offset.zero
     /// The leader epoch in which a fetch has confirmed that the leader's log matches the copy. It is nil after a
     /// reconnection.
     var confirmedEpoch: LeaderEpoch?
@@ -75,6 +79,9 @@ struct LogTracker {
 
     /// Records the log start offset. Returns the offsets that were deleted before they were copied.
     mutating func advanceLogStart(to start: Offset) -> Range<Offset>? {
+        // A lower offset does not prove that the log differs, so it causes only a comparison of the last copied batch.
+        if start < leaderStartOffset { confirmedEpoch = nil }
+        leaderStartOffset = start
         logStartOffset = max(logStartOffset, start)
         guard start > progress.position else { return nil }
         let skipped = progress.position..<start
@@ -87,7 +94,8 @@ struct LogTracker {
     /// Returns the offset at which the last copied batch must be fetched again before the copy continues. Returns nil
     /// if the copy was already confirmed in this leader epoch, or if retention has deleted that batch.
     func comparisonOffset(in leaderEpoch: LeaderEpoch) -> Offset? {
-        guard confirmedEpoch != leaderEpoch, let lastBatch, lastBatch.lastOffset >= logStartOffset
+        guard confirmedEpoch != leaderEpoch, let lastBatch,
+            lastBatch.lastOffset >= leaderStartOffset
         else { return nil }
         return lastBatch.lastOffset
     }
