@@ -278,6 +278,76 @@ class Publications(CaptureTestCase):
         entries = "t1", "t2", "t3", "t4", "t5", "c1", "items.version", "c2"
         self.wait_for_status(*(f"have no effect: {entry}. " for entry in entries))
 
+    def assert_only_warns_of(self, tables):
+        self.wait_for_status(f"may have had rows before they were published, attached or renamed: {tables}.")
+        self.sql("CREATE TABLE later (id int PRIMARY KEY); INSERT INTO items VALUES (1000)")
+        self.wait_for_check_of("later")
+        self.assert_converges()
+        self.assertNotIn("they had rows", self.status())
+        self.assertNotIn("have rows, but", self.status())
+
+    def wait_for_horizon(self):
+        self.wait(lambda: "horizon" in self.worker.offset(self.name).get("captured_tables", ""), "the horizon")
+
+    def test_new_tables_that_the_connector_may_not_read_cause_only_a_warning(self):
+        self.prepare_publication(
+            "unreadable",
+            "FOR ALL TABLES WITH (publish_via_partition_root = true)",
+            setup="""CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY RANGE (id);
+            CREATE ROLE reader LOGIN REPLICATION PASSWORD 'pw'; GRANT SELECT ON items, signals, parts TO reader;""",
+        )
+        self.config |= {"database.user": "reader", "database.password": "pw", "table.include.list": "public..*"}
+        self.start_streaming()
+        self.wait_for_horizon()
+        self.sql("CREATE TABLE part PARTITION OF parts DEFAULT; CREATE UNLOGGED TABLE scratch (id int)")
+        self.assert_only_warns_of("public.part")
+
+    def test_tables_whose_rows_all_have_events_cause_only_a_warning(self):
+        self.prepare_publication(
+            "unsure",
+            "FOR ALL TABLES WITH (publish_via_partition_root = true)",
+            setup="""CREATE TABLE vacant (id int PRIMARY KEY); CREATE ROLE heir;
+            CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY RANGE (id);
+            CREATE TABLE part PARTITION OF parts DEFAULT; INSERT INTO parts VALUES (1);""",
+        )
+        self.config["table.exclude.list"] = "public.vacant"
+        self.start_streaming()
+        self.wait_for_horizon()
+        self.stop_connector()
+        self.sql("CREATE TABLE owned (id int PRIMARY KEY)")
+        self.sql("INSERT INTO owned VALUES (1); INSERT INTO vacant VALUES (1)")
+        self.sql("ALTER TABLE owned OWNER TO heir; ALTER TABLE part RENAME TO renamed")
+        self.worker.create(self.name, self.config | {"table.exclude.list": ""})
+        self.resume_connector()
+        self.assert_only_warns_of("public.owned, public.renamed, public.vacant")
+
+    def test_a_snapshot_repairs_a_newly_included_table_although_the_task_restarts_during_the_snapshot(self):
+        setup = """CREATE TABLE slow (id int PRIMARY KEY); INSERT INTO slow SELECT generate_series(1, 10000);
+            CREATE SEQUENCE gate; CREATE FUNCTION delay() RETURNS bool LANGUAGE plpgsql AS $$ BEGIN
+                IF (SELECT is_called FROM gate) THEN RETURN false; END IF;
+                PERFORM pg_sleep(0.05); RETURN true; END $$;"""
+        self.prepare_publication("interrupted", "FOR ALL TABLES", setup)
+        self.config |= {"table.exclude.list": "public.items", "max.batch.size": "1"}
+        self.config |= {"incremental.snapshot.chunk.size": "2", "snapshot.include.collection.list": "public.signals"}
+        self.start_streaming()
+        self.wait_for_horizon()
+        self.config["table.exclude.list"] = ""
+        self.worker.create(self.name, self.config)
+        self.wait_for_status("FAILED", "they had rows before they were published, attached or renamed: public.items.")
+        # The snapshot reads items, and then reads the second table slowly until the sequence is used.
+        condition = {"data-collection": "public.slow", "filter": "delay()"}
+        data = json.dumps({"data-collections": ["public.items", "public.slow"], "additional-conditions": [condition]})
+        self.sql(f"INSERT INTO signals (type, data) VALUES ('execute-snapshot', '{data}')")
+        eventually(
+            lambda: '"next":["public","slow"' in self.worker.offset(self.name).get("snapshot_requests", ""), self.status
+        )
+        self.stop_connector()
+        self.sql("SELECT nextval('gate')")
+        self.resume_connector()
+        self.assert_converges()
+        self.wait(lambda: "earlier_rows" not in self.worker.offset(self.name)["captured_tables"], "the repair")
+        self.wait(lambda: "they had rows" not in self.status(), "the end of the warning")
+
     def test_table_maintenance_and_new_tables_cause_no_warning_about_missing_change_events(self):
         self.prepare_publication("routine", "FOR TABLE items, signals")
         self.config["skipped.operations"] = "none"

@@ -123,9 +123,9 @@ import Testing
                 nil, nil
             ),
             (unpublished, original, .hasRows, nil),
-            (unpublished, State(id: 5, file: 6, membership: "m"), .hasRows, .earlierRows),
-            (unpublished, original, .hasRowsFromBeforeCapture, .earlierRows),
-            (nil, original, .hasRows, .earlierRows), (nil, original, nil, nil),
+            (unpublished, State(id: 5, file: 6, membership: "m"), .hasRows, .possibleEarlierRows),
+            (unpublished, original, .hasRowsFromBeforeCapture, .possibleEarlierRows),
+            (nil, original, .hasRows, .possibleEarlierRows), (nil, original, nil, nil),
             (nil, State(id: 10, file: 10, membership: "m"), .hasRows, nil),
         ]
         for (old, new, confirming, expected) in cases {
@@ -133,6 +133,47 @@ import Testing
             _ = ledger.update(to: ["t": new], newestID: 10) { probe, _ in probe == confirming }
             #expect(ledger.entries["t"]?.gap == expected, "\(String(describing: old)) to \(new)")
         }
+    }
+
+    /// Returns the ledger of a restarted task.
+    private func restored(_ ledger: TableLedger) throws -> TableLedger {
+        var position = CapturePosition()
+        position.tables = ledger
+        return try CapturePosition(position.offset).tables
+    }
+
+    @Test func `a loss is confirmed only by old rows of a table that never had events`() throws {
+        let unpublished = State(id: 5, file: 5, membership: "")
+        let cases: [([[String: State]], hasOldRows: Bool, TableLedger.EventGap)] = [
+            ([[:]], true, .earlierRows), ([[:]], false, .possibleEarlierRows),
+            ([[:], ["t": unpublished]], true, .earlierRows),
+            ([["t": unpublished]], true, .possibleEarlierRows),
+            ([["t": original], ["t": unpublished]], true, .possibleEarlierRows),
+            ([["t": original], [:]], true, .possibleEarlierRows),
+            ([["old_name": original]], true, .possibleEarlierRows),
+        ]
+        for (history, hasOldRows, expected) in cases {
+            var ledger = TableLedger()
+            for states in history + [["t": original]] {
+                _ = ledger.update(to: states, newestID: 9) { probe, _ in
+                    hasOldRows || probe != .hasRowsBefore(horizon: 100)
+                }
+                ledger.advanceHorizon(to: 100)
+                ledger = try restored(ledger)
+            }
+            #expect(ledger.entries["t"]?.gap == expected, "\(history)")
+        }
+    }
+
+    @Test func `a snapshot repairs a table although the task restarts meanwhile`() throws {
+        var ledger = ledger(nil)
+        ledger.advanceHorizon(to: 100)
+        _ = ledger.update(to: ["t": original], newestID: 9) { _, _ in true }
+        ledger.snapshotStarted(ofTables: ["t"])
+        ledger = try restored(ledger)
+        #expect(ledger.tableNames(with: .earlierRows) == ["t"])
+        ledger.snapshotCompleted(ofTables: ["t"])
+        #expect(ledger.tableNames(with: .earlierRows).isEmpty)
     }
 
     @Test func `a streamed TRUNCATE is not reported as a rewrite after the task restarts`() throws {
@@ -164,6 +205,7 @@ import Testing
         var states = Dictionary(uniqueKeysWithValues: (0..<1_000).map { ("table\($0)", original) })
         var position = CapturePosition()
         _ = position.tables.update(to: states, newestID: 9) { _, _ in true }
+        position.tables.advanceHorizon(to: 100)
         for id: UInt32 in [6, 7] {
             states["t"] = State(id: id, file: id, membership: "m")
             _ = position.tables.update(to: states, newestID: 9) { _, _ in true }

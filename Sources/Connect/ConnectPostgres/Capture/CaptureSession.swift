@@ -36,6 +36,8 @@ final class CaptureSession {
     /// The tables that the current snapshot reads in full, and whose missing events the snapshot therefore repairs.
     private var repairedTables: [String] = []
     private var missingRows: MissingRowsCheck<LSN>
+    /// The horizon of the last complete check, and the WAL position at which the ledger can adopt that horizon.
+    private var pendingHorizon: (transactionID: UInt32, lsn: LSN)?
 
     private var snapshotCatalog: PostgresCatalog?
     private var snapshotTables: (request: SnapshotRequest, tables: [PostgresCatalog.Table])?
@@ -85,11 +87,14 @@ final class CaptureSession {
 
     /// Checks for conditions under which the stream silently omits changes, and updates the task's warnings.
     func checkForMissingChanges(position: inout CapturePosition) throws {
+        let horizon = try catalog.oldestRunningTransactionID()
         let coverage = try PublicationCoverage(catalog)
         try PublicationCheck(catalog: catalog, coverage: coverage).updateWarnings()
         try NameSettingsCheck.updateWarnings(catalog: catalog, coverage: coverage)
         guard settings[PostgresKeys.snapshotMode] != .initialOnly else { return }
-        try SilentRowChangeCheck(catalog: catalog, coverage: coverage).run(ledger: &position.tables)
+        try SilentRowChangeCheck(catalog: catalog, coverage: coverage, horizon: horizon)
+            .run(ledger: &position.tables)
+        if position.tables.isComplete { pendingHorizon = (horizon, try catalog.walPosition()) }
         let setup = ReplicationSetup(catalog: catalog)
         try setup.checkActiveSlot()
         guard isStandby, stream != nil else { return }
@@ -167,6 +172,7 @@ final class CaptureSession {
         }
         // A signal has changed the snapshot request, so the open snapshot transaction is obsolete.
         if let reader, reader.request != position.snapshots.first { try abandonSnapshot() }
+        if position.snapshots.isEmpty { snapshotTables = nil }
     }
 
     /// Processes a replication message that precedes the stored offset. Such a message produces no event.
@@ -206,8 +212,13 @@ final class CaptureSession {
         throw ConnectError(.retriable, "\(cause). The connector starts again.")
     }
 
-    /// Copies the progress of the running snapshot into `position`, and shows it in the task's status.
+    /// Copies the ledger's horizon and the progress of the running snapshot into `position`, and shows the progress in
+    /// the task's status.
     func recordProgress(in position: inout CapturePosition) {
+        if let (horizon, lsn) = pendingHorizon, position.commit ?? .zero >= lsn {
+            position.tables.advanceHorizon(to: horizon)
+            pendingHorizon = nil
+        }
         guard let reader, isSnapshotDue else { return }
         position.snapshotLSN = reader.watermark
         guard let progress = reader.progress else {
@@ -330,15 +341,19 @@ final class CaptureSession {
             "snapshotStarted",
             ["kind": request.kind.rawValue, "tables": tables.count, "rowsDone": request.rows])
         snapshotTables = (request, tables)
-        let unfiltered = Set(
-            try tables.filter { try request.filter(for: $0.name) == nil }.map(\.id))
-        repairedTables = all.filter { unfiltered.contains($0.id) || unfiltered.contains($0.rootID) }
-            .map(\.name.description)
-        if request.cursor == nil, stream != nil {
-            // Detect tables with missing events first, so that this snapshot is recorded as their repair.
-            try checkForMissingChanges(position: &position)
-            position.tables.snapshotStarted(ofTables: repairedTables)
+        func namesWithPartitions(of selected: [PostgresCatalog.Table]) -> [String] {
+            let ids = Set(selected.map(\.id))
+            return all.filter { ids.contains($0.id) || ids.contains($0.rootID) }
+                .map(\.name.description)
         }
+        let unfiltered = try tables.filter { try request.filter(for: $0.name) == nil }
+        repairedTables = namesWithPartitions(of: unfiltered)
+        // Detect tables with missing events first, so that this snapshot is recorded as their repair.
+        if request.cursor == nil, stream != nil { try checkForMissingChanges(position: &position) }
+        let unread = unfiltered.filter { table in
+            request.cursor.map { $0.table < table.name } ?? true
+        }
+        position.tables.snapshotStarted(ofTables: namesWithPartitions(of: unread))
         return tables
     }
 }

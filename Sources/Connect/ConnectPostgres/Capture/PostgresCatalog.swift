@@ -66,6 +66,12 @@ final class PostgresCatalog {
         try connection.row("SELECT pg_is_in_recovery()", count: 1)[0].isTrue
     }
 
+    /// Returns the lowest ID of a transaction that has not ended yet.
+    func oldestRunningTransactionID() throws -> UInt32 {
+        let query: SQLStatement = "SELECT txid_snapshot_xmin(txid_current_snapshot())"
+        return UInt32(truncatingIfNeeded: try connection.row(query, count: 1)[0].integer ?? 0)
+    }
+
     /// Returns all user tables in the order of their names.
     func tables() throws -> [Table] {
         let query: SQLStatement = """

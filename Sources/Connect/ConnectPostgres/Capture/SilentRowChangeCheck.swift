@@ -11,6 +11,8 @@ struct SilentRowChangeCheck {
 
     let catalog: PostgresCatalog
     let coverage: PublicationCoverage
+    /// All transactions with a lower ID had ended before `coverage` was read.
+    let horizon: UInt32
 
     private var publication: String { catalog.settings[PostgresKeys.publication] }
 
@@ -62,8 +64,9 @@ struct SilentRowChangeCheck {
                 || settings[PostgresKeys.publicationMode] == .filtered
         else { return }
         let unstreamed = coverage.unpublished + coverage.capturedLeaves.filter(\.isUnlogged)
-        let names = try unstreamed.filter { try evaluate(.hasRows, about: $0) == true }
-            .map(\.name.description)
+        let names = try unstreamed.filter {
+            try evaluate(.hasRowsBefore(horizon: horizon), about: $0) == true
+        }.map(\.name.description)
         let text =
             "These captured tables have rows, but they are unlogged or the publication \(publication) lacks them: "
             + "\(names.abbreviatedList). Publish the tables and request a snapshot, or exclude the tables."
@@ -80,6 +83,11 @@ struct SilentRowChangeCheck {
                     (
                         earlierRowsKind,
                         "they had rows before they were published, attached or renamed"
+                    )
+                case .possibleEarlierRows:
+                    (
+                        "tablesMayHaveHadRows",
+                        "they may have had rows before they were published, attached or renamed"
                     )
                 case .republished:
                     (
@@ -158,6 +166,8 @@ struct SilentRowChangeCheck {
         let condition =
             switch probe {
             case .hasRows: "bool_or(true)"
+            case .hasRowsBefore(let horizon):
+                "age('\(horizon)'::xid) >= 0 AND bool_or(age(writer) > age('\(horizon)'::xid))"
             case .hasRowsFromBeforeCapture:
                 // Compare with the `xmin` in pg_type, which changes with a rename but not with GRANT or CREATE INDEX.
                 """
@@ -179,7 +189,8 @@ struct SilentRowChangeCheck {
                 return try !catalog.connection.rows(query, count: 1).isEmpty
             }
         } catch let error as SQLError where error.kind == .permission {
-            // Without the privilege to read the rows, assume the worse case: the table's topic lacks events.
+            // Without the privilege to read the rows, the task cannot confirm a loss, but warns of a possible loss.
+            if case .hasRowsBefore = probe { return false }
             return true
         } catch let error as SQLError
             where error.sqlState == Self.lockNotAvailableState

@@ -10,8 +10,10 @@ internal import TextFormats
 struct TableLedger: Equatable {
     /// The reason why a table's topic may lack events.
     enum EventGap: String, CaseIterable {
-        /// The table had rows when capture of the table began.
+        /// The table is known to have had rows when capture of the table began. Only this gap fails the task.
         case earlierRows = "earlier_rows"
+        /// The table may have had rows when capture of the table began.
+        case possibleEarlierRows = "possible_earlier_rows"
         /// The table has left the publication, or its publication has been altered.
         case republished
         /// Another table has taken the name of the captured table.
@@ -40,9 +42,12 @@ struct TableLedger: Equatable {
     }
 
     /// A condition that the task tests on the rows of a table.
-    enum RowProbe {
+    enum RowProbe: Equatable {
         case hasRows
-        /// Tests whether any row was written before the table was renamed, attached as a partition or published.
+        /// Tests whether any row has a transaction ID that precedes a horizon. Only this probe can confirm a loss.
+        case hasRowsBefore(horizon: UInt32)
+        /// Tests whether any row seems older than the table's name, attachment or publication. A new owner or a long
+        /// transaction can also satisfy this probe.
         case hasRowsFromBeforeCapture
         /// Tests whether the table's new data file lacks the earlier row versions, as after ALTER TABLE or TRUNCATE.
         /// VACUUM FULL and CLUSTER keep the rows' transaction IDs.
@@ -52,16 +57,25 @@ struct TableLedger: Equatable {
     struct Entry: Equatable {
         var state: State
         var gap: EventGap?
-        /// True if a snapshot of the table began after events were missed. The offset does not store this flag.
+        /// True if a snapshot of the table began after events were missed.
         var isBeingRepaired = false
+        /// True if neither the stream nor a snapshot has ever included the table.
+        var hasNoEvents = false
     }
 
     /// The maximum size of the ledger in a source offset, in bytes. A larger ledger stores only its gaps.
     static let storedBytesMax = 16_384
+    private static let formerIDsMax = 64
 
     private(set) var entries: [String: Entry] = [:]
     /// The highest OID of any table at the last check, or nil before the first check.
     private var newestID: UInt32?
+    /// All transactions with a lower ID had ended before a completed check, and the stream has passed their commits.
+    private var horizon: UInt32?
+    /// The OIDs of the latest tables that have left the ledger. Their rows may have events.
+    private var formerIDs: [UInt32] = []
+    /// True if the last update has found no table locked, so that `entries` describes all captured tables.
+    private(set) var isComplete = true
     /// The OIDs of the tables for which the stream has reported a TRUNCATE since the last check.
     private var truncatedIDs: Set<UInt32> = []
     /// The JSON text for the offset. It is cached because every poll returns an offset.
@@ -71,17 +85,21 @@ struct TableLedger: Equatable {
 
     init(stored json: JSONValue) {
         newestID = json["newest"]?.string.flatMap { UInt32($0) }
-        truncatedIDs = Set(json["truncated"]?.array?.compactMap { UInt32($0.string ?? "") } ?? [])
+        horizon = json["horizon"]?.string.flatMap { UInt32($0) }
+        formerIDs = json["former"].strings.compactMap { UInt32($0) }
+        truncatedIDs = Set(json["truncated"].strings.compactMap { UInt32($0) })
         for member in json["tables"]?.members ?? [] {
             let parts = (member.value.string ?? "").split(
                 separator: ":", omittingEmptySubsequences: false)
             let numbers = parts.prefix(4).compactMap { UInt32($0) }
-            guard parts.count == 6, numbers.count == 4 else { continue }
+            guard parts.count >= 6, numbers.count == 4 else { continue }
             entries[member.name] = Entry(
                 state: State(
                     id: numbers[0], file: numbers[1], membership: String(parts[4]),
                     nameVersion: NameVersion(writer: numbers[2], owner: numbers[3])),
-                gap: EventGap(rawValue: String(parts[5])))
+                gap: EventGap(rawValue: String(parts[5])),
+                isBeingRepaired: parts[6...].contains("repairing"),
+                hasNoEvents: parts[6...].contains("no_events"))
         }
         updateStoredJSON()
     }
@@ -94,30 +112,49 @@ struct TableLedger: Equatable {
     mutating func update(
         to states: [String: State], newestID: UInt32, probe: (RowProbe, String) throws -> Bool?
     ) rethrows -> [String] {
-        var updated: [String: Entry] = [:]
-        var isComplete = true
-        for (name, state) in states.sorted(by: { $0.key < $1.key }) {
-            var entry = entries[name] ?? Entry(state: state)
-            if let (gap, condition) = possibleGap(from: entries[name]?.state, to: state) {
-                guard let isConfirmed = try condition.map({ try probe($0, name) }) ?? true else {
-                    updated[name] = entries[name]
-                    isComplete = isComplete && entries[name] != nil
-                    continue
-                }
-                if isConfirmed {
-                    // Rows that are known to be missing take precedence over events that may be missing.
-                    if entry.gap != .earlierRows { entry.gap = gap }
-                    entry.isBeingRepaired = false
-                }
-            }
-            entry.state = state
-            updated[name] = entry
-        }
         let removed = entries.keys.filter { states[$0] == nil }.sorted()
+        let removedIDs = removed.compactMap { entries[$0]?.state.id }
+        formerIDs = Array((formerIDs + removedIDs).suffix(Self.formerIDsMax))
+        var updated: [String: Entry] = [:]
+        isComplete = true
+        for (name, state) in states.sorted(by: { $0.key < $1.key }) {
+            let entry = try updatedEntry(entries[name], to: state) { try probe($0, name) }
+            updated[name] = entry ?? entries[name]
+            isComplete = isComplete && entry != nil
+        }
         entries = updated
         if isComplete { self.newestID = newestID }
         updateStoredJSON()
         return removed
+    }
+
+    /// Returns a table's entry for its new state, or nil if the table is locked.
+    private func updatedEntry(_ old: Entry?, to state: State, probe: (RowProbe) throws -> Bool?)
+        rethrows -> Entry?
+    {
+        let isNew = newestID != nil && !formerIDs.contains(state.id)
+        var entry = old ?? Entry(state: state, hasNoEvents: isNew)
+        var candidates = possibleGap(from: old?.state, to: state).map { [$0] } ?? []
+        if candidates.first?.0 == .possibleEarlierRows, entry.hasNoEvents, let horizon {
+            candidates.insert((.earlierRows, .hasRowsBefore(horizon: horizon)), at: 0)
+        }
+        for (gap, condition) in candidates {
+            guard let applies = try condition.map({ try probe($0) }) ?? true else { return nil }
+            guard applies else { continue }
+            // Rows that are known to be missing take precedence over events that may be missing.
+            if entry.gap != .earlierRows { entry.gap = gap }
+            entry.isBeingRepaired = false
+            break
+        }
+        entry.state = state
+        if !state.membership.isEmpty { entry.hasNoEvents = false }
+        return entry
+    }
+
+    /// Records the horizon of a complete update, after the stream has passed the WAL position of that update.
+    mutating func advanceHorizon(to horizon: UInt32) {
+        self.horizon = horizon
+        updateStoredJSON()
     }
 
     /// Compares two states of a table, and returns the reason why events may be missing, or nil if no event is missing.
@@ -126,13 +163,15 @@ struct TableLedger: Equatable {
         guard let newestID else { return nil }
         guard let old else {
             guard !new.membership.isEmpty else { return nil }
-            return (.earlierRows, new.id <= newestID ? .hasRows : .hasRowsFromBeforeCapture)
+            return (.possibleEarlierRows, new.id <= newestID ? .hasRows : .hasRowsFromBeforeCapture)
         }
         if old.id != new.id { return (.replaced, nil) }
         if old.membership != new.membership {
             guard old.membership.isEmpty else { return (.republished, nil) }
             // SET LOGGED rewrites all rows and so hides their age. After a rewrite, any existing row may lack an event.
-            return (.earlierRows, old.file == new.file ? .hasRowsFromBeforeCapture : .hasRows)
+            return (
+                .possibleEarlierRows, old.file == new.file ? .hasRowsFromBeforeCapture : .hasRows
+            )
         }
         if old.nameVersion != new.nameVersion, old.nameVersion.owner == new.nameVersion.owner {
             return (.renamed, nil)
@@ -146,7 +185,11 @@ struct TableLedger: Equatable {
 
     /// Records that a snapshot has started to read all rows of the named tables.
     mutating func snapshotStarted(ofTables names: [String]) {
-        for name in names { entries[name]?.isBeingRepaired = true }
+        for name in names {
+            entries[name]?.isBeingRepaired = true
+            entries[name]?.hasNoEvents = false
+        }
+        updateStoredJSON()
     }
 
     /// Marks the named tables as complete again, unless a table has missed further events since the snapshot began.
@@ -191,11 +234,15 @@ struct TableLedger: Equatable {
         let tables = entries.sorted { $0.key < $1.key }.map { name, entry in
             let (state, gap) = (entry.state, entry.gap?.rawValue ?? "")
             let numbers = [state.id, state.file, state.nameVersion.writer, state.nameVersion.owner]
-            let parts = numbers.map { "\($0)" } + [state.membership, gap]
+            var parts = numbers.map { "\($0)" } + [state.membership, gap]
+            if entry.isBeingRepaired, entry.gap != nil { parts.append("repairing") }
+            if entry.hasNoEvents { parts.append("no_events") }
             return JSONValue.Member(name: name, value: .string(parts.joined(separator: ":")))
         }
         let truncated = truncatedIDs.sorted().map { JSONValue.string("\($0)") }
+        let former = formerIDs.map { JSONValue.string("\($0)") }
         let text = JSONValue(fields: [
+            "horizon": horizon.map { .string("\($0)") }, "former": .array(former),
             "newest": newestID.map { .string("\($0)") }, "truncated": .array(truncated),
             "tables": .object(tables),
         ]).text()
