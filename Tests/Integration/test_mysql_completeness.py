@@ -487,6 +487,23 @@ class BadInput:
         self.sql(insert([2]))
         self.assert_changes([("c", 2)])
 
+    def test_added_tables_whose_rows_all_have_events_cause_only_a_warning(self):
+        setup = ITEMS + "CREATE TABLE vacant (id int PRIMARY KEY); CREATE TABLE copy LIKE items;"
+        self.prepare("unsure", setup, 1, table_include_list="unsure.items,unsure.renamed")
+        self.start_streaming()
+        self.stop_connector()
+        self.sql("""CREATE TABLE created (id int PRIMARY KEY); INSERT INTO created VALUES (1), (2);
+            RENAME TABLE vacant TO renamed; INSERT INTO renamed VALUES (1);
+            INSERT INTO copy SELECT * FROM items; RENAME TABLE items TO old; RENAME TABLE copy TO items""")
+        self.reconfigure(table_include_list="unsure.items,unsure.renamed,unsure.created")
+        self.resume_connector()
+        self.wait_for_warning("may have rows without events: unsure.created, unsure.renamed. ")
+        for key in 2, 3:
+            self.sql(insert([key]))
+            self.wait_until_committed()
+        self.assert_converges()
+        self.assertNotIn("earlier rows have no events", self.status())
+
     def test_the_connector_uses_tls_only_if_the_servers_certificate_is_trusted(self):
         self.server = self.start_server(1)
         trusted, other = (self.server.make_certificate(name, self.server.directory) for name in ("server", "other"))

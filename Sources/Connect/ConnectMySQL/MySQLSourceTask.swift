@@ -15,6 +15,8 @@ final class MySQLSourceTask: SourceTask {
     private let collector: BatchCollector
 
     private var session: BinlogSession?
+    /// The snapshots that completed as the last session failed. The next session records their tables as repaired.
+    private var completedSnapshots: [SnapshotRequest] = []
     private var position: BinlogPosition
     /// The position in the latest offset that `poll` has returned, and the time of that call.
     private var reported: (position: BinlogPosition?, time: Duration) = (nil, .zero)
@@ -42,6 +44,7 @@ final class MySQLSourceTask: SourceTask {
         try collector.collect(fillBatch) {
             // Discard the session. The position matches the collected events, so a new session can resume from it.
             session?.snapshots.recordProgress(in: &position)
+            completedSnapshots += session?.snapshots.completedRequests ?? []
             session = nil
         }
         position.lossWarnings = LossWarnings(in: warnings)
@@ -72,6 +75,8 @@ final class MySQLSourceTask: SourceTask {
         try session.start(position: &position)
         context.log.info("captureStarted", ["position": position.debeziumOffset])
         self.session = session
+        session.snapshots.completedRequests = exchange(&completedSnapshots, with: [])
+        try session.finishBatch(position: &position)
         return session
     }
 

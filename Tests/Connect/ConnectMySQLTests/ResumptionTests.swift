@@ -110,6 +110,31 @@ import Testing
         #expect(scope.addedTables.isEmpty)
     }
 
+    @Test func `a loss is confirmed only if a table has more rows than the stream has inserted`()
+        throws
+    {
+        let (narrow, wide) = (
+            try makeSettings(["table.include.list": "shop.other"]), try makeSettings()
+        )
+        let cases: [([MySQLSettings], rows: Int64?, isConfirmed: Bool)] = [
+            ([narrow, wide], 3, true), ([narrow, wide], 2, false), ([narrow, wide], nil, false),
+            ([wide, narrow, wide], 3, false),
+        ]
+        for (history, rows, isConfirmed) in cases {
+            var position = BinlogPosition()
+            position.coordinates = BinlogCoordinates(file: "binlog.000001")
+            for settings in history {
+                try position.scope.update(
+                    to: settings, captured: [itemsName].filter { try settings.captures($0) })
+            }
+            position.scope.recordInserts(2, into: "shop.items")
+            var scope = try BinlogPosition(position.offset).scope
+            scope.confirmLosses(rowCounts: rows.map { ["shop.items": $0] } ?? [:])
+            #expect(scope.addedTables == ["shop.items"])
+            #expect(scope.confirmedTables == (isConfirmed ? ["shop.items"] : []))
+        }
+    }
+
     @Test func `a snapshot after a grant reads only the tables that the history lacks`() throws {
         let (settings, hidden) = (try makeSettings(), TableName(schema: "shop", table: "a+b"))
         let revealed = try CaptureScope().revealedTables(

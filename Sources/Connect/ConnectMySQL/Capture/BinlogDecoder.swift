@@ -388,6 +388,10 @@ final class BinlogDecoder {
                 signals.append(cells)
             }
         }
+        if format.operation == .create, !position.scope.addedTables.isEmpty {
+            let inserted = count - transaction.rows[table.qualifiedName, default: 0]
+            position.scope.recordInserts(inserted, into: table.name.description)
+        }
         (transaction.rows[table.qualifiedName], transaction.hasWrittenEvents) = (count, true)
         if count > returned || transaction.debeziumProgress != nil {
             position.partial?.rows[table.qualifiedName] = count

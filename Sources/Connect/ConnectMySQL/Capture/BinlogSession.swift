@@ -37,6 +37,8 @@ final class BinlogSession {
     /// the task for longer than the stream's timeout.
     private var isServerSilent = false
     private var missingRows: MissingRowsCheck<BinlogCoordinates>
+    /// The row counts of the added tables at the last check, and the end of the binlog after that check.
+    private var pendingRowCounts: (counts: [String: Int64], end: BinlogCoordinates)?
 
     private var settings: MySQLSettings { writer.settings }
 
@@ -99,7 +101,9 @@ final class BinlogSession {
 
     /// Processes one snapshot row or one binlog event, and waits at most `limit` for the server.
     func step(position: inout BinlogPosition, waiting limit: Duration) throws -> CaptureStep {
-        if let step = try snapshots.step(position: &position) { return step }
+        let snapshotStep = try snapshots.step(position: &position)
+        try recordCompletedSnapshots(in: &position)
+        if let snapshotStep { return snapshotStep }
         guard streams, let coordinates = position.coordinates else {
             try context.sleep(for: limit)
             return .idle
@@ -115,9 +119,18 @@ final class BinlogSession {
         return step
     }
 
-    /// Copies the progress of snapshots into `position` at the end of a batch.
+    /// Copies the progress of snapshots and the confirmed losses into `position` at the end of a batch.
     func finishBatch(position: inout BinlogPosition) throws {
         snapshots.recordProgress(in: &position)
+        try recordCompletedSnapshots(in: &position)
+        if let (counts, end) = pendingRowCounts, !streams || position.coordinates ?? end >= end {
+            position.scope.confirmLosses(rowCounts: counts)
+            position.scope.updateWarning(in: warnings)
+            pendingRowCounts = nil
+        }
+    }
+
+    private func recordCompletedSnapshots(in position: inout BinlogPosition) throws {
         for request in exchange(&snapshots.completedRequests, with: []) {
             try position.scope.snapshotCompleted(request, settings: settings)
             position.scope.updateWarning(in: warnings)
@@ -160,16 +173,30 @@ final class BinlogSession {
         position.scope.cascadingTables = try check.checkForeignKeys(
             earlier: position.scope.cascadingTables, captured: captured, warnings: warnings)
         try position.scope.update(to: settings, captured: captured)
-        position.scope.addedTables = try captured.filter {
-            try position.scope.addedTables.contains($0.description) && mayHaveRows($0)
-        }.map(\.description)
+        try countRowsOfAddedTables(among: captured, position: &position)
         position.scope.updateWarning(in: warnings)
         checkedHistoryID = position.historyID
         nextChecks.catalog = context.uptime + Self.checkIntervals.catalog
     }
 
-    private func mayHaveRows(_ table: TableName) throws -> Bool {
-        do { return try catalog.hasRows(table) } catch is MissingPrivilege { return true }
+    /// Counts the rows of the added tables, and removes the empty tables from the list of added tables.
+    private func countRowsOfAddedTables(among captured: [TableName], position: inout BinlogPosition)
+        throws
+    {
+        let added = captured.filter { position.scope.addedTables.contains($0.description) }
+        var counts: [String: Int64] = [:]
+        for name in added { counts[name.description] = try rowCount(of: name) }
+        position.scope.addedTables = added.map(\.description).filter { counts[$0] != 0 }
+        pendingRowCounts = counts.isEmpty ? nil : (counts, try catalog.binlogStatus().end)
+    }
+
+    /// Returns nil if the user may not read the table.
+    private func rowCount(of table: TableName) throws -> Int64? {
+        do {
+            return try catalog.countRows(of: table, upTo: CaptureScope.countedRowsMax)
+        } catch is MissingPrivilege {
+            return nil
+        }
     }
 
     /// Requests a snapshot of the tables that the user could not see during the first snapshot, and that a later grant

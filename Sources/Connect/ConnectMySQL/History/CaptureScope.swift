@@ -5,17 +5,36 @@ internal import TextFormats
 
 /// The table filters with which an offset was written, and the tables that a change of these filters, a grant or a
 /// rename has added. The earlier rows of an added table have no events until a snapshot reads the table.
+///
+/// An added table may have no earlier rows. The loss is confirmed only if the table has more rows than the stream has
+/// inserted since the table was added.
 struct CaptureScope: Equatable {
-    /// The kind of the warning about the added tables.
+    /// The kind of the warning about the added tables whose loss is confirmed.
     static let warningKind = "tablesAdded"
     /// The maximum number of tables in each list of an offset.
     private static let listedTablesMax = 100
+    private static let formerTablesMax = 16
+    /// The maximum number of rows that the task counts in an added table.
+    static let countedRowsMax: Int64 = 10_000
 
     /// The include and exclude lists of databases and of tables, or an empty array if the lists are unknown.
     private var lists: [[String]] = []
     var addedTables: [String] = [] {
-        didSet { addedTables = Array(addedTables.prefix(Self.listedTablesMax)) }
+        didSet {
+            let names = Array(addedTables.prefix(Self.listedTablesMax))
+            addedTables = names
+            confirmedTables = confirmedTables.filter { names.contains($0) }
+            insertedRows = insertedRows.filter { names.contains($0.key) }
+        }
     }
+    /// The added tables that are known to have rows without events.
+    private(set) var confirmedTables: [String] = []
+    /// For each added table, an upper bound on the number of rows that have events, up to `countedRowsMax`.
+    private var insertedRows: [String: Int64] = [:]
+    /// The lists before their last change. The rows of the tables that these lists select may have events.
+    private var formerLists: [[String]] = []
+    /// The latest captured tables that were dropped or renamed. A copy of such a table may take the table's name.
+    private var formerTables: [String] = []
     /// The tables that have had a cascading foreign key at or since the last check of the catalog.
     var cascadingTables: [String] = [] {
         didSet { cascadingTables = Array(cascadingTables.prefix(Self.listedTablesMax)) }
@@ -31,14 +50,29 @@ struct CaptureScope: Equatable {
         (lists, addedTables) = (
             json?["lists"]?.array?.map { Optional($0).strings } ?? [], (json?["added"]).strings
         )
+        (confirmedTables, formerTables) = (
+            (json?["confirmed"]).strings, (json?["former"]).strings
+        )
+        formerLists = json?["former_lists"]?.array?.map { Optional($0).strings } ?? []
+        for member in json?["inserted"]?.members ?? [] {
+            let count = member.value.number?.int64 ?? Self.countedRowsMax
+            insertedRows[member.name] = min(max(count, 0), Self.countedRowsMax)
+        }
         cascadingTables = (json?["cascading"]).strings
         grants = json?["grants"]?.string
         hasCompleteHistory = json?["complete_history"]?.bool ?? false
     }
 
     var stored: String {
-        JSONValue(fields: [
+        let inserted = insertedRows.sorted { $0.key < $1.key }.map {
+            JSONValue.Member(name: $0.key, value: .integer($0.value))
+        }
+        return JSONValue(fields: [
             "lists": lists.jsonValue, "added": addedTables.jsonValue,
+            "confirmed": confirmedTables.isEmpty ? nil : confirmedTables.jsonValue,
+            "inserted": inserted.isEmpty ? nil : JSONValue.object(inserted),
+            "former": formerTables.isEmpty ? nil : formerTables.jsonValue,
+            "former_lists": formerLists.isEmpty ? nil : formerLists.jsonValue,
             "cascading": cascadingTables.isEmpty ? nil : cascadingTables.jsonValue,
             "grants": grants.map(JSONValue.string), "complete_history": .bool(hasCompleteHistory),
         ]).text()
@@ -74,32 +108,71 @@ struct CaptureScope: Equatable {
         ]
         let current = keys.map { settings[$0].texts }
         if lists.count == current.count, lists != current {
-            let earlier = try lists.map { try NamePatterns($0) }
-            let databases = NameFilter(include: earlier[0], exclude: earlier[1])
-            let tables = NameFilter(include: earlier[2], exclude: earlier[3])
-            let added = try captured.filter {
-                try addedTables.contains($0.description) || !databases.accepts($0.schema)
-                    || !tables.accepts($0.description)
+            let added = try Set(captured).subtracting(Self.tables(in: captured, selectedBy: lists))
+            addedTables = captured.filter {
+                addedTables.contains($0.description) || added.contains($0)
+            }.map(\.description)
+            if formerLists.count == current.count {
+                for name in try Self.tables(in: Array(added), selectedBy: formerLists) {
+                    recordInserts(Self.countedRowsMax, into: name.description)
+                }
             }
-            addedTables = added.map(\.description)
+            formerLists = lists
         }
         lists = current
     }
 
+    private static func tables(in names: [TableName], selectedBy lists: [[String]]) throws
+        -> [TableName]
+    {
+        let patterns = try lists.map { try NamePatterns($0) }
+        let databases = NameFilter(include: patterns[0], exclude: patterns[1])
+        let tables = NameFilter(include: patterns[2], exclude: patterns[3])
+        return try names.filter {
+            try databases.accepts($0.schema) && tables.accepts($0.description)
+        }
+    }
+
+    /// Records that `count` further rows of a table may have events. This method ignores a table that was not added.
+    mutating func recordInserts(_ count: Int64, into name: String) {
+        guard addedTables.contains(name) else { return }
+        insertedRows[name] = min(insertedRows[name, default: 0] + count, Self.countedRowsMax)
+    }
+
+    /// Confirms the loss in each added table that has more rows than the stream has inserted. The stream must have
+    /// passed the binlog position at which the rows were counted.
+    mutating func confirmLosses(rowCounts: [String: Int64]) {
+        confirmedTables = addedTables.filter {
+            confirmedTables.contains($0) || rowCounts[$0, default: 0] > insertedRows[$0, default: 0]
+        }
+    }
+
     /// Records the tables that a statement has renamed into the captured tables, or has given a cascading foreign key.
     mutating func record(_ effects: StatementEffects, settings: MySQLSettings) throws {
-        for (index, change) in effects.tables.enumerated() where try settings.captures(change.name)
-        {
+        var vacated: Set<TableName> = []
+        for change in effects.tables {
+            let removed = change.kind == .drop ? change.name : change.previousName
+            if let removed, try settings.captures(removed) {
+                vacated.insert(removed)
+                let others = formerTables.filter { $0 != removed.description }
+                formerTables = others.suffix(Self.formerTablesMax - 1) + [removed.description]
+            }
+            guard try settings.captures(change.name) else { continue }
             let name = change.name.description
             if effects.addsCascadingKey, !cascadingTables.contains(name) {
                 cascadingTables.append(name)
             }
+            guard let previous = change.previousName else { continue }
             // A tool for online schema changes replaces a table with a copy, whose rows already have events.
-            let replacesTable = effects.tables[..<index].contains { $0.previousName == change.name }
-            guard let previous = change.previousName, !replacesTable, !addedTables.contains(name),
-                try !settings.captures(previous) || addedTables.contains(previous.description)
-            else { continue }
-            addedTables.append(name)
+            let replacesTable = formerTables.contains(name) || vacated.contains(change.name)
+            let hadEvents =
+                try settings.captures(previous) && !addedTables.contains(previous.description)
+            if replacesTable || hadEvents {
+                recordInserts(Self.countedRowsMax, into: name)
+            } else {
+                if !addedTables.contains(name) { addedTables.append(name) }
+                recordInserts(insertedRows[previous.description, default: 0], into: name)
+            }
         }
     }
 
@@ -114,11 +187,16 @@ struct CaptureScope: Equatable {
         }
     }
 
-    /// Sets the warning about the added tables, or removes the warning if there are none.
+    /// Sets the warnings about the added tables, or removes the warnings that no longer apply.
     func updateWarning(in warnings: TaskWarnings) {
         let text =
             "These tables were added to the captured tables after the snapshot, so their earlier rows have no events: "
-            + "\(addedTables.abbreviatedList). Request a snapshot of the tables."
-        warnings.set(Self.warningKind, addedTables.isEmpty ? nil : text)
+            + "\(confirmedTables.abbreviatedList). Request a snapshot of the tables."
+        warnings.set(Self.warningKind, confirmedTables.isEmpty ? nil : text)
+        let uncertain = addedTables.filter { !confirmedTables.contains($0) }
+        let uncertainText =
+            "These tables were added to the captured tables after the snapshot, and may have rows without events: "
+            + "\(uncertain.abbreviatedList). Run martlet connect verify, or request a snapshot of the tables."
+        warnings.set("tablesMayLackRows", uncertain.isEmpty ? nil : uncertainText)
     }
 }

@@ -171,17 +171,19 @@ final class MySQLCatalog {
         .filter { try isIncluded($0.name) }.sorted { $0.name < $1.name }
     }
 
-    /// Returns false if the table is empty or does not exist.
+    /// Returns the number of a table's rows up to `limit`, or 0 if the table does not exist.
     ///
     /// - Throws: `MissingPrivilege` if the user may not read the table.
     @discardableResult
-    func hasRows(_ name: TableName) throws -> Bool {
+    func countRows(of name: TableName, upTo limit: Int64) throws -> Int64 {
         do {
             return try requiringSelect(on: name) {
-                try !connection.rows("SELECT 1 FROM \(sql: name.sql) LIMIT 1").isEmpty
+                let rows = "SELECT 1 FROM \(name.sql) LIMIT \(limit)"
+                let query: SQLStatement = "SELECT count(*) FROM (\(sql: rows)) AS counted"
+                return try connection.texts(query, count: 1).first.flatMap { Int64($0[0]) } ?? 0
             }
         } catch let error as SQLError where Self.missingTableErrors.contains(error.number) {
-            return false
+            return 0
         }
     }
 

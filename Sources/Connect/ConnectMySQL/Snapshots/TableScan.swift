@@ -172,7 +172,7 @@ final class SnapshotTables {
         for name in Set(history.schema.tables.keys).subtracting(visible.map(\.name)).sorted()
         where try name >= request.cursor?.table ?? name && isRead(name) {
             // The catalog omits both a dropped table and a hidden table, but only a hidden table makes the query fail.
-            try catalog.hasRows(name)
+            try catalog.countRows(of: name, upTo: 1)
         }
         return visible
     }
