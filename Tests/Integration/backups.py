@@ -25,8 +25,10 @@ SETTINGS = {
 }
 
 
-def read(cluster, topic, partition=0):
-    """Returns the committed records of a partition as (offset, key, value). Fails if a transaction stays open."""
+def read(cluster, topic, partition=0, records_max=None):
+    """Returns the committed records of a partition as (offset, key, value). Fails if a transaction stays open.
+
+    A consumer may never reach the end of a partition that is being written, so `records_max` can end the read."""
     consumer = Consumer(
         client_settings(cluster, group_id="unused", enable_auto_commit=False, enable_partition_eof=True)
     )
@@ -37,6 +39,8 @@ def read(cluster, topic, partition=0):
             message = consumer.poll(0.5)
             if message is not None and message.error() is None:
                 records.append((message.offset(), message.key(), message.value()))
+                if len(records) == records_max:
+                    return records
             elif message is not None and message.error().code() == KafkaError._PARTITION_EOF:
                 return records
         raise AssertionError(f"{topic}-{partition} could not be read to its end")

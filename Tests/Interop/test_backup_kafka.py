@@ -5,7 +5,7 @@ import itertools
 import os
 import threading
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 import distribution
 from backups import LIMIT, BackupTestCase, Bank, read
@@ -16,15 +16,25 @@ from object_store import needs_seaweedfs
 from zookeeper_cluster import ZooKeeperCluster, needs_kafka3
 
 
+def is_coordinator_ready(consumer):
+    """Returns False while Kafka is still loading the new `__consumer_offsets` topic."""
+    try:
+        consumer.committed([TopicPartition("orders", 0)], LIMIT)
+    except KafkaException as error:
+        if error.args[0].code() not in (KafkaError.NOT_COORDINATOR, KafkaError.COORDINATOR_LOAD_IN_PROGRESS):
+            raise
+        return False
+    return True
+
+
 class BackupAndRestore(BackupTestCase, InteropTest):
     def move(self, source, *target_implementations, **target_settings):
         """Backs a cluster up under load, destroys it, and lets the applications continue on a restored cluster."""
         for topic, partitions in (("ledger", Bank.PARTITIONS), ("audit", 1), ("orders", 1)):
             source.create_topic(topic, partitions)
         produce(source, "orders", [{"value": f"order-{number}"} for number in range(5)])
-        # Unlike the admin client, a consumer retries its commit while Kafka loads the new `__consumer_offsets`.
         consumer = Consumer(client_settings(source, group_id="billing"))
-        consumer.committed([TopicPartition("orders", 0)], LIMIT)
+        self.until("the group coordinator", lambda: is_coordinator_ready(consumer))
         consumer.commit(offsets=[TopicPartition("orders", 0, 3)], asynchronous=False)
         consumer.close()
         orders = read(source, "orders")
@@ -113,7 +123,7 @@ class JavaApplications(BackupTestCase, InteropTest):
         application, backup, stop = self.start_word_count(source), self.start_backup(source), threading.Event()
         self.addCleanup(stop.set)
         threading.Thread(target=self.write_words, args=(source, stop), daemon=True).start()
-        self.until("the first counts", lambda: len(read(source, "counts")) >= 100)
+        self.until("the first counts", lambda: len(read(source, "counts", records_max=100)) == 100)
         self.next_point()
         for process in (*source.nodes.values(), application, backup):
             process.kill()
