@@ -6,7 +6,7 @@ package final class TaskWarnings {
         let event: String
         var entries: [(subject: String, text: String)] = []
 
-        /// The text that the status shows, or nil if the group has no warnings.
+        /// The latest warning and the number of earlier warnings, for the task's status. It is nil without warnings.
         var summary: String? {
             let others = entries.count - 1
             let suffix = others > 0 ? " The log has \(others) more under \(event)." : ""
@@ -64,7 +64,7 @@ package final class TaskWarnings {
         report(texts)
     }
 
-    /// Returns the text that the status shows for a kind, or nil if the kind has no warnings.
+    /// Returns the task status's text for the warnings that were logged as `event`, or nil if there are none.
     package func summary(of event: String) -> String? {
         kinds.first { $0.event == event }?.summary
     }

@@ -271,7 +271,7 @@ struct DoctorTests {
     }
 
     @Test(arguments: [(25, 1, false), (25, 30, true), (9, 1, true), (30, 200, false)])
-    func `doctor ignores a disk that other files fill while the logs have room to double`(
+    func `doctor ignores a nearly full disk if the free space is ample for the logs`(
         freeGiB: Int64, logGiB: Int64, isReported: Bool
     ) {
         let finding = ClusterChecks.lowDiskSpaceFinding(

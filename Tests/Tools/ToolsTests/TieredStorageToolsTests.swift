@@ -107,7 +107,8 @@ struct SweepPlanTests {
         return ObjectSummary(key: keys.key(.log, of: name), size: 1, modificationTime: time)
     }
 
-    /// Plans a sweep two hours after time 0. Segment n has passed through the states in `histories[n]`.
+    /// Returns the sweep plan for a bucket that contains `objects`, with the clock set to two hours after time 0.
+    /// Each element of `histories` lists the metadata states that one remote segment has passed through.
     private func plan(_ objects: [ObjectSummary], _ histories: [[RemoteSegmentState]]) throws
         -> SweepPlan
     {

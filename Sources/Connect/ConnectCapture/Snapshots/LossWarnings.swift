@@ -62,7 +62,8 @@ package struct LossWarnings: Equatable {
                 + "\(Self.offsetKey) from the connector's offset.")
     }
 
-    /// Removes the warnings and returns true if a row of the signal table is the signal `clear-warnings`.
+    /// Removes the task's data loss warnings if `signal`, a row of the signal table, has the type `clear-warnings`.
+    /// Returns true if the row has that type.
     package static func clear(_ warnings: TaskWarnings, ifRequestedBy signal: [String]) -> Bool {
         guard signal.count == 3, signal[1] == clearSignal else { return false }
         warnings.removeAll(of: kinds + [explanationKind])

@@ -147,7 +147,8 @@ struct CaptureScope: Equatable {
         }
     }
 
-    /// Records the tables that a statement has renamed into the captured tables, or has given a cascading foreign key.
+    /// Records the effects of a DDL statement that can leave rows without change events. The statement may rename
+    /// a table so that the connector starts to capture the table, or may add a cascading foreign key.
     mutating func record(_ effects: StatementEffects, settings: MySQLSettings) throws {
         var vacated: Set<TableName> = []
         for change in effects.tables {

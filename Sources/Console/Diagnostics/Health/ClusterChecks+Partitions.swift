@@ -335,7 +335,8 @@ extension ClusterChecks {
     /// size. Such a disk is mostly used by other files, as on a laptop, and a shorter retention would not free it.
     private static let sufficientFreeBytes: Int64 = 10 << 30
 
-    /// Returns true if the size of the node's logs decides whether the file system counts as nearly full.
+    /// Returns true if the free space is below the warning ratio, but is at least `sufficientFreeBytes`.
+    /// The check reports such a disk only if the node's logs are larger than the free space.
     package static func needsLogSize(_ usable: Int64, of total: Int64) -> Bool {
         usable >= sufficientFreeBytes && Double(usable) < Double(total) * lowSpaceWarningRatio
     }

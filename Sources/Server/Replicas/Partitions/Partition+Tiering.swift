@@ -76,7 +76,8 @@ extension Partition {
         }
     }
 
-    /// Returns false while tiered storage has yet to record the durable log start offset (decision 0280).
+    /// Requests that the durable log start offset is written to `__remote_log_metadata` (decision 0280).
+    /// Returns false until that write has completed, and true if the partition needs no such write.
     func recordLogStartRemotely() -> Bool {
         replicaManager.remoteLogs?.recordLogStart(of: self) ?? true
     }

@@ -78,7 +78,8 @@ struct NodeFileInspector: Sendable {
         }
     }
 
-    /// Checks the back end and the format of tiered storage, unless the problem is a setting in `explained`.
+    /// Returns findings for tiered storage settings that Martlet does not support.
+    /// `explained` lists the settings that other findings already report, so this method skips them.
     private func tieredStorageFindings(_ properties: Properties, ignoring explained: Set<String>)
         -> [HealthFinding]
     {
