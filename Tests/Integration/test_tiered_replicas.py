@@ -31,6 +31,7 @@ from tiering import (
 )
 
 CACHE_BYTES = 2 << 20
+METADATA_SERVERS = "rlmm.config.remote.log.metadata.common.client.bootstrap.servers"
 
 
 class OneBroker(TieredTestCase):
@@ -238,12 +239,41 @@ class LostLocalData(TieredTestCase):
     def test_only_an_intact_log_leads_while_the_metadata_topic_is_unavailable(self):
         for topic in "orders", "intact":
             self.cluster.create_tiered_topic(topic)
-        self.node.write_config(**{"rlmm.config.remote.log.metadata.common.client.bootstrap.servers": "127.0.0.1:1"})
+        self.node.write_config(**{METADATA_SERVERS: "127.0.0.1:1"})
         self.restart_without_directory()
         self.assert_doctor_reports("remote-metadata", "intact-0")
         self.cluster.fill("intact", range(100, 103))
         self.assert_doctor_reports("remote-lead", "__remote_log_metadata.* orders-0;")
         self.assert_fetch_fails_retriably("intact", 0)
+
+    def test_a_log_from_an_old_snapshot_waits_for_the_metadata_topic_and_keeps_the_uploaded_records(self):
+        self.cluster.create_tiered_topic("orders", 40)
+        snapshot = os.path.join(self.cluster.directory, "snapshot")
+        self.node.terminate(TIMEOUT)
+        shutil.copytree(self.directory, snapshot)
+        self.start()
+        # The only missed segment begins inside the snapshot's log, so its object key does not reveal the loss.
+        self.cluster.fill("orders", range(40, 60))
+        eventually(lambda: local_segments(self.node, "orders") == [52], "the upload of the second segment")
+        self.node.terminate(TIMEOUT)
+        shutil.rmtree(self.directory)
+        shutil.copytree(snapshot, self.directory)
+        self.node.write_config(**{METADATA_SERVERS: "127.0.0.1:1"})
+        self.start()
+        self.assert_doctor_reports("remote-lead", "orders-0.*ends at offset 40.*below offset 52")
+        self.node.terminate(TIMEOUT)
+        self.node.write_config(**{METADATA_SERVERS: self.cluster.bootstrap})
+        self.start()
+        self.check_log_continues_at(52)
+
+    def test_a_leader_waits_while_both_the_metadata_topic_and_the_store_are_unavailable(self):
+        self.cluster.create_tiered_topic("orders")
+        self.node.kill()
+        self.node.write_config(**{METADATA_SERVERS: "127.0.0.1:1"})
+        with self.unmounted_store():
+            self.start()
+            self.assert_doctor_reports("remote-lead", "orders-0.*is unavailable, and the bucket")
+        self.cluster.fill("orders", range(100, 103))
 
     def test_uploads_stop_after_the_loss_of_the_metadata_topic_until_all_its_records_are_restored(self):
         self.cluster.create_tiered_topic("orders")

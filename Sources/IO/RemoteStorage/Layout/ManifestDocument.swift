@@ -76,6 +76,8 @@ struct ManifestDocument: Hashable, Sendable {
     /// The bytes of each index in the `.indexes` object. Only the transaction index can be absent.
     let indexes: [RemoteIndexKind: Range<Int>]
     let encryption: Encryption?
+    /// The last offset of the segment, if the document was decoded and has that member.
+    var endOffset: Offset?
 
     func encoded(name: RemoteSegmentName, summary: SegmentSummary) throws(CompressionError)
         -> SharedBytes
@@ -124,6 +126,8 @@ extension ManifestDocument {
             indexes[kind] = position..<position + size
         }
         self.indexes = indexes
+        let lastOffset: Int64? = json["remoteLogSegmentMetadata"]?["endOffset"]?.number?.int64
+        endOffset = lastOffset.map { Offset($0) }
     }
 
     private static func decodeEncryption(_ json: JSONValue) throws(MalformedData) -> Encryption? {

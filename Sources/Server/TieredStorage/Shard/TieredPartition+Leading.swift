@@ -229,7 +229,8 @@ extension TieredPartition {
         status.readFailure = readFailure
         status.deleteFailure = deleting.failure ?? recordingLogStart.failure
         if partition.isWaitingToLead {
-            status.leaderStartFailure = recovering.failure ?? loading.failure
+            let bucketFailure = isLoaded ? nil : checkingBucket.failure
+            status.leaderStartFailure = recovering.failure ?? bucketFailure ?? loading.failure
         } else if partition.log.lacksProducerState {
             status.producerRestoreFailure = recovering.failure ?? metadataLoss ?? loading.failure
         }

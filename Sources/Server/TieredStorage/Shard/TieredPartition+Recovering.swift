@@ -3,6 +3,7 @@ internal import LogStorage
 internal import Model
 internal import Ports
 internal import RemoteLogMetadata
+internal import RemoteStorage
 internal import Replicas
 internal import Replication
 internal import ServerCore
@@ -38,11 +39,11 @@ extension TieredPartition {
         else { return }
         guard partition.settings.tiering != nil else { return partition.startLeading() }
         guard isLoaded || service.metadata.loss != nil else {
-            // If the metadata topic is unavailable, a log that shows no sign of data loss becomes leader without the
-            // check. Otherwise the partition would be unavailable too.
+            // If the metadata topic is unavailable, a log that shows no sign of data loss is compared with the bucket
+            // instead. Otherwise the partition would be unavailable too.
             let log = partition.log
             let looksIntact = log.size > 0 && !log.recoveryReport.hasLostSyncedData
-            if loading.failure != nil, looksIntact { partition.startLeading() }
+            if loading.failure != nil, looksIntact { leadIfLogReachesBucketEnd() }
             return
         }
         let remote = remoteLog()
@@ -54,6 +55,43 @@ extension TieredPartition {
         partition.restoreLogStart(start)
         guard partition.log.earliestOffset >= start else { return prepareToLeadLater() }
         partition.startLeading()
+    }
+
+    /// Makes the replica the leader if the bucket has no record beyond its log (decision 0281).
+    private func leadIfLogReachesBucketEnd() {
+        guard checkingBucket.mayStart(at: context.loop.now) else { return }
+        checkingBucket.isRunning = true
+        let resume = context.callback { [self] (result: Result<Offset?, RemoteStorageError>) in
+            // If the metadata has arrived in the meantime, the check against the metadata decides.
+            guard isCurrent, !isLoaded else { return }
+            let failure = reasonToWait(uploadedEnd: result)
+            finish(\.checkingBucket, "startLeader", failure) { [self] in
+                if failure == nil { partition.startLeading() } else { prepareToLead() }
+            }
+        }
+        service.storage.findUploadedEnd(
+            topic: name.topic.text, topicID: name.key.topicID.uuid, partition: name.key.partition,
+            completion: resume)
+    }
+
+    /// Returns the reason why the replica must wait for the metadata topic, or nil if the replica may lead.
+    private func reasonToWait(uploadedEnd: Result<Offset?, RemoteStorageError>) -> RemoteLogFailure?
+    {
+        let log = partition.log
+        let finding: String
+        switch uploadedEnd {
+        case .failure(let error): finding = "the bucket cannot be checked: \(error.description)"
+        case .success(let end?):
+            guard end > log.logEndOffset else { return nil }
+            finding =
+                "the log ends at offset \(log.logEndOffset.rawValue), but the bucket has the records "
+                + "below offset \(end.rawValue)."
+        case .success(nil):
+            guard log.remoteStartOffset != nil else { return nil }
+            finding = "the bucket has none of the log's remote segments."
+        }
+        return RemoteLogFailure(
+            .metadata, "\(RemoteLogMetadataTopic.name) is unavailable, and \(finding)")
     }
 
     /// Repeats the check, because a restart of the log may wait for a checkpoint, or for records to be set aside.

@@ -41,6 +41,7 @@ final class TieredPartition {
     var deleting = Activity()
     var startingFollower = Activity()
     var recovering = Activity()
+    var checkingBucket = Activity()
     var recordingLogStart = Activity()
     private var hasTriedToSkip = false
     /// The time at which each unfinished copy first became due for deletion.

@@ -1,5 +1,5 @@
 public import Bytes
-internal import Model
+public import Model
 public import Ports
 
 /// A bucket in virtual time, which several simulated processes share.
@@ -30,6 +30,8 @@ public final class SimulatedObjectStore: @unchecked Sendable {
     public var faults = Faults()
     /// While this value is set, every request that reaches the store fails with this kind of error.
     public var outage: ObjectStorageError.Kind?
+    /// While this value is set, listings omit the objects that were written later, as an inconsistent store may do.
+    public var listingTime: Timestamp?
     /// Called after an upload or a deletion has taken effect. The content is nil for a deletion.
     public var onChange: ((_ key: String, _ newContent: SharedBytes?) -> Void)?
     /// Called when a deletion finds no object.
@@ -124,8 +126,10 @@ public final class SimulatedObjectStore: @unchecked Sendable {
     }
 
     func list(prefix: String, after lastKey: String?) -> ObjectListing {
-        let matches = objects.filter { key, _ in
-            key.utf8.starts(with: prefix.utf8) && key.compareBytes(to: lastKey ?? "") > 0
+        let latest = listingTime ?? Timestamp(Int64.max)
+        let matches = objects.filter { key, object in
+            guard object.modificationTime <= latest else { return false }
+            return key.utf8.starts(with: prefix.utf8) && key.compareBytes(to: lastKey ?? "") > 0
         }
         let page = matches.sorted { $0.key.compareBytes(to: $1.key) < 0 }.prefix(pageSize).map {
             ObjectSummary(

@@ -19,7 +19,7 @@ extension TargetedTieringScenario {
     func electUncleanly(_ kind: TieredCluster.UncleanElection) {
         let hasDiscardedUploads = tiered.electUncleanly(kind, in: partition, of: workload)
         require(
-            hasDiscardedUploads || kind != .metadataOutage, .clusterRecovers,
+            hasDiscardedUploads || kind != .staleListing, .clusterRecovers,
             "the election has not discarded any uploaded record")
         advance(milliseconds: 1_000...2_000)
         changeLeader()

@@ -80,7 +80,7 @@ final class TargetedTieringScenario {
         if sequence != .unavailableMetadata { checkMetadataTopic() }
         switch sequence {
         case .staleLeader: electUncleanly(.staleReplica)
-        case .discardedHistory: electUncleanly(.metadataOutage)
+        case .discardedHistory: electUncleanly(.staleListing)
         case .emptyLeader: electUncleanly(.emptyDisk)
         case .overlappingSegments: expireOverlappingSegments()
         case .interruptedTransfers: interruptTransfers()

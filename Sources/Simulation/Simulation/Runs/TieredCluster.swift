@@ -9,8 +9,10 @@ final class TieredCluster {
     enum UncleanElection: CaseIterable {
         /// The elected replica has missed uploaded records. The other brokers return right after the election.
         case staleReplica
-        /// The other brokers stay down for so long that the elected replica leads without the metadata topic.
+        /// The other brokers stay down for so long that the elected replica compares its log with the bucket.
         case metadataOutage
+        /// As `metadataOutage`, but the store's listings omit the missed segments, so the election discards them.
+        case staleListing
         /// The elected replica has an empty disk, and must wait until the other brokers have returned.
         case emptyDisk
     }
@@ -208,6 +210,8 @@ final class TieredCluster {
     )
         -> Bool
     {
+        if kind == .staleListing { store.listingTime = cluster.time.wallTime }
+        defer { store.listingTime = nil }
         guard let elected = leaveFollowerBehind(in: partition, replacingDisk: kind == .emptyDisk)
         else { return false }
         cluster.time.advance(.milliseconds(cluster.randomInt(0...600)))
@@ -222,7 +226,7 @@ final class TieredCluster {
             workload.history.forget(from: result.keptEnd, of: partition)
             invariants.recordUncleanElection(
                 result, in: partition,
-                mayDiscardUploads: kind == .metadataOutage && cluster.time.now >= timeout)
+                mayDiscardUploads: kind == .staleListing && cluster.time.now >= timeout)
         }
         workload.admin.electUncleanLeader(of: partition, through: elected.id)
         waitUntil("the stale replica is elected") { inSync(partition).last === elected }

@@ -29,7 +29,8 @@ public final class TieredStorageScenario {
     var faultCount = 0
 
     public init(seed: UInt64, recordsTimeline: Bool) {
-        uncleanElection = [4: .staleReplica, 5: .metadataOutage, 6: .emptyDisk][seed % 7]
+        let outage: TieredCluster.UncleanElection = seed % 14 == 5 ? .metadataOutage : .staleListing
+        uncleanElection = [4: .staleReplica, 5: outage, 6: .emptyDisk][seed % 7]
         // An unclean election needs a quorum while only one broker runs.
         var plan: ClusterSpec =
             uncleanElection == nil

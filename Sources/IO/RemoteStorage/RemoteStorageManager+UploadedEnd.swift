@@ -1,0 +1,89 @@
+public import Model
+internal import Ports
+
+/// The search for the end of a partition's remote segments, which needs no remote log metadata (decision 0281).
+extension RemoteStorageManager {
+    /// The listed segments that may have the highest end offset. An object key contains only the start offset.
+    ///
+    /// Segments overlap after a leader change, so the segment with the highest start offset may end before another
+    /// segment. A leader uploads a segment only if it extends the remote log, so that other segment is a recent upload.
+    private struct Candidates: Sendable {
+        private static let recentUploadsMax = 4
+
+        private var highest: RemoteSegmentName?
+        private var recent: [(time: Timestamp, name: RemoteSegmentName)] = []
+
+        var names: [RemoteSegmentName] {
+            guard let highest else { return [] }
+            return [highest] + recent.map { $0.name }.filter { $0 != highest }
+        }
+
+        /// Adds a segment. The segments must be added in ascending order of their start offsets.
+        mutating func add(_ name: RemoteSegmentName, uploadedAt time: Timestamp) {
+            highest = name
+            let index = recent.firstIndexAfter { $0.time > time }
+            recent.insert((time: time, name: name), at: index)
+            if recent.count > Self.recentUploadsMax { recent.removeFirst() }
+        }
+    }
+
+    /// Finds the offset after the last record that the store has for a partition. The result is nil if the partition
+    /// has no segment with a manifest.
+    ///
+    /// This method lists all objects of the partition, and then reads at most five manifests. The result also counts
+    /// the segments that an unclean election has discarded.
+    public func findUploadedEnd(
+        topic: String, topicID: UUID, partition: Int32, completion: @escaping Completion<Offset?>
+    ) {
+        let prefix = keys.partitionPrefix(topic: topic, topicID: topicID, partition: partition)
+        listSegments(prefix: prefix, after: nil, earlier: Candidates(), completion: completion)
+    }
+
+    private func listSegments(
+        prefix: String, after key: String?, earlier: Candidates,
+        completion: @escaping Completion<Offset?>
+    ) {
+        store.list(prefix: prefix, after: key) { [self] result in
+            switch result {
+            case .failure(let error): completion(.failure(.store(error)))
+            case .success(let page):
+                var candidates = earlier
+                for object in page.objects {
+                    guard let parsed = keys.parse(object.key), parsed.kind == .manifest else {
+                        continue
+                    }
+                    candidates.add(parsed.name, uploadedAt: object.modificationTime)
+                }
+                if page.isTruncated, let last = page.objects.last {
+                    listSegments(
+                        prefix: prefix, after: last.key, earlier: candidates, completion: completion)
+                } else {
+                    readHighestEnd(of: candidates.names[...], atLeast: nil, completion: completion)
+                }
+            }
+        }
+    }
+
+    private func readHighestEnd(
+        of names: ArraySlice<RemoteSegmentName>, atLeast known: Offset?,
+        completion: @escaping Completion<Offset?>
+    ) {
+        guard let name = names.first else { return completion(.success(known)) }
+        readManifest(of: RemoteSegment(name: name)) { [self] result in
+            switch result {
+            case .failure(let error): completion(.failure(error))
+            case .success(let manifest):
+                guard let last = manifest.document.endOffset, last >= name.startOffset,
+                    last.rawValue < Int64.max
+                else {
+                    let key = keys.key(.manifest, of: name)
+                    return completion(
+                        .failure(.corrupt(key: key, reason: "it has no valid end offset")))
+                }
+                readHighestEnd(
+                    of: names.dropFirst(), atLeast: max(known ?? last.next, last.next),
+                    completion: completion)
+            }
+        }
+    }
+}
