@@ -250,14 +250,17 @@ class LostLocalData(TieredTestCase):
         self.cluster.create_tiered_topic("orders", 40)
         snapshot = os.path.join(self.cluster.directory, "snapshot")
         self.node.terminate(TIMEOUT)
-        shutil.copytree(self.directory, snapshot)
+        shutil.copytree(self.node.properties["log.dirs"], snapshot)
         self.start()
         # The only missed segment begins inside the snapshot's log, so its object key does not reveal the loss.
         self.cluster.fill("orders", range(40, 60))
         eventually(lambda: local_segments(self.node, "orders") == [52], "the upload of the second segment")
         self.node.terminate(TIMEOUT)
         shutil.rmtree(self.directory)
-        shutil.copytree(snapshot, self.directory)
+        shutil.copytree(os.path.join(snapshot, "orders-0"), self.directory)
+        # With the old checkpoints, the log shows no sign of a loss.
+        for path in glob.glob(os.path.join(snapshot, "*-offset-checkpoint")):
+            shutil.copy(path, self.node.properties["log.dirs"])
         self.node.write_config(**{METADATA_SERVERS: "127.0.0.1:1"})
         self.start()
         self.assert_doctor_reports("remote-lead", "orders-0.*ends at offset 40.*below offset 52")
