@@ -53,6 +53,17 @@ public struct SharedBytes: Sendable {
         self = text.withUTF8 { unsafe SharedBytes(copying: UnsafeRawBufferPointer($0)) }
     }
 
+    /// Concatenates `pieces` in a new buffer. A single piece is not copied.
+    public init(joining pieces: [SharedBytes]) {
+        if pieces.count == 1 {
+            self = pieces[0]
+            return
+        }
+        var writer = ByteWriter(capacity: pieces.reduce(0) { $0 + $1.count })
+        for piece in pieces { writer.bytes(piece) }
+        self = writer.finish()
+    }
+
     @inlinable public var isEmpty: Bool { count == 0 }
 
     /// The byte at `index`, counted from the start of the slice.

@@ -146,7 +146,7 @@ extension SharePartitionDriver {
             return []
         }
         let aborted = AbortedRanges(remote.abortedTransactions)
-        var batches = RecordBatchSequence(remote.bytes)
+        var batches = RecordBatchSequence(SharedBytes(joining: remote.pieces))
         var claimed = ByteWriter()
         do throws(RecordBatchError) {
             while !claim.isFull, let batch = try batches.next() {
@@ -158,7 +158,7 @@ extension SharePartitionDriver {
         } catch {
             throw .corruptBatch(error)
         }
-        result.isScanIncomplete = claim.count == 0 && !claim.isFull && !remote.bytes.isEmpty
+        result.isScanIncomplete = claim.count == 0 && !claim.isFull && !remote.pieces.isEmpty
         return claimed.count == 0 ? [] : [.bytes(claimed.finish())]
     }
 

@@ -45,7 +45,7 @@ extension Partition {
         case .failed: result = .failure(.kafkaStorageError)
         case .pending: (result.readableEnd, result.hasMore) = (.none, true)
         case .records(let records):
-            result.records = records.bytes.isEmpty ? [] : [.bytes(records.bytes)]
+            result.records = records.pieces.map { OutgoingChunk.bytes($0) }
             result.hasMore = records.end < result.readableEnd
             result.isResponseFull = limit < target.maxBytes && result.hasMore
             guard isReadCommitted else { break }

@@ -59,12 +59,15 @@ package struct RemoteReadRequest: Sendable {
 
 /// Complete batches from tiered storage whose checksums have been verified.
 package struct RemoteRecords: Sendable {
-    package var bytes = SharedBytes.empty
+    /// The bytes of the batches, in consecutive pieces that are not empty. A batch may span several pieces.
+    package var pieces: [SharedBytes] = []
     /// The offset at which the next read continues.
     package var end: Offset
     package var abortedTransactions: [AbortedTransaction] = []
 
     package init(end: Offset) { self.end = end }
+
+    package var byteCount: Int { pieces.reduce(0) { $0 + $1.count } }
 }
 
 package enum RemoteReadResult: Sendable {

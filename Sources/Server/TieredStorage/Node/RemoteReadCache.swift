@@ -34,14 +34,13 @@ final class RemoteReadCache: Sendable {
     enum Value: Sendable {
         case manifest(SegmentManifest)
         case index(SharedBytes)
-        /// The bytes of `Part.records`, in consecutive pieces.
-        case records([SharedBytes])
+        case records(DownloadedRecords)
 
         var size: Int {
             switch self {
             case .manifest(let manifest): manifest.memorySize
             case .index(let bytes): bytes.count
-            case .records(let pieces): pieces.reduce(0) { $0 + $1.count }
+            case .records(let records): records.memorySize
             }
         }
     }
@@ -108,6 +107,9 @@ final class RemoteReadCache: Sendable {
 
     /// The number of bytes that are downloaded ahead of a sequential reader.
     var readAheadBytes: Int { min(bytesMax / 4, 64 << 20) }
+
+    /// The maximum size of one buffer of downloaded records.
+    var pieceBytes: Int { blockBytes / 4 }
 
     /// Returns true if the entry has been downloaded successfully, or if its download is in progress.
     func contains(_ key: Key) -> Bool {

@@ -13,7 +13,7 @@ internal import Telemetry
 package final class RemoteLogManager: RemoteLogAccess {
     /// The maximum number of followers that start from tiered storage at the same time.
     private static let followerStartsMax = 16
-    /// The maximum number of bytes of remote records that one loop iteration verifies and copies.
+    /// The maximum number of bytes of remote records that one loop iteration reads.
     private static let iterationBytesMax = 8 << 20
 
     unowned let replicaManager: ReplicaManager

@@ -72,7 +72,7 @@ final class RemoteTimestampSearch {
             guard offset < min(end, remote.localOffsets.lowerBound) else { continue }
             let records = try tiered.records(
                 for: RemoteReadRequest(offset..<end, maxBytes: Self.stepBytes))
-            var batches = RecordBatchSequence(records.bytes)
+            var batches = RecordBatchSequence(SharedBytes(joining: records.pieces))
             do throws(RecordBatchError) {
                 while let batch = try batches.next() {
                     if batch.maxTimestamp >= target { return batch }
@@ -80,7 +80,7 @@ final class RemoteTimestampSearch {
             } catch {
                 throw .failed(RemoteLogFailure(.corrupt, "\(error)"))
             }
-            offset = records.bytes.isEmpty ? end : records.end
+            offset = records.pieces.isEmpty ? end : records.end
         }
         return nil
     }

@@ -28,9 +28,9 @@ extension TieredPartition {
             guard time <= context.loop.now else { throw .throttled(until: time) }
             let records = try records(for: request)
             _ = context.throttle(
-                records.bytes.count, by: service.fetchQuota, rate: Self.quotaSetting)
+                records.byteCount, by: service.fetchQuota, rate: Self.quotaSetting)
             metrics.count(MetricCatalog.remoteFetchRequests)
-            metrics.count(MetricCatalog.remoteFetchBytes, records.bytes.count)
+            metrics.count(MetricCatalog.remoteFetchBytes, records.byteCount)
             readFailure = nil
             return .records(records)
         } catch {
@@ -100,7 +100,7 @@ extension TieredPartition {
                 from: offset, upTo: request.offsets.upperBound, maxBytes: request.maxBytes,
                 minOneBatch: request.minOneBatch)
             var records = RemoteRecords(end: slice.end)
-            records.bytes = try slice.load()
+            records.pieces = try [slice.load()].filter { !$0.isEmpty }
             records.abortedTransactions = try partition.log.abortedTransactions(
                 from: offset, to: slice.end)
             return records
@@ -129,10 +129,7 @@ extension TieredPartition {
         if request.isReadCommitted, batches.contains(where: \.isTransactional) {
             records.abortedTransactions = try abortedTransactions(in: offset..<records.end, remote)
         }
-        // The response gets a copy, because a slice would keep the whole block in memory outside the cache's budget.
-        records.bytes =
-            batches.count == 1
-            ? batches[0].bytes.detached() : CachedSegment.joined(batches.map(\.bytes))
+        records.pieces = segment.slices(at: start..<cursor.position)
         try segment.release(start..<cursor.position)
         if cursor.isSequential { readAhead(in: part, from: cursor.position, remote) }
         cursor.isSequential = true
@@ -169,13 +166,13 @@ extension TieredPartition {
         cursors[offset] = cursor
     }
 
-    /// Returns the cached batches from `cursor` on that fit the request. Throws only if the first batch is not
-    /// available.
+    /// Returns the headers of the cached batches from `cursor` on that fit the request. Throws only if the first batch
+    /// is not available.
     private func batches(
         of segment: inout CachedSegment, at cursor: inout SegmentCursor, below bound: Offset,
         for request: RemoteReadRequest
-    ) throws(ReadInterruption) -> [RecordBatchView] {
-        var batches: [RecordBatchView] = []
+    ) throws(ReadInterruption) -> [RecordBatchHeader] {
+        var batches: [RecordBatchHeader] = []
         var remainingBytes = request.maxBytes
         do throws(ReadInterruption) {
             while batches.isEmpty || remainingBytes > 0 && manager.readAllowance > 0,

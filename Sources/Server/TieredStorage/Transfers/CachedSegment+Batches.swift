@@ -23,7 +23,7 @@ struct SegmentCursor {
         (segment, nextOffset) = (metadata.id, metadata.startOffset)
     }
 
-    mutating func advance(past batch: RecordBatchView) {
+    mutating func advance(past batch: RecordBatchHeader) {
         position += batch.sizeInBytes
         (nextOffset, indexedOffset) = (batch.nextOffset, nil)
     }
@@ -79,9 +79,10 @@ extension CachedSegment {
         return low == 0 ? nil : (low - 1) * size
     }
 
-    /// Returns the verified batch at `cursor`, or nil at the end of the segment. If the cursor came from an invalid
-    /// entry of the offset index, the cursor is reset to the start of the segment.
-    mutating func batch(at cursor: inout SegmentCursor) throws(ReadInterruption) -> RecordBatchView?
+    /// Verifies the batch at `cursor` and returns its header, or nil at the end of the segment. If the cursor came from
+    /// an invalid entry of the offset index, the cursor is reset to the start of the segment.
+    mutating func batch(at cursor: inout SegmentCursor) throws(ReadInterruption)
+        -> RecordBatchHeader?
     {
         guard cursor.position < size else { return nil }
         if let indexed = cursor.indexedOffset,
@@ -91,14 +92,7 @@ extension CachedSegment {
         }
         let header = try header(at: cursor.position)
         let positions = cursor.position..<cursor.position + header.sizeInBytes
-        let bytes = try bytes(at: positions)
-        let batch: RecordBatchView
-        do throws(RecordBatchError) {
-            batch = try RecordBatchView(bytes)
-            try batch.checkCRC()
-        } catch {
-            throw corruption("\(error) at position \(cursor.position)", at: positions)
-        }
+        if !isVerifiedBatch(at: positions) { try verifyChecksum(ofBatchAt: positions) }
         var isInOrder =
             header.baseOffset >= cursor.nextOffset && header.lastOffset <= metadata.endOffset
             && header.partitionLeaderEpoch <= metadata.lastEpoch
@@ -111,7 +105,18 @@ extension CachedSegment {
             throw corruption(
                 "the batch at position \(cursor.position) is out of order", at: positions)
         }
-        return batch
+        return header
+    }
+
+    /// Verifies a batch that the download threads have not verified, such as a batch that spans two downloads.
+    private mutating func verifyChecksum(ofBatchAt positions: Range<Int>) throws(ReadInterruption) {
+        let content = try bytes(at: positions)
+        do throws(RecordBatchError) {
+            let batch = try RecordBatchView(content)
+            try batch.checkCRC()
+        } catch {
+            throw corruption("\(error) at position \(positions.lowerBound)", at: positions)
+        }
     }
 
     private mutating func header(at position: Int) throws(ReadInterruption) -> RecordBatchHeader {

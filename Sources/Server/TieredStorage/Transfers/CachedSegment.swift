@@ -21,10 +21,14 @@ enum ReadInterruption: Error {
 /// A reader that misses the cache downloads one block. Read-ahead downloads a group of blocks with one request, and
 /// stores the group as one cache entry (decision 0295).
 struct CachedSegment {
+    /// A cache entry, and the positions that this reader takes from that entry.
+    private struct Source {
+        let positions: Range<Int>
+        let records: DownloadedRecords
+    }
+
     /// The delay before a reader tries again after the cache was full.
     private static let fullCacheBackoff = Duration.milliseconds(20)
-    /// The maximum number of pieces of a cache entry. A download that consists of more chunks is copied into one piece.
-    private static let piecesMax = 8
 
     let metadata: RemoteSegmentMetadata
     private let objects: RemoteSegment
@@ -32,8 +36,9 @@ struct CachedSegment {
     private let loop: any EventLoop
     /// The reader to wake after a download, or nil if the segment is only read ahead.
     var waiter: ReadWaiter?
-    /// The piece of a cache entry that was used last, so that a sequence of batches needs one lookup.
-    private var currentPiece: (positions: Range<Int>, bytes: SharedBytes)?
+    /// The entries that this reader has used. Their positions do not overlap, so a response contains exactly the bytes
+    /// that were verified, even if the cache replaces an entry during the read.
+    private var sources: [Source] = []
 
     init(
         _ metadata: RemoteSegmentMetadata, of name: RemotePartitionName, service: RemoteLogService,
@@ -121,58 +126,97 @@ struct CachedSegment {
         return service.readCache.contains(key(.records(group))) ? group : block
     }
 
-    /// Returns the bytes of the block or group at `positions`, in consecutive pieces.
-    private func pieces(at positions: Range<Int>, _ manifest: SegmentManifest)
-        throws(ReadInterruption) -> [SharedBytes]
+    /// Returns the block or group at `positions`.
+    private func records(at positions: Range<Int>, _ manifest: SegmentManifest)
+        throws(ReadInterruption) -> DownloadedRecords
     {
+        let (offsets, pieceBytes) = (metadata.offsets, service.readCache.pieceBytes)
         let found = try value(of: .records(positions), size: positions.count) { done in
             service.storage.readRange(positions, of: manifest) { result in
-                done(result.map { .records($0.count > Self.piecesMax ? [Self.joined($0)] : $0) })
+                let prepared = result.map { (chunks: [SharedBytes]) -> RemoteReadCache.Value in
+                    .records(
+                        DownloadedRecords(
+                            chunks, at: positions.lowerBound, offsets: offsets,
+                            pieceBytes: pieceBytes))
+                }
+                done(prepared)
             }
         }
-        guard case .records(let pieces) = found, found.size == positions.count else {
+        guard case .records(let downloaded) = found, downloaded.positions == positions else {
             throw corruption("its object is truncated", in: [.records(positions)])
         }
-        return pieces
+        return downloaded
     }
 
-    /// Returns the bytes at `positions`, which must be a non-empty range within the segment.
-    mutating func bytes(at positions: Range<Int>) throws(ReadInterruption) -> SharedBytes {
-        if let (held, bytes) = currentPiece, held.lowerBound <= positions.lowerBound,
-            positions.upperBound <= held.upperBound
-        {
-            let start = positions.lowerBound - held.lowerBound
-            return bytes[start..<start + positions.count]
-        }
+    private func source(at position: Int) -> Source? {
+        sources.last { $0.positions.contains(position) }
+    }
+
+    /// Returns the entry from which this reader takes all of `positions`, or nil if there is no such entry.
+    private func singleEntry(for positions: Range<Int>) -> DownloadedRecords? {
+        guard let found = source(at: positions.lowerBound),
+            positions.upperBound <= found.positions.upperBound
+        else { return nil }
+        return found.records
+    }
+
+    /// Adds the entries that contain `positions` to `sources`.
+    private mutating func load(_ positions: Range<Int>) throws(ReadInterruption) {
         let manifest = try manifest()
         guard positions.count <= max(service.readCache.bytesMax / 2, 2 * blockSize(manifest)) else {
             throw corruption(
                 "a batch claims \(positions.count) bytes, which is too large for "
                     + "remote.log.reader.cache.bytes", at: positions.prefix(1))
         }
-        var slices: [SharedBytes] = []
         var interruption: ReadInterruption?
-        var remaining = positions
+        var next = positions.lowerBound
         // All missing blocks are requested before the first interruption is thrown.
-        while !remaining.isEmpty {
-            let entry = entryRange(at: remaining.lowerBound, manifest)
+        while next < positions.upperBound {
+            if let known = source(at: next) {
+                next = known.positions.upperBound
+                continue
+            }
+            let (start, entry) = (next, entryRange(at: next, manifest))
+            next = entry.upperBound
+            for later in sources where later.positions.lowerBound > start {
+                next = min(next, later.positions.lowerBound)
+            }
             do throws(ReadInterruption) {
-                var held = entry.prefix(0)
-                for piece in try pieces(at: entry, manifest) {
-                    held = held.upperBound..<held.upperBound + piece.count
-                    guard held.overlaps(remaining) else { continue }
-                    let wanted = remaining.clamped(to: held)
-                    let start = wanted.lowerBound - held.lowerBound
-                    slices.append(piece[start..<start + wanted.count])
-                    currentPiece = (held, piece)
-                }
+                let downloaded = try records(at: entry, manifest)
+                sources.append(Source(positions: start..<next, records: downloaded))
             } catch {
                 interruption = interruption ?? error
             }
-            remaining = min(entry.upperBound, positions.upperBound)..<positions.upperBound
         }
         if let interruption { throw interruption }
-        return Self.joined(slices)
+    }
+
+    /// Returns the bytes at `positions`, which must be a non-empty range within the segment.
+    mutating func bytes(at positions: Range<Int>) throws(ReadInterruption) -> SharedBytes {
+        if let entry = singleEntry(for: positions) { return entry.bytes(at: positions) }
+        try load(positions)
+        return SharedBytes(joining: slices(at: positions))
+    }
+
+    /// Returns true if a download thread has verified the checksum of the batch at `positions`, whose header this
+    /// reader has read.
+    func isVerifiedBatch(at positions: Range<Int>) -> Bool {
+        singleEntry(for: positions)?.hasVerifiedBatch(at: positions.lowerBound) == true
+    }
+
+    /// Returns the bytes at `positions` for a response. This reader must have loaded these bytes.
+    func slices(at positions: Range<Int>) -> [SharedBytes] {
+        var found: [SharedBytes] = []
+        var next = positions.lowerBound
+        while next < positions.upperBound {
+            guard let known = source(at: next) else {
+                preconditionFailure("the bytes of a verified batch have been loaded")
+            }
+            let end = min(known.positions.upperBound, positions.upperBound)
+            found += known.records.slices(at: next..<end)
+            next = end
+        }
+        return found
     }
 
     /// Starts the downloads that cover `count` bytes from `position` on. Returns false if the cache is full.
@@ -194,7 +238,7 @@ struct CachedSegment {
             let entry = group.lowerBound == next ? group : entryRange(at: next, manifest)
             next = entry.upperBound
             do throws(ReadInterruption) {
-                _ = try copy.pieces(at: entry, manifest)
+                _ = try copy.records(at: entry, manifest)
             } catch {
                 guard error.isDownloading else { return false }
             }
@@ -239,13 +283,6 @@ struct CachedSegment {
             .corrupt, "The remote segment \(object) is corrupt: \(reason).")
         service.readCache.invalidate(parts.map(key), because: failure, now: loop.now)
         return .failed(failure)
-    }
-
-    static func joined(_ pieces: [SharedBytes]) -> SharedBytes {
-        if pieces.count == 1 { return pieces[0] }
-        var writer = ByteWriter(capacity: pieces.reduce(0) { $0 + $1.count })
-        for piece in pieces { writer.bytes(piece) }
-        return writer.finish()
     }
 }
 

@@ -1,0 +1,126 @@
+internal import Bytes
+internal import Model
+internal import Records
+
+/// A downloaded range of a remote segment, prepared so that an event loop can send it without reading its bytes.
+///
+/// The download thread verifies the checksums and copies the range into small buffers. A response then refers to these
+/// buffers instead of keeping the whole download in memory (decision 0282).
+struct DownloadedRecords: Sendable {
+    private struct Piece: Sendable {
+        let positions: Range<Int>
+        /// The bytes, which share their buffer with no other piece.
+        let bytes: SharedBytes
+
+        func slice(at wanted: Range<Int>) -> SharedBytes {
+            let start = wanted.lowerBound - positions.lowerBound
+            return bytes[start..<start + wanted.count]
+        }
+    }
+
+    /// The maximum number of chunks that are verified separately. More chunks are joined first, because a batch that
+    /// spans two chunks stays unverified.
+    private static let chunksMax = 8
+    /// The number of checksum mismatches after which the verification of a chunk ends. The limit bounds the work for
+    /// record values that resemble batch headers.
+    private static let mismatchesMax = 4
+
+    /// The positions of the bytes in the segment.
+    let positions: Range<Int>
+    private let pieces: [Piece]
+    /// The positions at which a batch with a valid checksum starts, in ascending order.
+    private let verifiedPositions: [Int32]
+
+    /// Verifies and copies a download. Never call this initializer on an event loop.
+    ///
+    /// - Parameters:
+    ///   - chunks: The consecutive bytes of the segment from the position `start` on.
+    ///   - offsets: The offsets of the whole segment.
+    ///   - pieceBytes: The maximum size of one buffer.
+    init(_ chunks: [SharedBytes], at start: Int, offsets: Range<Offset>, pieceBytes: Int) {
+        let parts = chunks.count > Self.chunksMax ? [SharedBytes(joining: chunks)] : chunks
+        var pieces: [Piece] = []
+        var verified: [Int32] = []
+        var position = start
+        for part in parts {
+            for index in Self.validBatches(in: part, offsets: offsets) {
+                verified.append(Int32(position + index))
+            }
+            for index in stride(from: 0, to: part.count, by: pieceBytes) {
+                let bytes = part[index..<min(index + pieceBytes, part.count)].detached()
+                pieces.append(Piece(positions: position..<position + bytes.count, bytes: bytes))
+                position += bytes.count
+            }
+        }
+        self.positions = start..<position
+        self.pieces = pieces
+        self.verifiedPositions = verified
+    }
+
+    /// Returns the indexes in `chunk` at which complete batches with valid checksums start.
+    ///
+    /// A chunk usually begins inside a batch, so this method searches for the first header. A false match inside a
+    /// record is harmless, because a reader asks only for the positions at which its own batches start.
+    private static func validBatches(in chunk: SharedBytes, offsets: Range<Offset>) -> [Int] {
+        var found: [Int] = []
+        var (index, mismatches) = (0, 0)
+        while index + RecordBatchHeader.size <= chunk.count, mismatches < mismatchesMax {
+            let batch = plausibleBatch(in: chunk, at: index, offsets: offsets)
+            if let batch, batch.isCRCValid() {
+                found.append(index)
+                index += batch.sizeInBytes
+                continue
+            }
+            guard found.isEmpty else { break }
+            if batch != nil { mismatches += 1 }
+            index += 1
+        }
+        return found
+    }
+
+    /// Returns the batch at `index`, or nil unless its header is valid and its bytes end within `chunk`.
+    private static func plausibleBatch(in chunk: SharedBytes, at index: Int, offsets: Range<Offset>)
+        -> RecordBatchView?
+    {
+        guard chunk[index + RecordBatchHeader.FieldOffset.magic] == 2,
+            offsets.contains(Offset(chunk.integer(at: index, as: Int64.self)))
+        else { return nil }
+        do throws(RecordBatchError) {
+            return try RecordBatchView(chunk, at: index)
+        } catch {
+            return nil
+        }
+    }
+
+    /// The number of bytes that this value occupies in the cache.
+    var memorySize: Int { positions.count + verifiedPositions.count * MemoryLayout<Int32>.size }
+
+    /// Returns true if a batch with a valid checksum starts at `position`. Otherwise the caller must verify the batch.
+    func hasVerifiedBatch(at position: Int) -> Bool {
+        let next = verifiedPositions.firstIndexAfter { Int($0) > position }
+        return next > 0 && Int(verifiedPositions[next - 1]) == position
+    }
+
+    /// Returns the bytes at `wanted`, which must be a non-empty part of `positions`. Copies them only if they span
+    /// several buffers.
+    func bytes(at wanted: Range<Int>) -> SharedBytes {
+        let first = pieces[pieceIndex(at: wanted.lowerBound)]
+        guard wanted.upperBound > first.positions.upperBound else { return first.slice(at: wanted) }
+        return SharedBytes(joining: slices(at: wanted))
+    }
+
+    /// Returns the bytes at `wanted`, which must be a non-empty part of `positions`, in consecutive slices.
+    ///
+    /// A slice of less than half a buffer is a copy, so the slices keep at most twice their size in memory.
+    func slices(at wanted: Range<Int>) -> [SharedBytes] {
+        let indexes = pieceIndex(at: wanted.lowerBound)...pieceIndex(at: wanted.upperBound - 1)
+        return pieces[indexes].map { (piece: Piece) -> SharedBytes in
+            let slice = piece.slice(at: wanted.clamped(to: piece.positions))
+            return slice.count * 2 < piece.bytes.count ? slice.detached() : slice
+        }
+    }
+
+    private func pieceIndex(at position: Int) -> Int {
+        pieces.firstIndexAfter { $0.positions.upperBound > position }
+    }
+}
