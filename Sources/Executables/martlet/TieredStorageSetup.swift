@@ -43,6 +43,7 @@ struct TieredStorageSetup {
         var limits = ObjectStoreLimits()
         limits.readThreads = settings.int("remote.log.reader.threads")
         limits.writeThreads = settings.int("remote.log.manager.copier.thread.pool.size")
+        limits.hasLowPriority = true
         self.limits = limits
         var client = ClientConfiguration(bootstrapServers: [])
         var warnings = storage.warnings

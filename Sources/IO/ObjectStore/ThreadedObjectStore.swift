@@ -16,6 +16,8 @@ public struct ObjectStoreLimits: Hashable, Sendable {
     public var maintenanceThreads = 4
     /// The maximum number of requests of one kind that wait for a thread. Further requests fail with `tooManyRequests`.
     public var queuedRequests = 1_000
+    /// Whether the threads have a lower scheduling priority than the rest of the process (decision 0282).
+    public var hasLowPriority = false
 
     public init() {}
 }
@@ -95,7 +97,8 @@ public final class ThreadedObjectStore: ObjectStorage {
     init(url: String, backend: any BlockingObjectStore, limits: ObjectStoreLimits) {
         func makePool(_ name: String, threads: Int) -> BoundedWorkerPool {
             BoundedWorkerPool(
-                name: name, threadsMax: threads, pendingMax: threads + limits.queuedRequests)
+                name: name, threadsMax: threads, pendingMax: threads + limits.queuedRequests,
+                hasLowPriority: limits.hasLowPriority)
         }
         self.url = url
         self.backend = backend

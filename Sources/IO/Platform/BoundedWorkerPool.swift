@@ -7,9 +7,9 @@ public final class BoundedWorkerPool: Sendable {
     private let pool: WorkerPool
     private let pending = Mutex(0)
 
-    public init(name: String, threadsMax: Int, pendingMax: Int) {
+    public init(name: String, threadsMax: Int, pendingMax: Int, hasLowPriority: Bool = false) {
         self.pendingMax = pendingMax
-        pool = WorkerPool(name: name, threadsMax: threadsMax)
+        pool = WorkerPool(name: name, threadsMax: threadsMax, hasLowPriority: hasLowPriority)
     }
 
     /// Submits `work` without blocking. Returns false, and does not run it, if the limit is reached.

@@ -3,6 +3,8 @@ internal import Glibc
 
 /// A named POSIX thread. It exits when its body returns, and `join` waits for that.
 public final class SystemThread: Sendable {
+    private static let lowPriorityNiceSteps: Int32 = 10
+
     private let handle: pthread_t
 
     /// Starts a thread. Throws if the system cannot create another thread.
@@ -46,6 +48,10 @@ public final class SystemThread: Sendable {
         // SAFETY: both pointers are valid for the duration of the call.
         while unsafe nanosleep(&wanted, &remaining) != 0, errno == EINTR { wanted = remaining }
     }
+
+    /// Lowers the scheduling priority of the calling thread permanently (decision 0282). The thread no longer preempts
+    /// other threads when it wakes up, but still gets about a tenth of a core that it shares with a busy thread.
+    static func lowerPriority() { martlet_lower_thread_priority(lowPriorityNiceSteps) }
 
     /// The ID of the calling thread, unique among running threads.
     public static var currentID: UInt { UInt(pthread_self()) }

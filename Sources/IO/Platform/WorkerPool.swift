@@ -10,12 +10,15 @@ public final class WorkerPool: Sendable {
 
     let threadsMax: Int
     private let name: String
+    private let hasLowPriority: Bool
     private let monitor = ConditionMonitor(State())
 
-    public init(name: String, threadsMax: Int) {
+    /// - Parameter hasLowPriority: Whether the threads have a lower scheduling priority than the rest of the process.
+    public init(name: String, threadsMax: Int, hasLowPriority: Bool = false) {
         precondition(threadsMax > 0, "a worker pool needs at least one thread")
         self.name = name
         self.threadsMax = threadsMax
+        self.hasLowPriority = hasLowPriority
     }
 
     /// Stops the pool. Its threads exit after they finish the queued tasks.
@@ -34,8 +37,12 @@ public final class WorkerPool: Sendable {
 
     private func startThread() {
         do {
-            let monitor = self.monitor
-            try SystemThread(name: name) { WorkerPool.runWorker(monitor) }.detach()
+            let (monitor, hasLowPriority) = (self.monitor, self.hasLowPriority)
+            let thread = try SystemThread(name: name) {
+                if hasLowPriority { SystemThread.lowerPriority() }
+                WorkerPool.runWorker(monitor)
+            }
+            thread.detach()
         } catch {
             // An existing thread will run the task. If there is none, the pool cannot make progress.
             let left = monitor.changeAndWakeOne { state in

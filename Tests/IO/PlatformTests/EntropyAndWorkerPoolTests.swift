@@ -1,3 +1,4 @@
+import Glibc
 import Testing
 
 @testable import Platform
@@ -9,6 +10,20 @@ struct EntropyAndWorkerPoolTests {
         var seen = Set<UInt64>()
         for _ in 0..<10_000 { seen.insert(entropy.next()) }
         #expect(seen.count == 10_000)
+    }
+
+    @Test func `a low priority applies only to the pool's threads and does not accumulate`() throws {
+        let outer = WorkerPool(name: "outer", threadsMax: 1, hasLowPriority: true)
+        let inner = WorkerPool(name: "inner", threadsMax: 1, hasLowPriority: true)
+        let values = BlockingTestQueue<Int32>()
+        let own: Int32 = nice(0)
+        outer.run {
+            values.put(nice(0))
+            inner.run { values.put(nice(0)) }
+        }
+        let expected: Int32 = min(own + 10, 19)
+        #expect(try values.take(2) == [expected, expected])
+        #expect(nice(0) == own)
     }
 
     @Test func `a worker pool runs tasks concurrently up to its thread limit and queues the rest`()
