@@ -120,6 +120,9 @@ extension TieredPartition {
             return nil
         }
         let start = cursor.position
+        let isFirstRead = start == 0 && !cursor.isSequential
+        // The block that the reader waits for is requested first, so the read-ahead starts on return.
+        defer { if isFirstRead { readAheadOfFirstBlock(in: part.segment, for: request) } }
         let batches = try batches(
             of: &segment, at: &cursor,
             below: min(part.offsets.upperBound, request.offsets.upperBound),
@@ -189,6 +192,17 @@ extension TieredPartition {
             if batches.isEmpty { throw error }
         }
         return batches
+    }
+
+    /// Starts a short read-ahead together with the download of a segment's first block. A reader that starts there is
+    /// likely to continue, unless it requests only a few bytes.
+    private func readAheadOfFirstBlock(
+        in segment: RemoteSegmentMetadata, for request: RemoteReadRequest
+    ) {
+        let cache = service.readCache
+        guard request.maxBytes >= cache.blockBytes / 2 else { return }
+        // From position 0, the first group would be downloaded as a whole, in addition to the reader's block.
+        _ = cached(segment).readAhead(from: 1, count: cache.readAheadBytes / 4 - 1)
     }
 
     private func readAhead(in first: RemoteLog.Part, from position: Int, _ remote: RemoteLog) {
