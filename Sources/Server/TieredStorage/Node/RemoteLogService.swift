@@ -32,6 +32,7 @@ package final class RemoteLogService: Sendable {
         readCache = RemoteReadCache(
             bytesMax: min(
                 settings.int("remote.log.reader.cache.bytes"), (node.memory.limit ?? .max) / 8),
+            blockBytesMax: backend.blockBytesMax,
             readerCount: settings.int("remote.log.reader.threads"),
             queuedLoadsMax: settings.int("remote.log.reader.max.pending.tasks"),
             gauge: node.metrics.gauge(MetricCatalog.remoteReadCacheBytes))

@@ -92,18 +92,18 @@ final class RemoteReadCache: Sendable {
     private static let entriesMin = 8
 
     let bytesMax: Int
+    /// The preferred size of a download that a reader waits for.
+    let blockBytes: Int
     private let readerCount: Int
     private let queuedLoadsMax: Int
     private let gauge: Gauge
     private let state = Mutex(State())
 
-    init(bytesMax: Int, readerCount: Int, queuedLoadsMax: Int, gauge: Gauge) {
+    init(bytesMax: Int, blockBytesMax: Int, readerCount: Int, queuedLoadsMax: Int, gauge: Gauge) {
+        blockBytes = min(bytesMax / 128, blockBytesMax)
         (self.bytesMax, self.readerCount) = (bytesMax, readerCount)
         (self.queuedLoadsMax, self.gauge) = (queuedLoadsMax, gauge)
     }
-
-    /// The preferred size of a download that a reader waits for.
-    var blockBytes: Int { min(bytesMax / 128, 2 << 20) }
 
     /// The number of bytes that are downloaded ahead of a sequential reader.
     var readAheadBytes: Int { min(bytesMax / 4, 64 << 20) }

@@ -40,13 +40,17 @@ public struct TieredStorageBackend: Sendable {
     let storage: RemoteStorageManager
     /// True if each request to the store has a high fixed cost, as a request to S3 has (decision 0295).
     let prefersLargeReads: Bool
+    /// The maximum size in bytes of a block of the read cache. The simulator lowers it, because its segments are small.
+    let blockBytesMax: Int
     let makeMetadataClient: @Sendable (Node) -> any RemoteLogMetadataClient
 
     public init(
         storage: RemoteStorageManager, prefersLargeReads: Bool = false,
+        blockBytesMax: Int = 2 << 20,
         makeMetadataClient: @escaping @Sendable (Node) -> any RemoteLogMetadataClient
     ) {
         (self.storage, self.makeMetadataClient) = (storage, makeMetadataClient)
         self.prefersLargeReads = prefersLargeReads
+        self.blockBytesMax = blockBytesMax
     }
 }
