@@ -7,6 +7,7 @@ import os
 import re
 import shutil
 import time
+from unittest import mock
 
 from cluster import ROOT, run
 from console_client import ConsoleClient
@@ -14,7 +15,7 @@ from console_data import produce
 from databases import eventually
 from metrics_page import parse, select
 from test_tiered_storage import OneBrokerTestCase
-from tiering import finished_segment_records, objects_in
+from tiering import TIERED_TOPIC, TIMEOUT, TieredCluster, TieredTestCase, finished_segment_records, objects_in
 
 
 class Verification(OneBrokerTestCase):
@@ -105,6 +106,18 @@ class Sweep(OneBrokerTestCase):
         self.cluster.bucket_tool("sweep", f"--delete-topic-id={topic_id}")
         self.assertFalse(os.path.exists(path))
         self.assert_reads("leaked", range(30))
+
+
+class MissingCredentials(TieredTestCase):
+    def test_doctor_reports_that_the_broker_has_no_credentials(self):
+        environment = {name: "" for name in os.environ if name.startswith("AWS_")}
+        environment |= {"HOME": self.new_bucket(), "AWS_EC2_METADATA_SERVICE_ENDPOINT": "http://127.0.0.1:1"}
+        self.enterContext(mock.patch.dict(os.environ, environment))
+        self.cluster = self.enterContext(TieredCluster(1, "s3://bucket/m?endpoint=http://127.0.0.1:1&path-style=true"))
+        self.cluster.start(TIMEOUT)
+        self.cluster.create_topic("orders", **TIERED_TOPIC)
+        self.cluster.fill("orders", range(30))
+        self.assert_doctor_reports("remote-upload", "has found no credentials")
 
 
 class Status(OneBrokerTestCase):

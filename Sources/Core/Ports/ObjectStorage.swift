@@ -12,6 +12,8 @@ public struct ObjectStorageError: Error, Hashable, Sendable, CustomStringConvert
         case alreadyExists
         /// The store rejected the credentials, or the credentials lack a permission.
         case accessDenied
+        /// No credentials are configured, and the service that could provide credentials does not respond.
+        case missingCredentials
         /// The store cannot be reached, is overloaded or is full. A write or a deletion may have taken effect.
         case unavailable
         /// The client's own queue of requests is full. The request was not sent.
@@ -32,7 +34,9 @@ public struct ObjectStorageError: Error, Hashable, Sendable, CustomStringConvert
     }
 
     /// Whether the same request may succeed later without a change by an operator.
-    public var isRetriable: Bool { kind == .unavailable || kind == .tooManyRequests }
+    public var isRetriable: Bool {
+        kind == .unavailable || kind == .tooManyRequests || kind == .missingCredentials
+    }
 }
 
 /// The content of an upload, which is read piece by piece, so that a large object is never in memory as a whole.

@@ -192,8 +192,8 @@ final class S3ObjectStore: BlockingObjectStore {
                 switch error.cause {
                 case .noSuchBucket: .noSuchBucket
                 case .cancelled, .unavailable, .incompleteResponse, .noSuchUpload: .unavailable
-                case .missingCredentials, .invalidCredentials, .accessDenied, .roleNotAssumed,
-                    .proxyRejected:
+                case .missingCredentials: error.isRetriable ? .missingCredentials : .accessDenied
+                case .invalidCredentials, .accessDenied, .roleNotAssumed, .proxyRejected:
                     error.isRetriable ? .unavailable : .accessDenied
                 case .network, .signing, .clockSkew, .rejected:
                     error.isRetriable ? .unavailable : .rejected

@@ -81,7 +81,7 @@ package struct BackupLocation: Sendable {
         let remedy =
             switch error.kind {
             case .noSuchBucket: "Check the URL, or create the bucket."
-            case .accessDenied: "Check the credentials and their permissions."
+            case .accessDenied, .missingCredentials: "Check the credentials and their permissions."
             case .unavailable, .tooManyRequests: "Check that the store is reachable and not full."
             case .noSuchKey, .alreadyExists, .unreadableContent, .rejected: "Check the URL."
             }

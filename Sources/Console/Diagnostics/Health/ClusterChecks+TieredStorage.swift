@@ -111,6 +111,11 @@ extension ClusterChecks {
                 "the object store rejects its credentials",
                 "correct the broker's credentials, and allow them to list, read, write and delete objects"
             )
+        case "missing-credentials":
+            (
+                "it has found no credentials for the object store",
+                "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY for the broker, or repair its source of credentials"
+            )
         case "missing-bucket":
             (
                 "the bucket or directory does not exist, or lacks the cluster's objects",
@@ -119,8 +124,7 @@ extension ClusterChecks {
         case "unavailable":
             (
                 "the object store is unavailable",
-                "check the object store, the network path to it and the broker's source of credentials; "
-                    + "the broker retries by itself"
+                "check the object store and the network path to it; the broker retries by itself"
             )
         case "not-configured":
             (

@@ -87,6 +87,7 @@ extension DescribeLogDirsHandler {
         case .store(.noSuchKey): "missing-object"
         case .store(.noSuchBucket): "missing-bucket"
         case .store(.accessDenied): "access-denied"
+        case .store(.missingCredentials): "missing-credentials"
         case .store(.unavailable), .store(.tooManyRequests): "unavailable"
         case .store(.alreadyExists), .store(.rejected): "rejected"
         case .store(.unreadableContent), .localLog: "local-log"
