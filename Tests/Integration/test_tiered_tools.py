@@ -164,6 +164,14 @@ class Status(OneBrokerTestCase):
             file.write("remote.log.storage.url=gs://bucket/prefix\n")
         self.assertIn(problem, run("doctor", "--config", path, check=False).stdout)
 
+    def test_doctor_reports_a_missing_bucket_in_a_configuration_file(self):
+        self.assertNotIn("remote-store", run("doctor", "--config", self.node.config, check=False).stdout)
+        path = shutil.copy(self.node.config, self.node.config + ".missing")
+        with open(path, "a") as file:
+            file.write(f"remote.log.storage.url=file://{self.bucket}/missing\n")
+        output = run("doctor", "--config", path, check=False).stdout
+        self.assertRegex(output, r"(?s)remote-store.*missing does not exist")
+
     def test_dump_log_decodes_the_metadata_of_remote_segments(self):
         self.cluster.create_tiered_topic("dumped", 30)
         files = glob.glob(os.path.join(self.node.properties["log.dirs"], "__remote_log_metadata-*", "*.log"))

@@ -1,9 +1,12 @@
+internal import Bytes
 internal import ClientRuntime
 internal import Configuration
 internal import Diagnostics
 internal import LogStorage
 internal import Model
 internal import Networking
+internal import ObjectAccess
+internal import ObjectStore
 internal import Platform
 internal import Ports
 internal import RemoteStorage
@@ -36,7 +39,7 @@ struct NodeInspector: Sendable {
         findings += NodeConfigChecks.checkReplicaCounts(node)
         findings += NodeConfigChecks.checkAdvertisedListeners(node)
         findings += checkCertificates(of: node)
-        findings += checkTieredStorage(of: node)
+        findings += await checkTieredStorage(of: node)
         findings += checkFileDescriptorLimit()
         findings += await checkPorts(of: node, directoryCheck.clusterID)
         findings += await checkQuorum(of: node, directoryCheck.clusterID)
@@ -55,12 +58,12 @@ struct NodeInspector: Sendable {
             evidence: problem.description, remedy: "it must be \(problem.allowed)")
     }
 
-    /// Checks the settings of the object store, without contacting the store.
-    private func checkTieredStorage(of node: NodeConfiguration) -> [HealthFinding] {
+    /// Checks the settings of the object store, and sends one read request to the store.
+    private func checkTieredStorage(of node: NodeConfiguration) async -> [HealthFinding] {
         guard node.isBroker, node.settings.isTieredStorageEnabled else { return [] }
+        let settings: RemoteStorageSettings
         do {
-            _ = try RemoteStorageSettings(properties: node.settings.fromFile)
-            return []
+            settings = try RemoteStorageSettings(properties: node.settings.fromFile)
         } catch {
             return [
                 HealthFinding(
@@ -68,6 +71,27 @@ struct NodeInspector: Sendable {
                     evidence: error.description, remedy: "correct it in \(path)")
             ]
         }
+        return await checkObjectStore(of: settings)
+    }
+
+    private func checkObjectStore(of settings: RemoteStorageSettings) async -> [HealthFinding] {
+        let store = ThreadedObjectStore(settings.location) { [output = host.output] in
+            output.error("Warning: \($0)")
+        }
+        let key = RemoteObjectKeys(prefix: settings.keyPrefix).ownerKey
+        let result: Result<SharedBytes, ObjectStorageError> = await withCheckedContinuation {
+            continuation in store.read(key, range: 0..<1) { continuation.resume(returning: $0) }
+        }
+        // The object does not exist before the cluster's first upload.
+        guard case .failure(let error) = result, error.kind != .noSuchKey else { return [] }
+        // Other failures may be temporary, or may affect only this command's credentials.
+        let severity: HealthFinding.Severity = error.kind == .noSuchBucket ? .error : .warning
+        return [
+            HealthFinding(
+                severity, "remote-store", "The object store \(store.url) cannot be read.",
+                evidence: error.description,
+                remedy: "check the location in \(path), and run this command with the broker's credentials")
+        ]
     }
 
     // MARK: Directories
