@@ -139,6 +139,7 @@ class Status(OneBrokerTestCase):
         self.assertIn(f"{size} bytes remote", self.cluster.tool("explain", "topic", "orders", check=False).stdout)
         topic = ConsoleClient(self.cluster.http_port(1)).wait("topic", bool, name="orders")
         self.assertEqual(topic["partitions"][0]["remoteLog"], status)
+        self.assertEqual(topic["remoteSize"], size)
 
     def test_kafkas_metrics_count_the_uploaded_fetched_and_deleted_segments(self):
         def wait_for(**expected):

@@ -57,9 +57,12 @@ extension APICall {
             return object(["id": id, "state": listing.state, "lag": lag])
         }
         let rate = sample?.throughput[name]
+        let remoteSizes: [Int64] = tiered.values.filter { $0.isMetadataLoaded }.map { $0.remoteSize }
+        let remoteSize: Int64? =
+            remoteSizes.count == topic.partitions.count ? remoteSizes.reduce(0, +) : nil
         return object([
             "name": name, "id": topic.id.description, "internal": topic.isInternal,
-            "size": sample?.sizes.ofLeaders.sum(of: name),
+            "size": sample?.sizes.ofLeaders.sum(of: name), "remoteSize": remoteSize,
             "records": ends.increase(of: name, since: starts),
             "recordsPerSecond": rate?.recordsPerSecond, "bytesPerSecond": rate?.bytesPerSecond,
             "partitions": partitions, "configs": configs, "groups": groups,
