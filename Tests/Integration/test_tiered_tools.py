@@ -14,8 +14,9 @@ from console_client import ConsoleClient
 from console_data import produce
 from databases import eventually
 from metrics_page import parse, select
+from test_consumer_lag import LagTestCase
 from test_tiered_storage import OneBrokerTestCase
-from tiering import TIERED_TOPIC, TIMEOUT, TieredCluster, TieredTestCase, finished_segment_records, objects_in
+from tiering import TIERED_TOPIC, TIMEOUT, TieredCluster, TieredTestCase, finished_segment_records, local_segments, objects_in
 
 
 class Verification(OneBrokerTestCase):
@@ -106,6 +107,17 @@ class Sweep(OneBrokerTestCase):
         self.cluster.bucket_tool("sweep", f"--delete-topic-id={topic_id}")
         self.assertFalse(os.path.exists(path))
         self.assert_reads("leaked", range(30))
+
+
+class RemoteReaderLag(OneBrokerTestCase, LagTestCase):
+    def test_the_lag_in_seconds_of_a_remote_reader_is_measured_from_the_first_local_record(self):
+        self.cluster.create_topic("orders", **TIERED_TOPIC)
+        now = int(time.time())
+        # The remote records are two hours old, and the local records are one hour old.
+        self.cluster.fill("orders", range(100), timestamp=lambda number: (now - (7200 if number < 78 else 3600)) * 1000)
+        eventually(lambda: local_segments(self.node, "orders") == [78], "the deletion of the uploaded segments")
+        self.commit("billing", "orders", [10])
+        self.expect_age(3600, 5400, consumergroup="billing")
 
 
 class MissingCredentials(TieredTestCase):
