@@ -16,7 +16,15 @@ from databases import eventually
 from metrics_page import parse, select
 from test_consumer_lag import LagTestCase
 from test_tiered_storage import OneBrokerTestCase
-from tiering import TIERED_TOPIC, TIMEOUT, TieredCluster, TieredTestCase, finished_segment_records, local_segments, objects_in
+from tiering import (
+    TIERED_TOPIC,
+    TIMEOUT,
+    TieredCluster,
+    TieredTestCase,
+    finished_segment_records,
+    local_segments,
+    objects_in,
+)
 
 
 class Verification(OneBrokerTestCase):

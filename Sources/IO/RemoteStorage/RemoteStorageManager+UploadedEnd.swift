@@ -56,7 +56,8 @@ extension RemoteStorageManager {
                 }
                 if page.isTruncated, let last = page.objects.last {
                     listSegments(
-                        prefix: prefix, after: last.key, earlier: candidates, completion: completion)
+                        prefix: prefix, after: last.key, earlier: candidates, completion: completion
+                    )
                 } else {
                     readHighestEnd(of: candidates.names[...], atLeast: nil, completion: completion)
                 }

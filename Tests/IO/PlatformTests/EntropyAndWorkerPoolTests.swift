@@ -12,7 +12,8 @@ struct EntropyAndWorkerPoolTests {
         #expect(seen.count == 10_000)
     }
 
-    @Test func `a low priority applies only to the pool's threads and does not accumulate`() throws {
+    @Test func `a low priority applies only to the pool's threads and does not accumulate`() throws
+    {
         let outer = WorkerPool(name: "outer", threadsMax: 1, hasLowPriority: true)
         let inner = WorkerPool(name: "inner", threadsMax: 1, hasLowPriority: true)
         let values = BlockingTestQueue<Int32>()

@@ -57,7 +57,9 @@ extension APICall {
             return object(["id": id, "state": listing.state, "lag": lag])
         }
         let rate = sample?.throughput[name]
-        let remoteSizes: [Int64] = tiered.values.filter { $0.isMetadataLoaded }.map { $0.remoteSize }
+        let remoteSizes: [Int64] = tiered.values.filter { $0.isMetadataLoaded }.map {
+            $0.remoteSize
+        }
         let remoteSize: Int64? =
             remoteSizes.count == topic.partitions.count ? remoteSizes.reduce(0, +) : nil
         return object([

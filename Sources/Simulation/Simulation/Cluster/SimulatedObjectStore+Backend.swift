@@ -22,7 +22,9 @@ extension SimulatedObjectStore {
                 store: client(for: process), settings: layout, fileSystem: world.fileSystem,
                 entropy: world.entropy)
             // A segment of 1 KiB then has several blocks, which are read ahead in two groups.
-            return TieredStorageBackend(storage: storage, prefersLargeReads: true, blockBytesMax: 192) {
+            return TieredStorageBackend(
+                storage: storage, prefersLargeReads: true, blockBytesMax: 192
+            ) {
                 MetadataTopicClient(node: $0, settings: settings, runtime: runtime)
             }
         } catch {

@@ -90,7 +90,9 @@ struct NodeInspector: Sendable {
             HealthFinding(
                 severity, "remote-store", "The object store \(store.url) cannot be read.",
                 evidence: error.description,
-                remedy: "check the location in \(path), and run this command with the broker's credentials")
+                remedy:
+                    "check the location in \(path), and run this command with the broker's credentials"
+            )
         ]
     }
 
