@@ -191,7 +191,8 @@ class Status(OneBrokerTestCase):
         with open(path, "a") as file:
             file.write(f"remote.log.storage.url=file://{self.bucket}/missing\n")
         output = run("doctor", "--config", path, check=False).stdout
-        self.assertRegex(output, r"(?s)remote-store.*missing does not exist")
+        self.assertIn("remote-store", output)
+        self.assertRegex(output, r"missing\s+does\s+not\s+exist")
 
     def test_dump_log_decodes_the_metadata_of_remote_segments(self):
         self.cluster.create_tiered_topic("dumped", 30)

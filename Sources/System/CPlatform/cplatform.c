@@ -423,8 +423,8 @@ void martlet_set_thread_name(const char *name) {
 }
 
 void martlet_lower_thread_priority(int steps) {
-    // On Linux, the ID 0 selects only the calling thread. A thread inherits the nice value of the thread that started it,
-    // so the new value is computed from the main thread's value.
+    // On Linux, the ID 0 selects only the calling thread. A thread inherits the nice value of the thread that started
+    // it, so the new value is computed from the main thread's value.
     struct sched_param parameters = {0};
     sched_setscheduler(0, SCHED_BATCH, &parameters);
     setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, (id_t)getpid()) + steps);

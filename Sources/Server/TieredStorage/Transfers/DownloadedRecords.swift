@@ -60,7 +60,7 @@ struct DownloadedRecords: Sendable {
     /// Returns the indexes in `chunk` at which complete batches with valid checksums start.
     ///
     /// A chunk usually begins inside a batch, so this method searches for the first header. A false match inside a
-    /// record is harmless, because a reader asks only for the positions at which its own batches start.
+    /// record is harmless, because a reader looks up only the positions at which its own batches start.
     private static func validBatches(in chunk: SharedBytes, offsets: Range<Offset>) -> [Int] {
         var found: [Int] = []
         var (index, mismatches) = (0, 0)

@@ -126,8 +126,8 @@ int martlet_is_same_address(const struct sockaddr_storage *a, const struct socka
 
 int64_t martlet_random(void *buffer, size_t count);
 void martlet_set_thread_name(const char *name);
-/// Gives the calling thread the policy SCHED_BATCH, and a nice value `steps` above that of the main thread. If a sandbox
-/// forbids these calls, the thread keeps its priority.
+/// Gives the calling thread the policy SCHED_BATCH, and a nice value `steps` above that of the main thread. If a
+/// sandbox forbids these calls, the thread keeps its priority.
 void martlet_lower_thread_priority(int steps);
 /// Returns the C library's English description of an error number. Never null.
 const char *martlet_error_description(int code);
