@@ -7,14 +7,24 @@ import os
 import re
 import shutil
 import time
+from unittest import mock
 
 from cluster import ROOT, run
 from console_client import ConsoleClient
 from console_data import produce
 from databases import eventually
 from metrics_page import parse, select
+from test_consumer_lag import LagTestCase
 from test_tiered_storage import OneBrokerTestCase
-from tiering import finished_segment_records, objects_in
+from tiering import (
+    TIERED_TOPIC,
+    TIMEOUT,
+    TieredCluster,
+    TieredTestCase,
+    finished_segment_records,
+    local_segments,
+    objects_in,
+)
 
 
 class Verification(OneBrokerTestCase):
@@ -107,6 +117,29 @@ class Sweep(OneBrokerTestCase):
         self.assert_reads("leaked", range(30))
 
 
+class RemoteReaderLag(OneBrokerTestCase, LagTestCase):
+    def test_the_lag_in_seconds_of_a_remote_reader_is_measured_from_the_first_local_record(self):
+        self.cluster.create_topic("orders", **TIERED_TOPIC)
+        now = int(time.time())
+        # The remote records are two hours old, and the local records are one hour old.
+        self.cluster.fill("orders", range(100), timestamp=lambda number: (now - (7200 if number < 78 else 3600)) * 1000)
+        eventually(lambda: local_segments(self.node, "orders") == [78], "the deletion of the uploaded segments")
+        self.commit("billing", "orders", [10])
+        self.expect_age(3600, 5400, consumergroup="billing")
+
+
+class MissingCredentials(TieredTestCase):
+    def test_doctor_reports_that_the_broker_has_no_credentials(self):
+        environment = {name: "" for name in os.environ if name.startswith("AWS_")}
+        environment |= {"HOME": self.new_bucket(), "AWS_EC2_METADATA_SERVICE_ENDPOINT": "http://127.0.0.1:1"}
+        self.enterContext(mock.patch.dict(os.environ, environment))
+        self.cluster = self.enterContext(TieredCluster(1, "s3://bucket/m?endpoint=http://127.0.0.1:1&path-style=true"))
+        self.cluster.start(TIMEOUT)
+        self.cluster.create_topic("orders", **TIERED_TOPIC)
+        self.cluster.fill("orders", range(30))
+        self.assert_doctor_reports("remote-upload", "has found no credentials")
+
+
 class Status(OneBrokerTestCase):
     def test_topics_explain_and_the_console_show_the_local_and_the_remote_size(self):
         self.cluster.create_tiered_topic("orders")
@@ -126,6 +159,7 @@ class Status(OneBrokerTestCase):
         self.assertIn(f"{size} bytes remote", self.cluster.tool("explain", "topic", "orders", check=False).stdout)
         topic = ConsoleClient(self.cluster.http_port(1)).wait("topic", bool, name="orders")
         self.assertEqual(topic["partitions"][0]["remoteLog"], status)
+        self.assertEqual(topic["remoteSize"], size)
 
     def test_kafkas_metrics_count_the_uploaded_fetched_and_deleted_segments(self):
         def wait_for(**expected):
@@ -150,6 +184,15 @@ class Status(OneBrokerTestCase):
         with open(path, "a") as file:
             file.write("remote.log.storage.url=gs://bucket/prefix\n")
         self.assertIn(problem, run("doctor", "--config", path, check=False).stdout)
+
+    def test_doctor_reports_a_missing_bucket_in_a_configuration_file(self):
+        self.assertNotIn("remote-store", run("doctor", "--config", self.node.config, check=False).stdout)
+        path = shutil.copy(self.node.config, self.node.config + ".missing")
+        with open(path, "a") as file:
+            file.write(f"remote.log.storage.url=file://{self.bucket}/missing\n")
+        output = run("doctor", "--config", path, check=False).stdout
+        self.assertIn("remote-store", output)
+        self.assertRegex(output, r"missing\s+does\s+not\s+exist")
 
     def test_dump_log_decodes_the_metadata_of_remote_segments(self):
         self.cluster.create_tiered_topic("dumped", 30)

@@ -34,14 +34,13 @@ final class RemoteReadCache: Sendable {
     enum Value: Sendable {
         case manifest(SegmentManifest)
         case index(SharedBytes)
-        /// The bytes of `Part.records`, in consecutive pieces.
-        case records([SharedBytes])
+        case records(DownloadedRecords)
 
         var size: Int {
             switch self {
             case .manifest(let manifest): manifest.memorySize
             case .index(let bytes): bytes.count
-            case .records(let pieces): pieces.reduce(0) { $0 + $1.count }
+            case .records(let records): records.memorySize
             }
         }
     }
@@ -93,21 +92,24 @@ final class RemoteReadCache: Sendable {
     private static let entriesMin = 8
 
     let bytesMax: Int
+    /// The preferred size of a download that a reader waits for.
+    let blockBytes: Int
     private let readerCount: Int
     private let queuedLoadsMax: Int
     private let gauge: Gauge
     private let state = Mutex(State())
 
-    init(bytesMax: Int, readerCount: Int, queuedLoadsMax: Int, gauge: Gauge) {
+    init(bytesMax: Int, blockBytesMax: Int, readerCount: Int, queuedLoadsMax: Int, gauge: Gauge) {
+        blockBytes = min(bytesMax / 128, blockBytesMax)
         (self.bytesMax, self.readerCount) = (bytesMax, readerCount)
         (self.queuedLoadsMax, self.gauge) = (queuedLoadsMax, gauge)
     }
 
-    /// The preferred size of a download that a reader waits for.
-    var blockBytes: Int { min(bytesMax / 128, 2 << 20) }
-
     /// The number of bytes that are downloaded ahead of a sequential reader.
     var readAheadBytes: Int { min(bytesMax / 4, 64 << 20) }
+
+    /// The maximum size of one buffer of downloaded records.
+    var pieceBytes: Int { blockBytes / 4 }
 
     /// Returns true if the entry has been downloaded successfully, or if its download is in progress.
     func contains(_ key: Key) -> Bool {
