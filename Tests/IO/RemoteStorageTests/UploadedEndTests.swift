@@ -3,6 +3,7 @@ import Model
 import Ports
 import RemoteStorage
 import SimulatedIO
+import TestSupport
 import Testing
 
 @Suite struct UploadedEndTests {
