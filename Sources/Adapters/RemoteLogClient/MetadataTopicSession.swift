@@ -53,7 +53,8 @@ final class MetadataTopicSession {
     private var brokers: [Endpoint] = []
     private var listener: (any RemoteLogMetadataListener)?
     private var clients: Clients?
-    /// The number of times that the clients were closed. A callback from an earlier generation is ignored.
+    /// The number of times that the clients have been closed. Callbacks compare this number to ignore the results of
+    /// clients that have since been closed.
     private var generation = 0
     private var connectTime = Instant.zero
     /// The number of partitions, or nil until the current clients have found the topic.
@@ -166,8 +167,8 @@ final class MetadataTopicSession {
                     })
                 isOpening = false
                 check()
-            // If the consumer has already read records, a missing topic was lost. An empty replacement would hide the
-            // loss.
+            // Create the topic only if the consumer has never read from it. Otherwise the missing topic was lost, and a
+            // new, empty topic would hide the loss.
             case .failure(.rejected(.unknownTopicOrPartition, _)) where positions.isEmpty:
                 createTopic(with: clients.admin)
             case let other: (isOpening, lastFailure) = (false, other.error?.description)

@@ -5,7 +5,7 @@ internal import Ports
 /// The RSA key pairs that protect the data keys of segments. The active pair wraps the data keys of new segments, and
 /// the other pairs unwrap the data keys of older segments.
 struct KeyPairRing: Sendable {
-    /// The number of bytes that are read from a key file.
+    /// The maximum number of bytes that are read from a key file.
     private static let fileSizeMax = 64 << 10
 
     private let activeID: String

@@ -1,12 +1,15 @@
 public import Model
 internal import Ports
 
-/// The search for the end of a partition's remote segments, which needs no remote log metadata (decision 0281).
+/// The methods that find the end offset of a partition's remote segments by listing the bucket, without the remote log
+/// metadata (decision 0281).
 extension RemoteStorageManager {
-    /// The listed segments that may have the highest end offset. An object key contains only the start offset.
+    /// The listed segments that may have the highest end offset. An object key contains only the start offset, so the
+    /// end offset of each candidate must be read from its manifest.
     ///
-    /// Segments overlap after a leader change, so the segment with the highest start offset may end before another
-    /// segment. A leader uploads a segment only if it extends the remote log, so that other segment is a recent upload.
+    /// The segment with the highest start offset is a candidate. Segments can overlap after a leader change, so a
+    /// segment with a lower start offset may have a higher end offset. Such a segment must be a recent upload, because
+    /// a leader only uploads segments that extend the remote log. The most recent uploads are therefore candidates too.
     private struct Candidates: Sendable {
         private static let recentUploadsMax = 4
 

@@ -6,7 +6,7 @@ public import Ports
 /// A segment in remote storage, as the remote log metadata identifies it.
 public struct RemoteSegment: Hashable, Sendable {
     public let name: RemoteSegmentName
-    /// The custom metadata of the segment's upload, which can hold the key prefix that the upload used.
+    /// The custom metadata that the upload returned. The metadata can contain the key prefix that the upload used.
     public let customMetadata: SharedBytes?
 
     public init(name: RemoteSegmentName, customMetadata: SharedBytes? = nil) {
@@ -15,7 +15,8 @@ public struct RemoteSegment: Hashable, Sendable {
     }
 }
 
-/// Uploads, reads and deletes the objects of remote segments. It has the role of Kafka's `RemoteStorageManager`.
+/// Uploads, reads and deletes the objects of remote segments. This class has the role of Kafka's
+/// `RemoteStorageManager`.
 ///
 /// Every method is thread-safe, never blocks, makes one attempt and caches nothing. A completion runs exactly once, on
 /// a thread of the store. If the result needs no request, the completion runs before the method returns.
@@ -152,9 +153,9 @@ public final class RemoteStorageManager: Sendable {
         }
     }
 
-    /// Reads the bytes of the original segment in `range`, which is clamped to the segment, with one request.
+    /// Reads a byte range of the original segment file with one request. `range` is clamped to the size of the segment.
     ///
-    /// The result has one piece for each chunk that the range touches. Only encryption authenticates a chunk, so the
+    /// The result has one piece for each chunk that overlaps the range. An unencrypted chunk has no checksum, so the
     /// caller must verify the CRCs of the record batches.
     public func readRange(
         _ range: Range<Int>, of manifest: SegmentManifest,
@@ -181,7 +182,8 @@ public final class RemoteStorageManager: Sendable {
         }
     }
 
-    /// Reads and decodes a range that the manifest refers to. If the object ends earlier, the object is corrupt.
+    /// Reads and decodes a range that the manifest refers to. An object that ends before the end of the range is
+    /// reported as corrupt.
     private func readExactly<Value>(
         _ range: Range<Int64>, of key: String, completion: @escaping Completion<Value>,
         decode: @escaping @Sendable (SharedBytes) throws(MalformedData) -> Value

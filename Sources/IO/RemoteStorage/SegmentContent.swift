@@ -10,7 +10,7 @@ final class ChunkedLogContent: ObjectContent {
     private struct Progress {
         var position = 0
         var verifier: SegmentVerifier?
-        /// The stored size of each chunk so far, or nil if the segment is not compressed.
+        /// The stored size in bytes of each chunk that has been processed, or nil if the segment is not compressed.
         var compressedSizes: [Int]?
     }
 
@@ -32,7 +32,7 @@ final class ChunkedLogContent: ObjectContent {
         progress = Mutex(Progress(verifier: SegmentVerifier(upload)))
     }
 
-    /// The index of the chunks. The value is valid after the last piece.
+    /// The index of the chunks. The value is valid only after `nextPiece` has returned the last piece.
     var chunkIndex: ChunkIndex {
         ChunkIndex(
             chunkSize: chunkSize, segmentSize: source.size, isEncrypted: encryption.cipher != nil,

@@ -1,7 +1,8 @@
 internal import Bytes
 internal import Compression
 
-/// The manifest of a remote segment with its decrypted data key, which is all that a reader of the segment needs.
+/// The manifest of a remote segment, together with the segment's decrypted data key. A reader needs only this value to
+/// locate and decode any part of the segment.
 ///
 /// The manifest of a segment never changes, so a reader should cache this value.
 public struct SegmentManifest: Sendable {
@@ -17,7 +18,8 @@ public struct SegmentManifest: Sendable {
 
     /// The size in bytes of the original segment file.
     public var segmentSize: Int { document.chunks.segmentSize }
-    /// The number of the segment's bytes in each chunk but the last. Chunk `i` starts at `i * chunkSize`.
+    /// The size in bytes of each chunk except the last chunk, before compression and encryption. Chunk `i` starts at
+    /// position `i * chunkSize` of the segment.
     public var chunkSize: Int { document.chunks.chunkSize }
     public var chunkCount: Int { document.chunks.count }
     /// Whether the chunks are compressed or encrypted, so that a read must download whole chunks.
@@ -33,7 +35,8 @@ public struct SegmentManifest: Sendable {
         document.indexes[kind]?.isEmpty == false
     }
 
-    /// Returns the bytes of the `.log` object that are needed for `range`, which is a non-empty part of the segment.
+    /// Returns the byte range of the `.log` object that must be downloaded to decode `range`. `range` must be a
+    /// non-empty byte range of the segment.
     func storedRange(for range: Range<Int>) -> Range<Int64> {
         guard isTransformed else { return Int64(range.lowerBound)..<Int64(range.upperBound) }
         return document.chunks.storedRange(of: document.chunks.chunks(covering: range))

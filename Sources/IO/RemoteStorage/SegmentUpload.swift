@@ -1,7 +1,7 @@
 public import Bytes
 public import Ports
 
-/// A closed segment with its indexes, as it is passed to `RemoteStorageManager.upload`.
+/// A sealed segment with its indexes, which is the input of `RemoteStorageManager.upload`.
 public struct SegmentUpload: Sendable {
     public typealias Summary = SegmentSummary
     public typealias Epoch = SegmentSummary.Epoch
@@ -41,8 +41,8 @@ public struct SegmentUpload: Sendable {
 
     public let name: RemoteSegmentName
     public let summary: Summary
-    /// The record batches. The upload verifies the batches of a file, and fails with `unreadableContent` if a batch is
-    /// corrupt.
+    /// The record batches of the segment. If the source is a file, the upload verifies each batch, and fails with
+    /// `unreadableContent` if a batch is corrupt.
     public let log: Source
     /// The indexes in Kafka's formats. A missing index is stored as an empty index, except that a missing transaction
     /// index is omitted.

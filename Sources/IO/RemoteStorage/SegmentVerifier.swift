@@ -5,8 +5,8 @@ internal import Records
 
 /// Verifies the record batches of a segment file while the file is uploaded.
 ///
-/// All replicas delete a segment after its upload. Without this check, the upload of a corrupt copy would cause the
-/// deletion of the intact copies (decision 0254).
+/// All replicas delete their local copies of a segment after the leader has uploaded the segment. Without this check,
+/// the leader could upload a corrupt copy, and the followers would then delete their intact copies (decision 0254).
 struct SegmentVerifier {
     private let source: SegmentUpload.Source
     private let path: String
@@ -21,8 +21,8 @@ struct SegmentVerifier {
         (source, path, endOffset) = (upload.log, file.path, upload.summary.endOffset)
     }
 
-    /// Verifies the batches that start in `piece`, which holds the file's bytes from `start`. The pieces must be
-    /// consecutive. A batch that ends after the piece is read from the file.
+    /// Verifies the batches that start in `piece`, which holds the file's bytes from position `start`. The caller must
+    /// pass consecutive pieces. If a batch extends beyond the piece, this method reads the batch from the file.
     mutating func verify(_ piece: SharedBytes, at start: Int) throws(ObjectStorageError) {
         let end = start + piece.count
         func bytes(_ range: Range<Int>) throws(ObjectStorageError) -> SharedBytes {
@@ -39,8 +39,8 @@ struct SegmentVerifier {
             let batch = try header(at: position)
             let batchEnd = position + batch.sizeInBytes
             guard batchEnd <= source.size else { throw corruption(at: position, "it is truncated") }
-            // A corrupt length could cause a huge read. If the batch extends beyond the piece, first check that a valid
-            // header follows it.
+            // A corrupt batch length could cause a huge read. If the batch extends beyond the piece, first check that a
+            // valid header follows the batch.
             if batchEnd > end, batchEnd < source.size { _ = try header(at: batchEnd) }
             let checked = RecordBatchHeader.FieldOffset.attributes..<batch.sizeInBytes
             guard try bytes(position..<batchEnd).crc32c(checked) == batch.crc else {

@@ -5,10 +5,12 @@ internal import Records
 internal import RemoteStorage
 package import SimulatedIO
 
-/// The invariants of tiered storage. They read the bucket directly, and do not rely on the brokers' metadata.
+/// The checker of the invariants of tiered storage. The checker observes the bucket directly, and does not rely on the
+/// brokers' remote log metadata.
 package final class TieredStorageInvariants {
     private struct PartitionState {
-        /// The highest log start offset, and the highest local start offset, that any replica has had.
+        /// `start` is the highest log start offset that any replica has had. `localStart` is the highest local log
+        /// start offset that any replica has had.
         var start = Offset.zero
         var localStart = Offset.zero
         /// The highest offset below which a client has requested the deletion of records.
@@ -28,8 +30,8 @@ package final class TieredStorageInvariants {
         var offsets: Range<Offset>?
         /// The leader epoch of the last batch.
         var lastEpoch = LeaderEpoch.none
-        /// True once any object of the segment has been deleted. A later write leaves an orphan object that no broker
-        /// tracks.
+        /// True once any object of the segment has been deleted. A write after that deletion leaves an orphaned object,
+        /// which no broker tracks.
         var wasDeleted = false
 
         var isComplete: Bool { objects.count == RemoteObjectKind.allCases.count }
@@ -62,7 +64,8 @@ package final class TieredStorageInvariants {
         partitions[partition, default: PartitionState()].requestedStart = max(known, offset)
     }
 
-    /// Returns the retained offsets that at least one replica has deleted locally, so the bucket must hold them.
+    /// Returns the retained offsets that at least one replica has deleted from its local log. The bucket must contain
+    /// the records at these offsets.
     package func remoteOffsets(of partition: TopicPartition) -> Range<Offset> {
         partitions[partition].map { $0.start..<$0.localStart } ?? Offset.zero..<Offset.zero
     }
@@ -86,7 +89,8 @@ package final class TieredStorageInvariants {
         partitions[partition] = state
     }
 
-    /// Returns the end of the first segment that begins inside an earlier segment, or nil if there is no such segment.
+    /// Returns the end offset of the first segment that starts inside the preceding segment and ends after it, or nil
+    /// if no segments overlap in this way.
     package func overlapEnd(in partition: TopicPartition) -> Offset? {
         let complete = completeSegments(of: partition)
         return zip(complete, complete.dropFirst()).first { earlier, later in
@@ -95,7 +99,8 @@ package final class TieredStorageInvariants {
         }?.1.upperBound
     }
 
-    /// Returns the valid offsets of each segment that has all its objects, in ascending order.
+    /// Returns the offset range of each completely uploaded segment, in ascending order. The ranges exclude the offsets
+    /// that an unclean election has discarded.
     private func completeSegments(of partition: TopicPartition) -> [Range<Offset>] {
         let state = partitions[partition] ?? PartitionState()
         return segments[partition, default: [:]].values.filter(\.isComplete)
@@ -110,9 +115,10 @@ package final class TieredStorageInvariants {
             return
         }
         if status.earliestOffset > max(state.start, state.requestedStart) {
-            // Retention counts the overlap between the segments of different leaders twice, as Kafka does.
+            // The segments of different leaders can overlap, and retention counts the overlapping records twice, as
+            // Kafka does. The check below therefore requires only half of `retention.bytes` to remain.
             let left = committed.byteCount(from: status.earliestOffset)
-            // The retention of a log without remote segments also counts the uncommitted records.
+            // If the log has no remote segments, retention also counts the uncommitted records.
             let countsUncommitted =
                 retentionBytes != nil && status.earliestOffset == status.logStartOffset
                 && status.logEndOffset > committed.end
@@ -145,7 +151,8 @@ package final class TieredStorageInvariants {
         if content == nil { checkBucket(partition) }
     }
 
-    /// Returns the offsets and the last leader epoch of a segment. The offsets are nil if it is empty or corrupt.
+    /// Returns the offsets and the last leader epoch of a segment. The offsets are nil if the segment is empty or
+    /// corrupt.
     private static func extent(of segment: SharedBytes) -> (Range<Offset>?, LeaderEpoch) {
         var batches = RecordBatchSequence(segment)
         var (offsets, epoch) = (Range<Offset>?.none, LeaderEpoch.none)
@@ -175,8 +182,8 @@ package final class TieredStorageInvariants {
                 + "lacks offset \(end.rawValue)")
     }
 
-    /// Checks that a consumer at `position` skipped no retained record when it received `offset`. The topic must have
-    /// no transactions.
+    /// Checks that a consumer at `position` skipped no retained record when it received the record at `offset`. The
+    /// topic must have no transactions.
     package func checkRead(of partition: TopicPartition, from position: Offset, at offset: Offset) {
         let start = remoteOffsets(of: partition).lowerBound
         guard offset != position, max(offset, position) > start else { return }
@@ -186,7 +193,7 @@ package final class TieredStorageInvariants {
                 + "begins at \(start.rawValue)")
     }
 
-    /// Describes a segment whose objects should have been removed, or returns nil if there is none.
+    /// Returns the key of a segment whose objects should have been deleted, or nil if there is no such segment.
     ///
     /// - Parameter starts: The current log start offset of each partition. A topic that was passed to `release` must
     ///   have no objects at all.
@@ -195,7 +202,8 @@ package final class TieredStorageInvariants {
             let start = topics[partition.topic] == nil ? Offset(.max) : starts[partition] ?? .zero
             let state = partitions[partition] ?? PartitionState()
             return segments.filter { _, segment in
-                // An unfinished copy of discarded records stays until the new history has reached its end.
+                // If an unclean election has discarded the records of an unfinished upload, the objects may stay until
+                // the new leader has uploaded these offsets.
                 let isAbandoned =
                     !segment.isComplete && state.validOffsets(of: segment) == segment.offsets
                 return !segment.objects.isEmpty

@@ -1,7 +1,7 @@
 public import Model
 
-/// A log start offset that a leader has written to `RemoteLogMetadataTopic`. It keeps deleted records from becoming
-/// readable again after all replicas have lost their logs (decision 0280).
+/// A log start offset that a leader has written to `RemoteLogMetadataTopic`. The recorded offset prevents deleted
+/// records from becoming readable again if all replicas lose their local logs (decision 0280).
 public struct RecordedLogStart: Hashable, Comparable, Sendable {
     public let offset: Offset
     /// The epoch of the leader that wrote the offset.
@@ -11,18 +11,19 @@ public struct RecordedLogStart: Hashable, Comparable, Sendable {
         (self.offset, self.leaderEpoch) = (offset, leaderEpoch)
     }
 
-    /// Orders by leader epoch first, so that the record of a replaced leader has no effect if it arrives late.
+    /// Orders by leader epoch first, so that a metadata record from a former leader has no effect if the record arrives
+    /// late.
     public static func < (left: Self, right: Self) -> Bool {
         (left.leaderEpoch, left.offset) < (right.leaderEpoch, right.offset)
     }
 }
 
 extension RemoteLog {
-    /// Returns the log start offset that a replica must have before it leads in `leaderEpoch`. The result may exceed
-    /// the log end offset.
+    /// Returns the log start offset that a replica must have before it becomes the leader in `leaderEpoch`. The result
+    /// may exceed the log end offset.
     ///
-    /// The recorded offset does not apply if a later leader has written records below it, because those records were
-    /// never deleted.
+    /// The recorded log start offset does not apply if a later leader has written new records below that offset. Such
+    /// records reuse the offsets of deleted records, and must stay readable.
     public func leaderStartOffset(in leaderEpoch: LeaderEpoch) -> Offset {
         guard let recorded = list.logStart, recorded.offset > startOffset,
             recorded.leaderEpoch <= leaderEpoch
@@ -36,7 +37,8 @@ extension RemoteLog {
         return areOffsetsReused ? startOffset : recorded.offset
     }
 
-    /// Returns `durableStart` if the leader in `leaderEpoch` has yet to record that offset, and nil otherwise.
+    /// Returns the log start offset that the leader in `leaderEpoch` must write to the metadata topic. Returns nil if
+    /// `durableStart` is zero or is already recorded, or if a later log start offset is recorded.
     public func unrecordedStart(_ durableStart: Offset, in leaderEpoch: LeaderEpoch)
         -> RecordedLogStart?
     {

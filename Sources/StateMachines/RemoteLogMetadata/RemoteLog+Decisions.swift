@@ -1,7 +1,7 @@
 public import Configuration
 public import Model
 
-/// A sealed local segment that has records.
+/// A local segment that is sealed (no longer the active segment) and contains records.
 public struct LocalSegment: Hashable, Sendable {
     public let offsets: Range<Offset>
     /// The size of the segment in bytes.
@@ -12,15 +12,16 @@ public struct LocalSegment: Hashable, Sendable {
     }
 }
 
-/// The total retention of a tiered topic. A nil limit means no limit.
+/// The total retention limits of a tiered topic, `retention.ms` and `retention.bytes`. A nil value means that there is
+/// no limit.
 public struct RemoteRetention: Hashable, Sendable {
     public let age: Duration?
     public let bytes: Int64?
 
     public init(age: Duration?, bytes: Int64?) { (self.age, self.bytes) = (age, bytes) }
 
-    /// Returns true if the segment is older than the limit. The boundary is the same as in local retention
-    /// (KAFKA-20091).
+    /// Returns true if the segment is older than the time limit. As in local retention, a segment whose age equals the
+    /// limit has not expired yet (KAFKA-20091).
     func hasExpired(_ segment: RemoteSegmentMetadata, at now: Timestamp) -> Bool {
         age.map { now - max(segment.maxTimestamp, Timestamp(0)) > $0 } ?? false
     }
@@ -31,19 +32,22 @@ extension TieringConfiguration {
     ///
     /// - Parameters:
     ///   - age: The time since the segment's largest timestamp.
-    ///   - laterBytes: The size of the local log after the segment.
+    ///   - laterBytes: The size in bytes of the local segments that follow the segment.
     public func isCopyDue(age: Duration, laterBytes: Int64) -> Bool {
         if copyLag == nil, copyLagBytes == nil { return true }
-        // A timestamp in the future must not delay the upload without limit.
+        // A segment whose timestamp is in the future is due at once, because the upload could otherwise be delayed
+        // indefinitely.
         return copyLag.map { age >= $0 || age < .zero } == true
             || copyLagBytes.map { laterBytes >= $0 } == true
     }
 }
 
-/// The decisions of a partition's leader.
+/// The leader's decisions about which segments to upload, expire and delete.
 extension RemoteLog {
-    /// Returns the segments that are not completely uploaded. The first segment may overlap segments that another
-    /// leader has uploaded. Selecting segments by their base offset instead would leave a gap after a failover.
+    /// Returns the sealed segments that are not completely uploaded.
+    ///
+    /// The first segment in the result may overlap segments that a former leader has uploaded. Skipping that segment
+    /// because its base offset is already uploaded would leave a gap after a leader change.
     public func segmentsAwaitingCopy(among sealed: [LocalSegment]) -> [LocalSegment] {
         let end = uploadedEnd
         return sealed.filter { $0.offsets.upperBound > end }
@@ -52,14 +56,15 @@ extension RemoteLog {
     /// Returns the offset range that the upload of `segment` covers. `segment` must be the first segment that is not
     /// uploaded. Returns nil while the segment has records that are uncommitted or belong to an open transaction.
     ///
-    /// The offsets include any earlier segments that compaction has emptied, so that the uploads leave no gap.
+    /// The range also covers the offsets of earlier segments that compaction has emptied, so that the remote log has no
+    /// gap.
     public func copyOffsets(of segment: LocalSegment, lastStableOffset: Offset) -> Range<Offset>? {
         guard segment.offsets.upperBound <= lastStableOffset else { return nil }
         return min(segment.offsets.lowerBound, uploadedEnd)..<segment.offsets.upperBound
     }
 
-    /// Returns the log start offset after retention. The leader must advance its log start offset before it deletes
-    /// any segment.
+    /// Returns the log start offset that results from applying `retention` to the remote segments. The leader must
+    /// advance its log start offset before it deletes any segment.
     ///
     /// - Parameter unuploadedBytes: The size of the local segments that are not uploaded, including the active segment.
     public func retainedStart(_ retention: RemoteRetention, unuploadedBytes: Int64, now: Timestamp)
@@ -67,8 +72,9 @@ extension RemoteLog {
     {
         let parts = parts()
         var start = startOffset
-        // An earlier leader may have deleted segments before this replica received the new log start offset. Any other
-        // gap means that records were lost, and advancing the start offset would hide that from consumers.
+        // A former leader may have deleted segments before this replica received the new log start offset, so the start
+        // offset advances past a gap that deletions explain. Any other gap means that records were lost. Advancing past
+        // such a gap would hide the loss from consumers.
         if let gap = gaps(between: parts).last(where: { $0.lowerBound < list.deletedEnd }) {
             start = min(gap.upperBound, list.deletedEnd)
         }
@@ -88,10 +94,10 @@ extension RemoteLog {
 
     /// Returns the segments that the leader in `leaderEpoch` must delete.
     ///
-    /// An unfinished copy is deleted only after other segments cover its offsets. Until then, its former leader could
-    /// still finish the copy, and the followers would then delete their local records.
+    /// An unfinished copy is deleted only after other segments cover its offsets. Until then, the former leader that
+    /// started the copy could still finish it, and the followers would then delete their local records.
     ///
-    /// - Parameter durableStart: The log start offset that survives a crash of this replica.
+    /// - Parameter durableStart: The log start offset that this replica has persisted on disk.
     public func segmentsToDelete(
         _ retention: RemoteRetention, durableStart: Offset, leaderEpoch: LeaderEpoch, now: Timestamp
     ) -> [RemoteSegmentMetadata] {
@@ -100,11 +106,12 @@ extension RemoteLog {
         return list.segments.filter { segment in
             switch segment.state {
             case .deleteStarted, .deleteFinished: return true
-            // A later epoch shows that this leader has been replaced.
+            // A segment with a higher leader epoch shows that a newer leader exists.
             case _ where segment.lastEpoch > leaderEpoch: return false
             case .copyStarted: return segment.endOffset < uploadedEnd
             case .copyFinished:
-                // The records that an unclean election has discarded stay in the bucket until they expire.
+                // Delete a segment that ends below the log start offset. Also delete a segment that an unclean election
+                // has removed from the log, but only after the segment has expired.
                 return segment.endOffset < durableStart
                     || segment.endOffset >= startOffset && retention.hasExpired(segment, at: now)
                         && !lacksEpochs && matchingEnd(of: segment) == nil

@@ -1,9 +1,12 @@
 public import Model
 
-/// The remote segments of a partition as one replica sees them. The replica's leader epochs determine which remote
-/// records belong to its log, because an unclean election can leave segments of a diverged log in the bucket.
+/// The remote segments of a partition, combined with the state of one replica's local log.
+///
+/// An unclean election can leave segments of a diverged log in the bucket. The replica's leader epochs therefore
+/// determine which remote records belong to the replica's log. A segment *matches* the log at an offset if the segment
+/// and the log have the same leader epoch at that offset.
 public struct RemoteLog: Sendable {
-    /// A finished segment, and the range of its offsets that belongs to this log.
+    /// A completely uploaded segment, and the range of the segment's offsets that belongs to this log.
     public struct Part: Sendable {
         public let segment: RemoteSegmentMetadata
         public let offsets: Range<Offset>
@@ -12,7 +15,7 @@ public struct RemoteLog: Sendable {
     public let list: RemoteSegmentList
     /// The replica's leader epochs in ascending order.
     public let epochs: [EpochStart]
-    /// The first retained offset.
+    /// The log start offset, which is the first offset that is retained either locally or in tiered storage.
     public let startOffset: Offset
     /// The offsets in the replica's local segments.
     public let localOffsets: Range<Offset>
@@ -27,8 +30,8 @@ public struct RemoteLog: Sendable {
         (self.startOffset, self.localOffsets) = (startOffset, localOffsets)
     }
 
-    /// Returns the offset up to which the leader epochs of `segment` match this log, or nil if no record of the segment
-    /// matches.
+    /// Returns the offset (exclusive) up to which the leader epochs of `segment` match this log, or nil if no record of
+    /// the segment matches.
     func matchingEnd(of segment: RemoteSegmentMetadata) -> Offset? {
         var end = segment.offsets.upperBound
         for entry in segment.leaderEpochs.reversed() {
@@ -42,7 +45,8 @@ public struct RemoteLog: Sendable {
         return nil
     }
 
-    /// Returns the part that starts at `offset` and reaches furthest, or nil if no matching segment has that offset.
+    /// Returns the part that starts at `offset`, or nil if no matching segment contains that offset. If several
+    /// segments match, this method returns the part with the highest end offset.
     public func part(at offset: Offset) -> Part? {
         var best: Part?
         for segment in list.finishedSegments(containing: offset) {
@@ -55,8 +59,8 @@ public struct RemoteLog: Sendable {
         return best
     }
 
-    /// Returns the readable parts in order, from the start of the log. Gaps below the local log are skipped. The list
-    /// ends at the first local offset that is not uploaded.
+    /// Returns the readable parts in offset order, beginning at the log start offset. This method skips gaps below the
+    /// local log. The list ends at the first local offset that is not uploaded.
     public func parts() -> [Part] {
         var parts: [Part] = []
         var offset = startOffset
@@ -74,7 +78,8 @@ public struct RemoteLog: Sendable {
         return parts
     }
 
-    /// Returns the offset ranges below the local offsets that `parts` do not cover, in ascending order.
+    /// Returns the offset ranges between the log start offset and the local log that `parts` do not cover, in ascending
+    /// order.
     public func gaps(between parts: [Part]) -> [Range<Offset>] {
         var gaps: [Range<Offset>] = []
         var offset = startOffset
@@ -85,9 +90,10 @@ public struct RemoteLog: Sendable {
         return gaps
     }
 
-    /// The first local offset that is not uploaded. A replica may delete its segments below this offset.
+    /// The first local offset that is not uploaded. A replica may delete its local segments below this offset.
     ///
-    /// Only segments that match the log completely count, because a new follower must be able to start at their end.
+    /// A remote segment counts only if all its records match the log, because a new follower must be able to start
+    /// replicating at the end of that segment.
     public var uploadedEnd: Offset {
         var end = localOffsets.lowerBound
         for segment in list.segments(reaching: end) {
@@ -100,13 +106,13 @@ public struct RemoteLog: Sendable {
         return end
     }
 
-    /// True if the leader epochs do not reach back to the start of the log, because their checkpoint was lost.
+    /// True if the replica has no leader epoch for the log start offset, because the leader epoch checkpoint was lost.
     var lacksEpochs: Bool {
         startOffset < min(epochs.first?.startOffset ?? Offset(.max), localOffsets.lowerBound)
     }
 
-    /// Returns the leader epochs that the remote segments have before the replica's own epochs. The result is empty
-    /// unless the replica has lost its leader epoch checkpoint.
+    /// Returns the leader epochs that precede the replica's first known epoch, according to the metadata of the remote
+    /// segments. The result is empty unless the replica has lost its leader epoch checkpoint.
     public func lostEpochs() -> [EpochStart] {
         guard lacksEpochs else { return [] }
         var next = epochs.first ?? EpochStart(LeaderEpoch(.max), at: localOffsets.lowerBound)
@@ -116,8 +122,8 @@ public struct RemoteLog: Sendable {
             let candidates = list.finishedSegments(containing: offset).filter {
                 $0.epoch(at: offset).map { $0 <= next.epoch } ?? false
             }
-            // A segment that also contains the next record in the expected epoch is certain to match. Otherwise choose
-            // the segment with the highest epoch.
+            // Prefer a segment that also contains the next offset in the expected leader epoch, because such a segment
+            // is certain to match the log. Otherwise choose the segment with the highest leader epoch.
             let chosen =
                 candidates.first { $0.epoch(at: next.startOffset) == next.epoch }
                 ?? candidates.max { $0.epoch(at: offset) ?? .none < $1.epoch(at: offset) ?? .none }
@@ -132,8 +138,9 @@ public struct RemoteLog: Sendable {
 }
 
 extension RemoteSegmentList {
-    /// Returns the finished segments that end at or above `offset`, in ascending order. A follower can start at the end
-    /// of such a segment, after it has confirmed with its leader that the segment belongs to the leader's log.
+    /// Returns at most `countMax` completely uploaded segments whose end offset (exclusive) is at least `offset`, in
+    /// ascending order of end offset. A follower can start replicating at the end of such a segment, after the leader
+    /// has confirmed that the segment belongs to the leader's log.
     public func followerStarts(atOrAbove offset: Offset, countMax: Int) -> [RemoteSegmentMetadata] {
         guard offset > .zero else { return [] }
         let found = segments(reaching: offset - 1).filter {
@@ -143,10 +150,11 @@ extension RemoteSegmentList {
     }
 }
 
-/// The recovery of a replica that has lost local data.
+/// The decisions that a replica needs to recover from the loss of local data.
 extension RemoteLog {
-    /// Returns the segment at whose end a replica must restart its log before it leads in `leaderEpoch`. Returns nil if
-    /// the replica's log has all uploaded records, or has a higher epoch than the uploaded segments.
+    /// Returns the remote segment after which a replica must restart its log before it becomes the leader in
+    /// `leaderEpoch`. Returns nil if the replica's log already reaches the end of the uploaded records, or if the log
+    /// has a higher leader epoch than the uploaded segments.
     public func leaderStart(in leaderEpoch: LeaderEpoch) -> RemoteSegmentMetadata? {
         let end = localOffsets.upperBound
         let ownEpoch = epochs.last { $0.startOffset < end }?.epoch ?? LeaderEpoch.none
@@ -158,8 +166,8 @@ extension RemoteLog {
         return newest
     }
 
-    /// Returns the matching segment that contains the last record before the local log. If several segments do, returns
-    /// the segment with the lowest end offset.
+    /// Returns the matching segment that contains the last record before the local log. If several segments contain
+    /// that record, this method returns the segment with the lowest end offset.
     public func segmentBeforeLocalLog() -> RemoteSegmentMetadata? {
         guard localOffsets.lowerBound > .zero else { return nil }
         let matching = list.finishedSegments(containing: localOffsets.lowerBound - 1).filter {
@@ -168,9 +176,11 @@ extension RemoteLog {
         return matching.min { $0.endOffset < $1.endOffset }
     }
 
-    /// The first range of offsets that are only in tiered storage, but for which the metadata has neither a segment nor
-    /// a deletion. Nil if there is no such range. The check relies on the replica's own offsets, so it also detects a
-    /// loss of metadata after a restart.
+    /// The first range of offsets below the local log for which the metadata has neither a segment nor a deletion, or
+    /// nil if there is no such range.
+    ///
+    /// Such a range means that metadata was lost. The check compares the metadata with the replica's own offsets, so it
+    /// also detects a loss that happened before the broker restarted.
     public var offsetsWithoutMetadata: Range<Offset>? {
         let end = localOffsets.lowerBound
         var offset = max(startOffset, list.deletedEnd)

@@ -6,8 +6,8 @@ public import Model
 public enum RemoteLogMetadataTopic {
     public static let name: Identifier = "__remote_log_metadata"
 
-    /// Returns the bytes whose Murmur2 hash selects the metadata partition for the segments of `partition`. The bytes
-    /// are the hash code that Kafka's `RemoteLogMetadataTopicPartitioner` computes.
+    /// Returns the key whose Murmur2 hash selects the partition of the metadata topic for the segments of `partition`.
+    /// The key consists of the four bytes of the hash code that Kafka's `RemoteLogMetadataTopicPartitioner` computes.
     public static func partitioningKey(of partition: PartitionKey) -> SharedBytes {
         func folded(_ value: UInt64) -> Int32 { Int32(truncatingIfNeeded: value ^ (value >> 32)) }
         let id = partition.topicID.uuid
@@ -23,7 +23,8 @@ public struct RemoteLogEvent: Sendable {
         case added(RemoteSegmentMetadata)
         case updated(id: UUID, state: RemoteSegmentState, customMetadata: SharedBytes?)
 
-        /// The change of an event that only records the log start offset. It names no segment, so Kafka ignores it.
+        /// A placeholder for an event that only records the log start offset. The placeholder refers to no existing
+        /// segment, so Apache Kafka ignores the event.
         public static let none = updated(id: .zero, state: .deleteFinished, customMetadata: nil)
     }
 
@@ -32,7 +33,8 @@ public struct RemoteLogEvent: Sendable {
     public let topic: Identifier
     public let partition: PartitionKey
     public let change: Change
-    /// The log start offset of the leader that wrote the event, or nil. Only an update can carry it.
+    /// The log start offset of the leader that wrote the event, or nil. Only an `updated` event can carry a log start
+    /// offset.
     public let logStart: RecordedLogStart?
 
     public init(
@@ -43,7 +45,8 @@ public struct RemoteLogEvent: Sendable {
         self.logStart = logStart
     }
 
-    /// Decodes the value of a record. Returns nil for the record types 2 and 3, which no broker writes.
+    /// Decodes the value of a record. Returns nil for the record types 2 (partition deletion) and 3 (segment snapshot),
+    /// which brokers never write to the topic.
     public init?(decoding value: SharedBytes) throws(DecodeError) {
         var reader = ByteReader(value)
         guard try reader.unsignedVarint() == Self.frameVersion else {

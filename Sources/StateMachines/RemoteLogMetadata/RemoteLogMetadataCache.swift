@@ -1,16 +1,20 @@
 internal import Bytes
 public import Model
 
-/// The remote segments of one partition, from all leaders and in all states except `deleteFinished`.
+/// The remote segments of one partition. The list includes the segments that any leader has uploaded, in every state
+/// except `deleteFinished`.
 public struct RemoteSegmentList: Sendable {
     public let topic: Identifier
-    /// The segments in ascending order of start offset. They may overlap, because replicas roll at different offsets.
+    /// The segments in ascending order of start offset. Segments may overlap, because each replica rolls its segments
+    /// at different offsets.
     public private(set) var segments: ArraySlice<RemoteSegmentMetadata> = []
-    /// The highest end of any finished segment whose deletion has started.
+    /// The highest end offset (exclusive) among the segments that were uploaded completely and whose deletion has
+    /// started.
     public private(set) var deletedEnd = Offset.zero
-    /// The latest log start offset that a leader has recorded, or nil.
+    /// The latest log start offset that a leader has recorded, or nil if no leader has recorded an offset.
     public private(set) var logStart: RecordedLogStart?
-    /// The largest number of offsets in any segment. It limits the search for the segments that contain an offset.
+    /// The largest number of offsets that any segment spans. This number limits how far back the search for the
+    /// segments that contain an offset must look.
     private var spanMax: Int64 = 0
 
     public init(topic: Identifier) { self.topic = topic }
@@ -20,7 +24,7 @@ public struct RemoteSegmentList: Sendable {
         segments[firstIndex(startingAbove: max(offset, .zero) - spanMax)...]
     }
 
-    /// Returns the finished segments that contain `offset`.
+    /// Returns the segments in the state `copyFinished` that contain `offset`.
     func finishedSegments(containing offset: Offset) -> [RemoteSegmentMetadata] {
         segments(reaching: offset).prefix { $0.startOffset <= offset }.filter {
             $0.state == .copyFinished && $0.endOffset >= offset
@@ -41,8 +45,8 @@ public struct RemoteSegmentList: Sendable {
         return low
     }
 
-    /// Returns the index of a segment. Searches from both ends, because copies finish at the end of the list and
-    /// deletions happen at its start.
+    /// Returns the index of a segment. This method searches from both ends of the list, because uploads change the
+    /// newest segments and deletions change the oldest segments.
     private func index(of id: UUID) -> Int? {
         var (low, high) = (segments.startIndex, segments.endIndex - 1)
         while low <= high {
@@ -92,12 +96,14 @@ public struct RemoteSegmentList: Sendable {
             segments.swapAt(position, position + 1)
         }
         _ = segments.popFirst()
-        // Appending to a slice does not always release the space before its first element.
+        // An array slice can keep the memory of the elements that were removed from its front. Copying the slice
+        // releases that memory.
         if segments.startIndex > segments.count { segments = ArraySlice(segments.map { $0 }) }
     }
 }
 
-/// The result of replaying `RemoteLogMetadataTopic` (Kafka's `RemotePartitionMetadataStore`).
+/// The in-memory state that results from replaying the records of `RemoteLogMetadataTopic`. Kafka's equivalent is
+/// `RemotePartitionMetadataStore`.
 public struct RemoteLogMetadataCache: Sendable {
     private var lists: [PartitionKey: RemoteSegmentList] = [:]
 
@@ -117,7 +123,8 @@ public struct RemoteLogMetadataCache: Sendable {
     public subscript(partition: PartitionKey) -> RemoteSegmentList? { lists[partition] }
 
     /// Applies the next event of a partition. Returns false, and changes no segment, if the segment is unknown or its
-    /// state does not allow the change. That happens if a former leader finishes a copy too late.
+    /// state does not allow the change. For example, a former leader may finish an upload after the new leader has
+    /// started to delete that segment.
     @discardableResult
     public mutating func apply(_ event: RemoteLogEvent) -> Bool {
         let empty = RemoteSegmentList(topic: event.topic)

@@ -28,7 +28,8 @@ public struct EpochStart: Hashable, Sendable {
 
 /// The description of one attempt to upload a segment (Kafka's `RemoteLogSegmentMetadata`).
 public struct RemoteSegmentMetadata: Sendable {
-    /// The fields that most segments lack. They are stored separately, so that a typical segment needs no allocation.
+    /// The fields that most segments do not need. These fields are stored in a separate object, so that a typical
+    /// segment needs no heap allocation.
     private final class Details: Sendable {
         let leaderEpochs: [EpochStart]
         let customMetadata: SharedBytes?
@@ -40,7 +41,7 @@ public struct RemoteSegmentMetadata: Sendable {
 
     public let id: UUID
     public let startOffset: Offset
-    /// The last offset of the segment.
+    /// The last offset of the segment, inclusive.
     public let endOffset: Offset
     public let maxTimestamp: Timestamp
     private var details: Details?
@@ -52,7 +53,8 @@ public struct RemoteSegmentMetadata: Sendable {
     /// False if the segment is known to contain no abort markers.
     public let hasTransactionIndex: Bool
 
-    /// Creates a segment whose copy has started. Returns nil if the offsets, the size or the epochs are invalid.
+    /// Creates the metadata of a segment in the state `copyStarted`. Returns nil if the offsets, the size or the epochs
+    /// are invalid.
     ///
     /// - Parameter leaderEpochs: The epochs in ascending order. Epochs without records in the segment are dropped.
     public init?(
@@ -87,7 +89,7 @@ public struct RemoteSegmentMetadata: Sendable {
         details?.leaderEpochs ?? [EpochStart(lastEpoch, at: startOffset)]
     }
 
-    /// The bytes that the storage back end returned for the upload.
+    /// The custom metadata that the storage back end returned for the upload (KIP-917), or nil.
     public internal(set) var customMetadata: SharedBytes? {
         get { details?.customMetadata }
         set { details = Details(leaderEpochs, newValue) }

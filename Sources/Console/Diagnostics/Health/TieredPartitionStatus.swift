@@ -13,7 +13,8 @@ package struct TieredPartitionStatus: Hashable, Sendable {
         case lead
         /// The restoration of lost producer snapshots from a remote segment.
         case restore
-        /// The configuration of the broker, which lacks tiered storage. Followers report this failure too.
+        /// A pseudo-operation that fails if the broker has no tiered storage configured. Followers also report this
+        /// failure.
         case configure
     }
 
@@ -33,7 +34,7 @@ package struct TieredPartitionStatus: Hashable, Sendable {
     package let localSize: Int64
     package let remoteSize: Int64
     package let remoteSegments: Int64
-    /// The size and the number of the closed segments that are not uploaded yet.
+    /// The size and the number of the sealed segments that are not uploaded yet.
     package let uploadLagBytes: Int64
     package let uploadLagSegments: Int64
     package let failures: [Failure]
@@ -133,7 +134,7 @@ extension [BrokerTieredPartitions] {
 }
 
 extension [ConfigEntry] {
-    /// Whether these configs of a topic enable tiered storage.
+    /// Whether these topic configs enable tiered storage.
     package var enablesTieredStorage: Bool {
         contains { $0.name == "remote.storage.enable" && $0.value?.lowercased() == "true" }
     }

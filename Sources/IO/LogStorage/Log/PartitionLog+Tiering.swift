@@ -10,7 +10,8 @@ public struct SealedSegment: Hashable, Sendable {
     public let size: Int
 }
 
-/// The state of a log at an offset, from which an empty replica can continue the log (KIP-405).
+/// The leader epochs and the producer state of a log at an offset. An empty replica needs this state to continue the
+/// log from that offset (KIP-405).
 public struct LogContinuation: Sendable {
     let offset: Offset
     let epochs: [LeaderEpochCache.Entry]
@@ -34,7 +35,7 @@ public struct LogContinuation: Sendable {
         }
     }
 
-    /// The leader epoch of the record before the offset, or nil if the checkpoint is empty.
+    /// The leader epoch of the last record before `offset`, or nil if the leader epoch checkpoint is empty.
     public var lastEpoch: LeaderEpoch? { epochs.last?.epoch }
 }
 
@@ -44,7 +45,7 @@ public struct SegmentUploadSource: Sendable {
     public let path: String
     /// The largest timestamp, or the file's modification time if no record has a timestamp.
     public let newestTime: Timestamp
-    /// The contents of the `.txnindex` file, which are empty if the segment aborts no transaction.
+    /// The contents of the `.txnindex` file. The contents are empty if the segment has no aborted transaction.
     public let transactionIndex: SharedBytes
     /// The producer state at the end of the segment, in the format of a `.snapshot` file.
     public let producerSnapshot: SharedBytes
@@ -54,8 +55,8 @@ public struct SegmentUploadSource: Sendable {
 
 /// The methods for logs whose oldest records are only in tiered storage (decision 0256).
 ///
-/// All other operations of the log see only the local segments. The leader epochs reach back to `earliestOffset`,
-/// because they identify the remote segments that belong to this log.
+/// All other operations of the log see only the local segments. The log keeps the leader epochs from `earliestOffset`
+/// on, because the epochs identify the remote segments that belong to this log.
 extension PartitionLog {
     static let tieredMarker = ".martlet_tiered"
 
@@ -142,8 +143,8 @@ extension PartitionLog {
     public func writeTieredMarker() throws(LogError) {
         guard !hasTieredMarker else { return }
         try ensureFilesExist()
-        // With the marker, recovery no longer raises an outdated checkpointed start offset to the first segment's base
-        // offset. The start offset must therefore be durable first.
+        // Once the marker exists, recovery trusts the checkpointed start offset, and no longer raises it to the base
+        // offset of the first segment. The current start offset must therefore be durable before the marker is written.
         try persistLogStart(after: earliestOffset)
         try onDisk { () throws(FileError) in
             try fileSystem.createMarkerFile(Self.tieredMarker, in: directory)
@@ -168,7 +169,8 @@ extension PartitionLog {
         do throws(LogError) {
             try writeTieredMarker()
         } catch {
-            // A log must open on a full disk. Local retention creates the marker before it deletes a segment.
+            // A log must be able to open on a full disk. The marker can be written later, because local retention
+            // writes the marker before it deletes a segment.
             guard error.isNoSpace else { throw error }
         }
     }
@@ -194,8 +196,8 @@ extension PartitionLog {
     ) throws(LogError) {
         try checkOpen()
         precondition(state.offset > logEndOffset, "the log must skip forward")
-        // Write both files before truncating, so that a crash cannot leave a log without its start offset or its
-        // producer state.
+        // Write the marker and the producer snapshot before truncating, so that a crash cannot leave a log without its
+        // start offset or its producer state.
         try writeTieredMarker()
         try writeSnapshot(of: state.producers, at: state.offset)
         try truncateFully(
@@ -207,8 +209,8 @@ extension PartitionLog {
         _ = try writeEpochs(isDurable: true)
     }
 
-    /// Gives this log the same start offset in tiered storage as `source`, of which it is a copy. Call this while the
-    /// copy is empty, and again when it is complete. Blocks briefly on disk I/O.
+    /// Gives this log the same start offset in tiered storage as `source`. This log must be a copy of `source`. Call
+    /// this method while the copy is empty, and again when the copy is complete. Blocks briefly on disk I/O.
     public func inheritRemoteSegments(of source: PartitionLog) throws(LogError) {
         guard let start = source.remoteStartOffset, start < logStartOffset else { return }
         try removeLogStartMarker(above: start)
@@ -220,7 +222,8 @@ extension PartitionLog {
         flushState.epochsChanged += 1
         guard size == 0, logEndOffset == source.segments[0].baseOffset else { return }
         isStartSnapshotLost = source.lacksProducerState || !source.snapshots.contains(logEndOffset)
-        // A transaction that a local marker aborts may have begun in a remote segment.
+        // Copy the producer state too, because a transaction that is aborted in a local segment may have begun in a
+        // remote segment.
         producers = try source.producerState(before: source.segments[0], now: active.createdAt)
         producers?.moveEndOffset(at: logEndOffset)
         try takeProducerSnapshot(at: logEndOffset)

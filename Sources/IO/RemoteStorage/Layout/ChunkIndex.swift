@@ -5,8 +5,8 @@ internal import TextFormats
 
 /// The positions of a segment's chunks in its `.log` object.
 ///
-/// All chunks but the last hold `chunkSize` bytes of the segment. Encryption adds a constant number of bytes to each
-/// chunk, so only the index of a compressed segment needs the size of each chunk.
+/// All chunks except the last chunk hold `chunkSize` bytes of the segment. Encryption adds a constant number of bytes
+/// to each chunk, so only the index of a compressed segment needs the size of each chunk.
 struct ChunkIndex: Hashable, Sendable {
     /// The maximum size in bytes of a chunk that must be decoded as a whole.
     static let chunkSizeMax = 128 << 20
@@ -17,7 +17,7 @@ struct ChunkIndex: Hashable, Sendable {
     let segmentSize: Int
     /// The number of bytes that encryption adds to each chunk.
     private let overhead: Int
-    /// The position in the object after each chunk, if the segment is compressed.
+    /// The end position of each chunk in the object, or nil if the segment is not compressed.
     private let compressedEnds: [Int64]?
 
     /// - Parameter compressedSizes: The stored size of each chunk, or nil if the segment is not compressed.
@@ -41,12 +41,12 @@ struct ChunkIndex: Hashable, Sendable {
         range.lowerBound / chunkSize..<(range.upperBound - 1) / chunkSize + 1
     }
 
-    /// Returns the bytes of the segment that a chunk holds.
+    /// Returns the byte range of the original segment that a chunk holds.
     func segmentRange(of chunk: Int) -> Range<Int> {
         chunk * chunkSize..<min((chunk + 1) * chunkSize, segmentSize)
     }
 
-    /// Returns the bytes of the object in which consecutive chunks are stored.
+    /// Returns the byte range of the object in which the given consecutive chunks are stored.
     func storedRange(of chunks: Range<Int>) -> Range<Int64> {
         storedPosition(of: chunks.lowerBound)..<storedPosition(of: chunks.upperBound)
     }
@@ -100,7 +100,7 @@ extension ChunkIndex {
             compressedSizes: sizes)
         let isConsistent: Bool
         if let sizes {
-            // Zstandard makes incompressible data larger by less than this margin.
+            // Zstandard can make incompressible data slightly larger, but never by more than this margin.
             let largest = min(chunkSize, segmentSize)
             let possibleSizes = 1...largest + largest / 128 + 1_024
             isConsistent = sizes.count == count && sizes.allSatisfy(possibleSizes.contains)
@@ -150,7 +150,8 @@ extension ChunkIndex {
         return sizes
     }
 
-    /// Returns nil if the count or the width is out of range.
+    /// Reads the chunk sizes that `encodeSizes` has written. Returns nil if the number of chunks or the number of bytes
+    /// per size is out of range.
     private static func readSizes(from reader: inout ByteReader) throws(DecodeError) -> [Int]? {
         let count = Int(try reader.int32())
         guard (0...compressedChunksMax).contains(count) else { return nil }

@@ -48,7 +48,7 @@ struct CustomMetadata: Hashable {
 }
 
 extension CustomMetadata {
-    /// Decodes custom metadata, and ignores unknown tags. Empty bytes have no fields.
+    /// Decodes custom metadata, and ignores unknown tags. Empty input results in metadata without fields.
     init(decoding bytes: SharedBytes) throws(MalformedData) {
         guard !bytes.isEmpty else { return }
         var reader = ByteReader(bytes)

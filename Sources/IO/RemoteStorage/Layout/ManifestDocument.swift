@@ -3,13 +3,14 @@ internal import Compression
 public import Model
 internal import TextFormats
 
-/// The indexes of a segment, in the order in which its `.indexes` object holds them. The raw value is the name in the
-/// manifest.
+/// The indexes of a segment, in the order in which the `.indexes` object stores them. The raw value is the name of the
+/// index in the manifest.
 public enum RemoteIndexKind: String, CaseIterable, Sendable {
     case offset, timestamp, producerSnapshot, leaderEpoch, transaction
 }
 
-/// The properties of a segment that its manifest repeats from the remote log metadata, for operators and tools.
+/// The properties of a segment that the manifest copies from the remote log metadata. Operators and tools can read
+/// these properties when the metadata is unavailable.
 public struct SegmentSummary: Hashable, Sendable {
     /// A leader epoch of a segment, with the first offset that the epoch has in the segment.
     public struct Epoch: Hashable, Sendable {
@@ -73,10 +74,10 @@ struct ManifestDocument: Hashable, Sendable {
     static let indexSizeMax = 256 << 20
 
     let chunks: ChunkIndex
-    /// The bytes of each index in the `.indexes` object. Only the transaction index can be absent.
+    /// The byte range of each index in the `.indexes` object. Only the transaction index can be absent.
     let indexes: [RemoteIndexKind: Range<Int>]
     let encryption: Encryption?
-    /// The last offset of the segment, if the document was decoded and has that member.
+    /// The last offset of the segment. The value is set only in a decoded manifest that contains an end offset.
     var endOffset: Offset?
 
     func encoded(name: RemoteSegmentName, summary: SegmentSummary) throws(CompressionError)

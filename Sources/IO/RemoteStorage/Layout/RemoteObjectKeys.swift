@@ -19,7 +19,7 @@ public struct RemoteSegmentName: Hashable, Sendable {
         self.segmentID = segmentID
     }
 
-    /// The key of the segment's objects without prefix and suffix.
+    /// The part of an object key between the prefix and the suffix. All objects of the segment share this part.
     var path: String {
         let digits = String(startOffset.rawValue)
         let padding = String(repeating: "0", count: RemoteObjectKeys.offsetDigits - digits.count)
@@ -38,12 +38,12 @@ public struct RemoteObjectKeys: Sendable {
     static let offsetDigits = 20
     private static let idLength = 22
 
-    /// The prefix of every key. No slash is appended to it.
+    /// The prefix of every key. No slash is inserted between the prefix and the topic name.
     public let prefix: String
 
     public init(prefix: String) { self.prefix = prefix }
 
-    /// The key of the object that contains the ID of the cluster that may write below the prefix.
+    /// The key of the owner object, which contains the ID of the cluster that may write objects with this prefix.
     public var ownerKey: String { prefix + "martlet-cluster-id" }
 
     public func key(_ kind: RemoteObjectKind, of name: RemoteSegmentName) -> String {
@@ -65,7 +65,7 @@ public struct RemoteObjectKeys: Sendable {
         let parts = key.utf8.dropFirst(prefix.utf8.count).split(separator: UInt8(ascii: "/"))
             .map { String(decoding: $0, as: UTF8.self) }
         guard parts.count == 3 else { return nil }
-        // An ID can contain hyphens, so the fields are separated by their lengths.
+        // A UUID can contain hyphens, so the fields are split at fixed lengths and not at hyphens.
         let topic = String(parts[0].dropLast(Self.idLength + 1))
         let afterOffset = parts[2].dropFirst(Self.offsetDigits + 1)
         guard !topic.isEmpty, let topicID = UUID(String(parts[0].suffix(Self.idLength))),

@@ -13,7 +13,8 @@ public struct RemoteStorageSettingsError: Error, Hashable, Sendable, CustomStrin
     public var description: String { "The setting \(key) is invalid. \(reason)" }
 }
 
-/// A reader of the settings that Kafka passes to a remote storage plug-in. It tracks the settings that were not read.
+/// A reader of the settings that Kafka passes to a remote storage plug-in. The reader tracks which settings were never
+/// read, so that the broker can warn about them.
 ///
 /// Names are relative to `prefix`. As in Kafka, values are trimmed. An empty value counts as absent.
 struct PluginSettingsReader {

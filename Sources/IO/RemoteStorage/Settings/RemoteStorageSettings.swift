@@ -16,7 +16,7 @@ public struct EncryptionSettings: Hashable, Sendable {
         public let privateKeyPath: String
     }
 
-    /// The ID of the pair for new segments, which is one of `keyPairs`.
+    /// The ID of the key pair that protects new segments. `keyPairs` contains a pair with this ID.
     public let activeKeyPairID: String
     public let keyPairs: [KeyPair]
 }
@@ -30,7 +30,7 @@ public struct RemoteStorageSettings: Hashable, Sendable {
     public var location: ObjectStoreLocation
     /// The prefix of every key, relative to `location`.
     public var keyPrefix = ""
-    /// The number of a segment's bytes in each chunk. It must be positive.
+    /// The size in bytes of each chunk, before compression and encryption. The value must be positive.
     public var chunkSize = 4 << 20
     public var compression = CompressionPolicy.never
     public var encryption: EncryptionSettings?
@@ -66,7 +66,8 @@ public struct RemoteStorageSettings: Hashable, Sendable {
 }
 
 extension PluginSettingsReader {
-    /// The advice for each plug-in setting that has no effect, keyed by the prefix of the setting's name.
+    /// The advice that a warning gives for each plug-in setting that has no effect, keyed by the prefix of the
+    /// setting's name.
     private static let remedies: KeyValuePairs = [
         "fetch.": "The broker manages the caches for remote reads itself.",
         "metrics.": "The broker's own metrics cover tiered storage.",

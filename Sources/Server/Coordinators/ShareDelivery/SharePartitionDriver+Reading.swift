@@ -129,7 +129,8 @@ extension SharePartitionDriver {
         return records
     }
 
-    /// Reads and claims available records from tiered storage. A download that is in progress wakes the fetch later.
+    /// Reads and claims available records from tiered storage. If the records are still being downloaded, the fetch is
+    /// woken when the download has finished.
     private func readRemote(
         for claim: inout ShareAcquisition, _ request: ShareAcquireRequest, upTo end: Offset,
         _ result: inout SharePartitionResult

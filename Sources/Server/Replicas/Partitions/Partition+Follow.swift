@@ -15,7 +15,7 @@ extension Partition {
             divergingEpoch: divergingEpoch, leaderEnd: leaderEnd, ownEpoch: own.epoch,
             ownEnd: own.offset)
         if point < log.logStartOffset, let start = log.remoteStartOffset {
-            // The logs diverge among the remote segments, so this replica must start again from the leader's segments.
+            // The logs diverge below the local log, so this replica must restart from the leader's remote segments.
             try truncateFullyAndStart(at: start)
             replicaManager.followerListener?.followerOffsetsChanged(self)
             return

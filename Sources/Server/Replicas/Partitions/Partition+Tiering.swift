@@ -10,7 +10,8 @@ internal import Telemetry
 
 /// The replica's operations for tiered storage. The shard's `RemoteLogAccess` performs the transfers.
 extension Partition {
-    /// The state of the check that a newly elected leader's log does not end below the remote segments.
+    /// The progress of the check that compares a newly elected leader's log end offset with the end of the remote
+    /// segments.
     enum RemoteEndCheck: Equatable {
         case pending(LeaderEpoch)
         case finished(LeaderEpoch)
@@ -27,7 +28,8 @@ extension Partition {
         replicaManager.remoteLogs?.read(request, from: self) ?? .failed
     }
 
-    /// Completes the result of a fetch whose offset is only in tiered storage. `partial` has the partition's offsets.
+    /// Reads the records for a fetch whose offset is only in tiered storage, and returns `partial` with these records
+    /// added. `partial` already contains the partition's offsets, such as the high watermark.
     func readRemote(
         _ target: FetchPartitionParams, for reader: FetchClient, limit: Int, minOneBatch: Bool,
         into partial: FetchPartitionResult
@@ -82,8 +84,9 @@ extension Partition {
         replicaManager.remoteLogs?.recordLogStart(of: self) ?? true
     }
 
-    /// Advances the log start offset of a replica that waits to lead to the offset that an earlier leader has recorded.
-    /// A log that ends below `offset` restarts there. Does nothing while the log is being changed.
+    /// Advances the log start offset to `offset`, which a former leader has recorded. This method applies only to a
+    /// replica that waits to become the leader. If the log ends below `offset`, the log is emptied and restarts at
+    /// `offset`. Does nothing while appends are blocked or a truncation is pending.
     package func restoreLogStart(_ offset: Offset) {
         guard isWaitingToLead, offset > log.earliestOffset, !areAppendsBlocked, !isTruncationPending
         else { return }
@@ -103,8 +106,9 @@ extension Partition {
             && assigned.leader == context.nodeID
     }
 
-    /// Returns true if the log may end below the remote segments, so that new records could reuse their offsets. That
-    /// is possible after a restart and after an unclean election (decision 0267).
+    /// Returns true if the log may end below the end of the remote segments, in which case new records would reuse the
+    /// offsets of uploaded records. Such a log is possible after a broker restart and after an unclean election
+    /// (decision 0267).
     func needsRemoteEndCheck(toLead state: ReplicaAssignmentState) -> Bool {
         guard settings.tiering != nil, replicaManager.remoteLogs != nil,
             remoteEndCheck != .finished(state.leaderEpoch),
@@ -122,7 +126,8 @@ extension Partition {
         replicaManager.deletedLogs.endTransactionsFromBeforeDeletion(in: self)
     }
 
-    /// Restarts the log of a follower, or of a replica that waits to lead, from the `state` of a remote segment.
+    /// Empties the log and restarts it at `offset`, with the leader epochs and the producer state of a remote segment.
+    /// This method applies only to a follower, or to a replica that waits to become the leader.
     package func restartLog(from state: LogContinuation, at offset: Offset, leaderStart: Offset)
         throws(LogError)
     {
@@ -142,7 +147,8 @@ extension Partition {
                 movingSegmentsTo: destination)
         }
         guard follower != nil else { return }
-        // Restart the fetcher to end its backoff, during which the leader could delete the next segment too.
+        // Restart the fetcher to cancel its backoff. During the backoff, the leader could delete its next local
+        // segment, and the follower would have to restart from tiered storage again.
         replicaManager.followerListener?.followingEnded(self)
         replicaManager.followerListener?.followingBegan(self)
     }
@@ -159,7 +165,8 @@ extension Partition {
         highWatermarkMoved()
     }
 
-    /// Advances the log start offset to the local log if the topic exists and no longer uses tiered storage (KIP-950).
+    /// Advances the log start offset to the start of the local log, if the topic still exists but no longer uses tiered
+    /// storage (KIP-950).
     func forgetRemoteSegmentsIfDisabled() {
         guard log.hasTieredMarker || log.remoteStartOffset != nil, !isOffline,
             let topic = context.image.topic(key.topicID),

@@ -17,7 +17,7 @@ package final class Partition {
     package enum RoleKind: Equatable {
         case leader
         case follower(of: BrokerID)
-        /// The partition has no leader, the log is offline, or the elected leader waits for tiered storage.
+        /// The partition has no leader, the log is offline, or the elected leader still checks its remote segments.
         case idle
     }
 

@@ -8,12 +8,13 @@ package import ProducerState
 /// The interface through which a shard's replicas reach their records in tiered storage (KIP-405). No method waits for
 /// the object store.
 package protocol RemoteLogAccess: AnyObject {
-    /// Reads batches from `offsets`, which must begin below the local log. After a `pending` result,
-    /// `Partition.remoteReadFinished` is called when the read should be repeated.
+    /// Reads batches from `request.offsets`, which must begin below the local log. If the result is `pending`, the
+    /// implementation calls `Partition.remoteReadFinished` when the read should be repeated.
     func read(_ request: RemoteReadRequest, from partition: Partition) -> RemoteReadResult
     /// Returns true if a read of `partition` is pending.
     func isReadPending(in partition: Partition) -> Bool
-    /// Finds the first record whose timestamp is at or after `target`, among the remote records from `start` on.
+    /// Finds the first record whose timestamp is at or after `target`, among the remote records at or above the offset
+    /// `start`.
     func search(
         _ target: Timestamp, from start: Offset, in partition: Partition,
         then: @escaping (RemoteSearchResult) -> Void)
@@ -22,21 +23,24 @@ package protocol RemoteLogAccess: AnyObject {
     func timestamps(of partition: Partition) -> [(offset: Offset, maxTimestamp: Timestamp)]?
     /// Returns the offset below which all records are uploaded, or nil while the metadata is being loaded.
     func uploadedEnd(of partition: Partition) -> Offset?
-    /// Restarts a follower's log at the end of a remote segment, because its leader no longer has the next records
-    /// locally. Does nothing while an earlier attempt is in progress.
+    /// Restarts a follower's log at the end of a remote segment, because the records that the follower needs next are
+    /// no longer in the leader's local log. Does nothing while an earlier attempt is in progress.
     func startFollower(_ partition: Partition, leaderStart: Offset)
-    /// Prepares an elected leader. If its log ends below the remote segments, the log restarts at their end.
-    /// `Partition.startLeading` is called afterwards, and never before this method returns.
+    /// Prepares an elected replica to become the leader. If the replica's log ends below the end of the remote
+    /// segments, the log restarts after the last remote segment. The implementation then calls
+    /// `Partition.startLeading`, but never before this method has returned.
     func prepareToLead(_ partition: Partition)
     /// Lets an empty follower skip the segments that its leader has uploaded (KIP-1023). Returns true while the
     /// follower must discard the records that it fetches.
     func skipUploadedRecords(of partition: Partition, leaderStart: Offset) -> Bool
     /// Deletes the local segments that are uploaded and exceed the local retention.
     func applyLocalRetention(to partition: Partition)
-    /// Returns true if the metadata of tiered storage has the leader's durable log start offset, or does not need it.
-    /// Otherwise this method starts to record the offset, and `Partition.finishDeletions` is called afterwards.
+    /// Returns true if the leader's durable log start offset is recorded in the remote log metadata, or does not need
+    /// to be recorded. Otherwise this method starts to record the offset and returns false. The implementation calls
+    /// `Partition.finishDeletions` afterwards.
     func recordLogStart(of partition: Partition) -> Bool
-    /// Returns the state of a partition's tiered storage, or nil unless the partition is tiered and this broker leads.
+    /// Returns the state of a partition's tiered storage. Returns nil unless the partition is tiered and this broker is
+    /// its elected leader.
     func status(of partition: Partition) -> RemoteLogStatus?
     /// Called after the shard has applied a metadata update.
     func metadataChanged(_ delta: MetadataDelta)
@@ -110,13 +114,13 @@ package struct RemoteLogFailure: Error, Hashable, Sendable {
     }
 }
 
-/// The state of a partition's tiered storage, as its leader sees it.
+/// The state of a partition's tiered storage, as the partition's leader reports it.
 package struct RemoteLogStatus: Hashable, Sendable {
-    /// False until the leader has read the metadata of the remote segments. The numbers are incomplete until then.
+    /// False until the leader has read the metadata of the remote segments. The other values are incomplete until then.
     package var isMetadataLoaded = false
     package var remoteBytes: Int64 = 0
     package var remoteSegments = 0
-    /// The last uploaded offset, or -1 if there is none.
+    /// The last uploaded offset, or -1 if no retained record is uploaded.
     package var highestTieredOffset = Offset.none
     /// The size and the number of the sealed segments that are not uploaded yet.
     package var copyLagBytes: Int64 = 0
@@ -125,7 +129,8 @@ package struct RemoteLogStatus: Hashable, Sendable {
     package var copyFailure: RemoteLogFailure?
     package var readFailure: RemoteLogFailure?
     package var deleteFailure: RemoteLogFailure?
-    /// The reason why the elected leader cannot check or restart its log, while the partition is unavailable.
+    /// The reason why the elected leader cannot check its log against the remote segments, or cannot restart the log.
+    /// The partition is unavailable while this failure lasts.
     package var leaderStartFailure: RemoteLogFailure?
     /// The reason why the leader cannot restore its lost producer snapshots.
     package var producerRestoreFailure: RemoteLogFailure?

@@ -5,17 +5,17 @@ internal import RemoteLogMetadata
 internal import RemoteStorage
 internal import Replicas
 
-/// The check that the object store belongs to this cluster. The first cluster that uploads writes its ID to the *owner
-/// object*.
+/// The check that the object store belongs to this cluster. The first cluster that uploads a segment writes its cluster
+/// ID to the *owner object*.
 ///
-/// Two clusters never overwrite each other's segments, but each cluster would mistake the other's objects for orphans.
-/// The owner object is read before every upload and deletion, because an empty store may have replaced the real store,
-/// for example when a file system is unmounted.
+/// Two clusters that share a store never overwrite each other's segments, but each cluster would mistake the other
+/// cluster's objects for orphaned objects. The broker reads the owner object before every upload and deletion, because
+/// an empty store may have replaced the real store, for example after a file system was unmounted.
 final class BucketOwnership: Sendable {
     typealias Completion = @Sendable (RemoteLogFailure?) -> Void
 
     private static let objectBytesMax: Int64 = 256
-    /// The maximum number of uploaded segments that the broker looks for in a store without an owner object.
+    /// The maximum number of uploaded segments whose existence the broker checks if the store has no owner object.
     private static let probesMax = 8
 
     private let storage: RemoteStorageManager
@@ -32,8 +32,8 @@ final class BucketOwnership: Sendable {
 
     /// Checks the owner object. `completion` runs on any thread, and receives nil if this cluster owns the store.
     ///
-    /// - Parameter mayClaim: Whether to create a missing owner object. A store is not claimed if it lacks the segments
-    ///   that this cluster has uploaded.
+    /// - Parameter mayClaim: Whether to create a missing owner object. The owner object is not created if the store
+    ///   lacks the segments that this cluster has uploaded.
     func confirm(mayClaim: Bool = true, _ completion: @escaping Completion) {
         store.read(key, range: 0..<Self.objectBytesMax) { [self] result in
             switch result {
@@ -61,8 +61,8 @@ final class BucketOwnership: Sendable {
         return found
     }
 
-    /// Claims the store if it contains any of `segments`. A store that Apache Kafka has written contains segments but
-    /// no owner object.
+    /// Creates the owner object if the store contains any of `segments`. This case occurs after a migration, because
+    /// Apache Kafka uploads segments but writes no owner object.
     private func probe(_ segments: ArraySlice<RemoteSegment>, _ completion: @escaping Completion) {
         guard let segment = segments.first else {
             let message =

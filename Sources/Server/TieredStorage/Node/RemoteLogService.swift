@@ -38,18 +38,20 @@ package final class RemoteLogService: Sendable {
             gauge: node.metrics.gauge(MetricCatalog.remoteReadCacheBytes))
     }
 
-    /// Closes the connections to the metadata topic.
+    /// Closes the connections of the metadata topic's client.
     package func close() { metadata.close() }
 }
 
 extension ShardContext {
-    /// Returns a thread-safe function that runs `body` on this loop, unless the logs have been closed by then.
+    /// Returns a function that can be called on any thread, and that runs `body` on this shard's event loop. `body`
+    /// does not run if the shard has closed its logs in the meantime.
     func callback<Value: Sendable>(_ body: @escaping (Value) -> Void) -> @Sendable (Value) -> Void {
         let bound = LoopBound((context: self, body: body), on: loop)
         return { value in bound.post { if !$0.context.isClosed { $0.body(value) } } }
     }
 
-    /// Charges `bytes` to a quota whose rate is the setting `name`. Returns the time at which work may continue.
+    /// Records `bytes` against `quota`, whose rate in bytes per second is the value of the broker setting `name`.
+    /// Returns the time at which the caller may continue.
     func throttle(_ bytes: Int, by quota: IOThrottler, rate name: String) -> Instant {
         let rate = brokerSettings.int(name)
         return rate == .max ? loop.now : quota.recordBytes(bytes, at: loop.now, rate: Double(rate))
@@ -71,7 +73,8 @@ extension RemoteLogFailure {
     }
 }
 
-/// A partition's topic name, topic ID and index, which its object keys and its metadata records contain.
+/// The topic name, topic ID and index of a partition. These values identify the partition in object keys and in
+/// metadata records.
 struct RemotePartitionName: Sendable {
     let topic: Identifier
     let key: PartitionKey

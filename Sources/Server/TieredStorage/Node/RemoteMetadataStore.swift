@@ -24,8 +24,8 @@ final class RemoteMetadataStore: RemoteLogMetadataListener {
         (self.client, self.log) = (client, log)
     }
 
-    /// The failure that makes the replayed metadata unreliable, or nil. While it is set, the broker deletes no
-    /// segments.
+    /// The failure that reports lost records in the metadata topic, or nil if no loss was detected. After a loss, the
+    /// broker neither uploads nor deletes segments.
     var loss: RemoteLogFailure? {
         lossCause.withLock { $0 }.map { RemoteLogFailure(.metadata, $0) }
     }
@@ -34,7 +34,7 @@ final class RemoteMetadataStore: RemoteLogMetadataListener {
 
     subscript(key: PartitionKey) -> RemoteSegmentList? { cache.withLock { $0[key] } }
 
-    /// Starts to read the topic, unless that has happened already.
+    /// Starts to read the metadata topic. Later calls have no effect.
     func start(in context: ShardContext) {
         isStarted.withLock { isStarted in
             guard !isStarted else { return }
@@ -57,9 +57,11 @@ final class RemoteMetadataStore: RemoteLogMetadataListener {
             completion: completion(in: context, then))
     }
 
-    /// Appends the changes, and calls `then` on the loop of `context` when they are replayed.
+    /// Appends the changes to the metadata topic. Calls `then` on the loop of `context` after the broker has read the
+    /// changes back from the topic, or after a failure.
     ///
-    /// - Parameter logStart: The log start offset to record with the changes, which must be updates.
+    /// - Parameter logStart: The log start offset to record together with the changes. If an offset is given, every
+    ///   change must be an `updated` change.
     func append(
         _ changes: [RemoteLogEvent.Change], of name: RemotePartitionName,
         logStart: RecordedLogStart? = nil, in context: ShardContext,

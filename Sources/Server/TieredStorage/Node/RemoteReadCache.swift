@@ -5,8 +5,8 @@ internal import Replicas
 internal import Synchronization
 internal import Telemetry
 
-/// A callback that retries the pending reads of one partition. It is a class so that the cache can compare identities,
-/// and wakes each waiter only once per download.
+/// A callback that retries the pending reads of one partition. The type is a class so that the cache can compare
+/// waiters by identity, and wake each waiter only once per download.
 final class ReadWaiter: Sendable {
     let wake: @Sendable () -> Void
 
@@ -17,12 +17,13 @@ final class ReadWaiter: Sendable {
 ///
 /// A download reserves its memory before it starts, so the cache is also the memory budget of all remote reads. The
 /// least recently used entries are evicted first. A new entry is protected until it has been read, or for
-/// `protectionTime`, so that many readers take turns instead of evicting each other's blocks.
+/// `protectionTime`, so that concurrent readers do not evict each other's blocks before the blocks are used.
 final class RemoteReadCache: Sendable {
     enum Part: Hashable, Sendable {
         case manifest
         case index(RemoteIndexKind)
-        /// The bytes of the segment at these positions: a block, or a group of blocks that was read ahead.
+        /// A byte range of the segment. The range is either one block, or a group of blocks that read-ahead has
+        /// downloaded.
         case records(Range<Int>)
     }
 
@@ -51,7 +52,7 @@ final class RemoteReadCache: Sendable {
         case loading
         /// The caller must download the entry and pass the result to `complete`.
         case reserved
-        /// The cache has no memory for the entry, or too many downloads are in progress.
+        /// The cache has no free memory for the entry, or too many downloads are in progress.
         case full
     }
 
@@ -74,7 +75,8 @@ final class RemoteReadCache: Sendable {
 
         mutating func remove(_ key: Key) { bytes -= entries.removeValue(forKey: key)?.size ?? 0 }
 
-        /// Evicts unprotected entries until at most `target` bytes are in use, as far as that is possible.
+        /// Evicts unprotected entries, least recently used first, until at most `target` bytes are in use or no
+        /// unprotected entry remains.
         mutating func evict(downTo target: Int, now: Instant) {
             let candidates = entries.filter { $0.value.protectedUntil <= now }
             for (key, _) in candidates.sorted(by: { $0.value.lastUse < $1.value.lastUse })
@@ -86,13 +88,14 @@ final class RemoteReadCache: Sendable {
 
     private static let protectionTime = Duration.seconds(2)
     private static let failureTime = Duration.milliseconds(500)
-    /// The minimum size that an entry counts for, which limits the number of entries.
+    /// The minimum number of bytes that each entry is charged. This minimum limits the number of entries.
     static let entryBytesMin = 8 << 10
-    /// The number of entries that are admitted regardless of their size, so that a single reader always makes progress.
+    /// While the cache has fewer entries than this, it admits an entry that a reader waits for even if the entry
+    /// exceeds the memory limit. A single reader can therefore always make progress.
     private static let entriesMin = 8
 
     let bytesMax: Int
-    /// The preferred size of a download that a reader waits for.
+    /// The preferred size in bytes of a block, which is the unit that is downloaded for a waiting reader.
     let blockBytes: Int
     private let readerCount: Int
     private let queuedLoadsMax: Int
@@ -108,7 +111,7 @@ final class RemoteReadCache: Sendable {
     /// The number of bytes that are downloaded ahead of a sequential reader.
     var readAheadBytes: Int { min(bytesMax / 4, 64 << 20) }
 
-    /// The maximum size of one buffer of downloaded records.
+    /// The maximum size in bytes of one buffer of downloaded records.
     var pieceBytes: Int { blockBytes / 4 }
 
     /// Returns true if the entry has been downloaded successfully, or if its download is in progress.
@@ -120,9 +123,9 @@ final class RemoteReadCache: Sendable {
         }
     }
 
-    /// Returns an entry, or reserves `size` bytes for its download.
+    /// Looks up an entry. If the entry is missing, this method tries to reserve `size` bytes for its download.
     ///
-    /// - Parameter waiter: The reader to wake after the download. Nil means that the entry is only read ahead.
+    /// - Parameter waiter: The reader to wake after the download, or nil if the lookup is for read-ahead.
     func lookUp(_ key: Key, size: Int, waiter: ReadWaiter?, now: Instant) -> Lookup {
         state.withLock { state in
             defer { gauge.set(Int64(state.bytes)) }
@@ -150,7 +153,8 @@ final class RemoteReadCache: Sendable {
     private func reserve(_ size: Int, isReadAhead: Bool, in state: inout State, now: Instant)
         -> Bool
     {
-        // Read-ahead leaves a quarter of the memory, and most of the download queue, to readers that are waiting.
+        // Read-ahead may use only three quarters of the memory and a small part of the download queue. The rest is
+        // reserved for readers that are waiting.
         let limit = isReadAhead ? bytesMax / 4 * 3 : bytesMax
         let loadsMax = readerCount + (isReadAhead ? readerCount : queuedLoadsMax)
         guard state.loadCount < loadsMax else { return false }
@@ -162,7 +166,7 @@ final class RemoteReadCache: Sendable {
         return true
     }
 
-    /// Stores the outcome of a download that `lookUp` has reserved, and wakes its readers.
+    /// Stores the outcome of a download for which `lookUp` returned `reserved`, and wakes the waiting readers.
     func complete(_ key: Key, with result: Result<Value, RemoteLogFailure>, now: Instant) {
         let waiters = state.withLock { state in
             guard let loading = state.entries[key], loading.result == nil else {
@@ -193,7 +197,8 @@ final class RemoteReadCache: Sendable {
         }
     }
 
-    /// Replaces the downloaded entries of a corrupt segment with `failure`, so that they are downloaded again later.
+    /// Replaces the cached entries of a corrupt segment with `failure`. Readers receive the failure for `failureTime`,
+    /// and the entries are then downloaded again.
     func invalidate(_ keys: [Key], because failure: RemoteLogFailure, now: Instant) {
         state.withLock { state in
             for key in keys {

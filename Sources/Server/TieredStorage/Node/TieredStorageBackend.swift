@@ -3,11 +3,13 @@ public import Model
 public import RemoteStorage
 public import ServerCore
 
-/// A broker's access to the topic `__remote_log_metadata`. Its methods are thread-safe and do not block.
+/// A broker's client for the topic `__remote_log_metadata`. All methods are thread-safe and do not block.
 ///
-/// A `key` is hashed like a record key to select a partition of the topic. The records themselves have no keys.
+/// The `key` parameter of a method is hashed like a record key, and selects a partition of the topic. The records
+/// themselves are written without keys.
 public protocol RemoteLogMetadataClient: AnyObject, Sendable {
-    /// A completion runs exactly once, on any thread. It receives nil, or the cause of a failure.
+    /// A callback that runs exactly once, on any thread. The callback receives nil after a success, or the cause of the
+    /// failure.
     typealias Completion = @Sendable (_ failure: String?) -> Void
 
     /// Creates the topic if it is missing, and starts to read all its partitions. This method is called once, and
@@ -16,11 +18,12 @@ public protocol RemoteLogMetadataClient: AnyObject, Sendable {
     /// - Parameter brokers: The endpoints of all registered brokers on the listener that the client must use.
     func start(brokers: [Endpoint], listener: any RemoteLogMetadataListener)
 
-    /// Completes when the listener has received all records that the partition had before this call.
+    /// Calls `completion` when the listener has received all records that the selected partition contained before this
+    /// call.
     func catchUp(key: SharedBytes, completion: @escaping Completion)
 
-    /// Appends records, and completes when the listener has received them. After a failure, the records may or may not
-    /// be in the topic.
+    /// Appends records, and calls `completion` when the listener has received the records. After a failure, the records
+    /// may or may not be in the topic.
     func append(_ values: [SharedBytes], key: SharedBytes, completion: @escaping Completion)
 
     /// Closes the connections and releases the listener.
@@ -29,18 +32,21 @@ public protocol RemoteLogMetadataClient: AnyObject, Sendable {
 
 /// The receiver of the records that a `RemoteLogMetadataClient` reads.
 public protocol RemoteLogMetadataListener: AnyObject, Sendable {
-    /// Receives the value of the next record of a partition.
+    /// Called with the value of each record. The records of a partition arrive in offset order.
     func received(_ value: SharedBytes)
-    /// Called if the topic has lost records that the listener may have received.
+    /// Called if the topic has lost records. The listener may already have received some of the lost records.
     func recordsLost(cause: String)
 }
 
-/// The dependencies of tiered storage that a broker receives from outside: the object store and the metadata client.
+/// The dependencies of tiered storage that the executable or the simulator passes to a broker: the object store and the
+/// client of the metadata topic.
 public struct TieredStorageBackend: Sendable {
     let storage: RemoteStorageManager
-    /// True if each request to the store has a high fixed cost, as a request to S3 has (decision 0295).
+    /// True if each request to the store has a high fixed cost, as with S3. Read-ahead then downloads several blocks
+    /// with one request (decision 0295).
     let prefersLargeReads: Bool
-    /// The maximum size in bytes of a block of the read cache. The simulator lowers it, because its segments are small.
+    /// The maximum size in bytes of a block of the read cache. The simulator uses a lower value, because simulated
+    /// segments are small.
     let blockBytesMax: Int
     let makeMetadataClient: @Sendable (Node) -> any RemoteLogMetadataClient
 

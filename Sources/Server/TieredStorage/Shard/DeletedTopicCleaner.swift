@@ -9,21 +9,21 @@ internal import Telemetry
 
 /// Deletes the remote segments of topics that were deleted and can no longer be undeleted (decision 0259).
 ///
-/// Any broker that has seen the deletion can do this work, so the cleanup does not depend on the topic's former
-/// leaders. The segments of a topic that is merely unknown are kept, because the broker's metadata may be stale or
-/// incomplete.
+/// Any broker that has seen the deletion of the topic can delete the segments, so the cleanup does not depend on the
+/// topic's former leaders. If a topic is missing from the cluster metadata but the broker has not seen its deletion,
+/// the broker keeps the segments, because the broker's metadata may be stale or incomplete.
 final class DeletedTopicCleaner {
-    /// The delay, in task intervals, that a broker adds for each live broker with a lower ID. The delay lets the broker
-    /// with the lowest ID do the work first.
+    /// The number of task intervals that a broker waits for each live broker with a lower ID. The broker with the
+    /// lowest ID therefore deletes the segments, and the other brokers take over only if segments remain.
     private static let intervalsPerRank = 10
-    /// The maximum number of deleted topics that the broker tracks, and how long it tracks a deleted topic without
-    /// segments. A former leader may still add a segment during that time.
+    /// `topicsMax` is the maximum number of deleted topics that the broker tracks. `memoryTime` is how long the broker
+    /// tracks a deleted topic that has no segments, because a former leader may still add a segment.
     private static let topicsMax = 100_000
     private static let memoryTime = Duration.hours(1)
 
     private let service: RemoteLogService
     private let context: ShardContext
-    /// The time at which this broker saw that each topic was deleted permanently.
+    /// For each permanently deleted topic, the time at which this broker saw the deletion.
     private var deletionTimes: [TopicID: Instant] = [:]
     private var isRunning = false
 
@@ -79,7 +79,8 @@ final class DeletedTopicCleaner {
             context: context)
     }
 
-    /// Deletes the segments of `keys`, one partition at a time. After a failure, the next pass starts again.
+    /// Deletes the segments of the partitions in `keys`, one partition at a time. A failure ends the pass, and the next
+    /// call of `run` retries the remaining partitions.
     private func delete(_ keys: ArraySlice<PartitionKey>, after failure: RemoteLogFailure?) {
         if let failure {
             context.node.log.write(

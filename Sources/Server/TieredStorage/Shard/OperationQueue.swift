@@ -15,7 +15,8 @@ final class OperationQueue {
     }
 
     private func startOperations() {
-        // An operation may finish synchronously. It must not start the next operation recursively.
+        // An operation may finish synchronously. This guard prevents such an operation from starting the next operation
+        // recursively.
         guard !isStarting else { return }
         isStarting = true
         defer { isStarting = false }

@@ -8,8 +8,8 @@ package import Replicas
 internal import ServerCore
 internal import Telemetry
 
-/// The manager of tiered storage for one shard's replicas. It runs their tasks every
-/// `remote.log.manager.task.interval.ms`, and serves their remote reads. Confined to the shard's loop.
+/// The manager of tiered storage for one shard's replicas. The manager runs the periodic tasks of each replica every
+/// `remote.log.manager.task.interval.ms`, and serves remote reads. Confined to the shard's loop.
 package final class RemoteLogManager: RemoteLogAccess {
     /// The maximum number of followers that start from tiered storage at the same time.
     private static let followerStartsMax = 16
@@ -25,7 +25,7 @@ package final class RemoteLogManager: RemoteLogAccess {
     let followerStarts = OperationQueue()
     private(set) var partitions: [PartitionKey: TieredPartition] = [:]
     private var topicMetrics: [Identifier: TieredTopicMetrics] = [:]
-    /// The cleaner of deleted topics. Only the first shard has it.
+    /// The cleaner of deleted topics. The value is nil on all shards except the first shard.
     private var cleaner: DeletedTopicCleaner?
     private var iterationBytes = 0
     private var hasStarted = false
@@ -68,7 +68,8 @@ package final class RemoteLogManager: RemoteLogAccess {
         runTasks(of: relevant.sorted { $0.name < $1.name }[...])
     }
 
-    /// Runs the tasks of `remaining` in time slices, and then schedules the next pass.
+    /// Runs the tasks of the partitions in `remaining`, and then schedules the next pass. This method yields to other
+    /// work whenever its time slice is over.
     private func runTasks(of remaining: ArraySlice<Partition>) {
         var remaining = remaining
         while !context.isClosed, let partition = remaining.popFirst() {
@@ -100,7 +101,8 @@ package final class RemoteLogManager: RemoteLogAccess {
         }
     }
 
-    /// Returns the state of `partition` for its current role, and creates it if the role has changed.
+    /// Returns the tiered storage state of `partition`. Creates a new state if the partition has no state yet, or if
+    /// the existing state is no longer current.
     private func tiered(_ partition: Partition) -> TieredPartition {
         if let known = partitions[partition.key], known.isCurrent { return known }
         let topic = partition.name.topic
@@ -158,14 +160,16 @@ package final class RemoteLogManager: RemoteLogAccess {
     }
 
     package func startFollower(_ partition: Partition, leaderStart: Offset) {
-        // The leader may have applied the topic's configuration before this broker.
+        // The leader may have enabled tiered storage for the topic before this broker received that configuration
+        // change. The replica fetcher retries in that case.
         if partition.settings.tiering != nil {
             tiered(partition).startFollower(leaderStart: leaderStart)
         }
     }
 
     package func prepareToLead(_ partition: Partition) {
-        // Creating the `TieredPartition` loads the metadata and then runs its tasks, which include the check.
+        // A new `TieredPartition` loads the metadata and then runs its tasks. These tasks include
+        // `TieredPartition.prepareToLead`.
         _ = tiered(partition)
     }
 

@@ -17,7 +17,7 @@ final class RemoteTimestampSearch {
 
     private let target: Timestamp
     private let tiered: TieredPartition
-    /// No record below this offset matches.
+    /// The offset at which the search continues. No record below this offset matches the target.
     private var offset: Offset
     private var completion: ((RemoteSearchResult) -> Void)?
     private var timer: TimerID?
@@ -51,7 +51,8 @@ final class RemoteTimestampSearch {
             guard let batch = try nextCandidate() else { return finish(.notFound(below: offset)) }
             search(batch)
         } catch {
-            // librdkafka retries after LEADER_NOT_AVAILABLE but not after KAFKA_STORAGE_ERROR.
+            // Return LEADER_NOT_AVAILABLE, because librdkafka retries a ListOffsets request after that error but not
+            // after KAFKA_STORAGE_ERROR.
             guard tiered.wait(after: error) else { return finish(.failed(.leaderNotAvailable)) }
             tiered.waitingSearches.append(advance)
         }
@@ -85,7 +86,8 @@ final class RemoteTimestampSearch {
         return nil
     }
 
-    /// Searches a batch on the directory's background thread, because the batch may be large and compressed.
+    /// Searches a batch on the log directory's background thread, because decompressing a large batch would stall the
+    /// event loop.
     private func search(_ batch: RecordBatchView) {
         let search = BatchTimestampSearch(batch: batch, target: target, start: offset)
         let resume = context.callback { [self] (result: Result<TimestampOffset?, LogError>) in

@@ -27,7 +27,8 @@ extension TieredPartition {
         partition.log.size(ofSegmentsEndingAbove: offset)
     }
 
-    /// Runs `operation` when `queue` has a free slot and the bucket is known to belong to this cluster.
+    /// Runs `operation` when `queue` has a free slot and the bucket is confirmed to belong to this cluster. The
+    /// operation is skipped if the replica is no longer the leader by then. `completion` runs in every case.
     private func enqueue(
         in queue: OperationQueue, completion: @escaping (RemoteLogFailure?) -> Void,
         _ operation: @escaping (@escaping (RemoteLogFailure?) -> Void) -> Void
@@ -144,8 +145,8 @@ extension TieredPartition {
                 now: context.loop.wallTime))
     }
 
-    /// Returns `due` without the unfinished copies that became due recently. An upload request of such a copy may still
-    /// be in flight, and would leave an orphaned object if it arrived after the deletion.
+    /// Returns `due` without the unfinished copies that became due recently. An upload request for such a copy may
+    /// still be in flight. If that request reached the store after the deletion, it would leave an orphaned object.
     private func omittingRecentCopies(_ due: [RemoteSegmentMetadata]) -> [RemoteSegmentMetadata] {
         let now = context.loop.now
         let interval = context.brokerSettings.duration("remote.log.manager.task.interval.ms")
@@ -183,8 +184,10 @@ extension TieredPartition {
         remoteLog().unrecordedStart(partition.log.durableLogStartOffset, in: leaderEpoch)
     }
 
-    /// Starts to write the durable log start offset to the metadata topic. Returns true if the topic has that offset
-    /// already, or cannot be written because it has lost records.
+    /// Starts to write the durable log start offset to the metadata topic, if that is necessary.
+    ///
+    /// - Returns: True if the caller does not need to wait, because the offset is already recorded or because the
+    ///   metadata topic has lost records and accepts no writes. False while the offset remains to be recorded.
     @discardableResult
     func recordLogStart() -> Bool {
         guard service.metadata.loss == nil, let start = unrecordedLogStart else {
@@ -201,8 +204,10 @@ extension TieredPartition {
         return false
     }
 
-    /// Records a log start offset that lies within a remote segment. Such an offset is unrecorded if the records were
-    /// deleted before the topic became tiered, or while Apache Kafka was the leader.
+    /// Records the log start offset if that offset lies within the first remote segment.
+    ///
+    /// DeleteRecords and the deletion of segments normally record the offset. The offset is still unrecorded if the
+    /// records were deleted before the topic became tiered, or while an Apache Kafka broker was the leader.
     func recordLogStartWithinSegment() {
         guard let first = remoteLog().list.segments.first,
             first.startOffset < partition.log.durableLogStartOffset
@@ -237,7 +242,8 @@ extension TieredPartition {
         return status
     }
 
-    /// Computes the gauges from the current state, so that they stay accurate during an outage (KAFKA-19995).
+    /// Computes the gauges from the current state, so that the gauges stay accurate while the object store is
+    /// unavailable (KAFKA-19995).
     func updateGauges(dueForDeletion due: [RemoteSegmentMetadata]) {
         guard partition.role == .leader, partition.settings.tiering != nil else { return }
         let status = status()

@@ -9,8 +9,11 @@ internal import Replicas
 internal import ServerCore
 internal import Telemetry
 
-/// Reads from tiered storage. A read uses only cached data. If data is missing, the read starts its download and
-/// returns, and the reader repeats the read when it is woken. One fetch can therefore wait for many partitions.
+/// The methods that read records from tiered storage.
+///
+/// A read never waits, and uses only cached data. If data is missing from the cache, the read starts a download and
+/// returns `pending`. When the download has finished, the reader is woken and repeats the read. One fetch request can
+/// therefore wait for the downloads of many partitions at the same time.
 extension TieredPartition {
     private static let quotaSetting = "remote.log.manager.fetch.max.bytes.per.second"
     /// The maximum number of read positions that the partition remembers.
@@ -38,8 +41,8 @@ extension TieredPartition {
         }
     }
 
-    /// Arranges for the readers to be woken when they can continue. If the interruption is a failure, reports it and
-    /// returns false.
+    /// Handles an interrupted read. If the read can continue later, this method arranges for the readers to be woken
+    /// and returns true. If the read has failed, this method reports the failure and returns false.
     func wait(after interruption: ReadInterruption) -> Bool {
         switch interruption {
         case .failed(let failure):
@@ -68,7 +71,8 @@ extension TieredPartition {
         for resume in searches { resume() }
     }
 
-    /// Returns the remote segment that has the record at `offset`.
+    /// Returns the part of a remote segment that starts at `offset`. Throws if the metadata is still loading, or if no
+    /// segment contains the offset.
     func part(at offset: Offset, in remote: RemoteLog) throws(ReadInterruption) -> RemoteLog.Part {
         if let part = remote.part(at: offset) { return part }
         if !isLoaded, loading.failure == nil { throw .downloading }
@@ -92,7 +96,8 @@ extension TieredPartition {
         while offset < remote.localOffsets.lowerBound {
             let part = try part(at: offset, in: remote)
             if let records = try records(of: part, in: remote, for: request) { return records }
-            // Compaction removed the last offsets of this segment before the topic became tiered.
+            // The segment has no batch at or above `offset`, because compaction removed these offsets before the topic
+            // became tiered. Continue with the next segment.
             offset = part.offsets.upperBound
         }
         return try readingLocalLog { () throws(LogError) in
@@ -107,7 +112,7 @@ extension TieredPartition {
         }
     }
 
-    /// Returns the batches of `part`, or nil if the part has no batch.
+    /// Returns the batches of `part` that fit the request, or nil if the part contains no batch.
     private func records(
         of part: RemoteLog.Part, in remote: RemoteLog, for request: RemoteReadRequest
     )
@@ -121,7 +126,8 @@ extension TieredPartition {
         }
         let start = cursor.position
         let isFirstRead = start == 0 && !cursor.isSequential
-        // The block that the reader waits for is requested first, so the read-ahead starts on return.
+        // Start the read-ahead only when this method exits, so that the block that the reader waits for is requested
+        // first.
         defer { if isFirstRead { readAheadOfFirstBlock(in: part.segment, for: request) } }
         let batches = try batches(
             of: &segment, at: &cursor,
@@ -169,8 +175,8 @@ extension TieredPartition {
         cursors[offset] = cursor
     }
 
-    /// Returns the headers of the cached batches from `cursor` on that fit the request. Throws only if the first batch
-    /// is not available.
+    /// Returns the headers of the cached batches that start at `cursor` and fit the request, and advances the cursor
+    /// past these batches. Throws only if the first batch is not available.
     private func batches(
         of segment: inout CachedSegment, at cursor: inout SegmentCursor, below bound: Offset,
         for request: RemoteReadRequest
@@ -188,20 +194,21 @@ extension TieredPartition {
                 cursor.advance(past: batch)
             }
         } catch {
-            // The next read starts at the batch that has caused the interruption.
+            // Return the batches that were read so far. The next read starts at the batch that caused the interruption.
             if batches.isEmpty { throw error }
         }
         return batches
     }
 
-    /// Starts a short read-ahead together with the download of a segment's first block. A reader that starts there is
-    /// likely to continue, unless it requests only a few bytes.
+    /// Starts a short read-ahead while the first block of a segment is being downloaded. A reader that starts at the
+    /// beginning of a segment is likely to read on, unless the reader requests only a few bytes.
     private func readAheadOfFirstBlock(
         in segment: RemoteSegmentMetadata, for request: RemoteReadRequest
     ) {
         let cache = service.readCache
         guard request.maxBytes >= cache.blockBytes / 2 else { return }
-        // From position 0, the first group would be downloaded as a whole, in addition to the reader's block.
+        // Start at position 1. A read-ahead from position 0 would download the whole first group of blocks, including
+        // the block that the reader has already requested.
         _ = cached(segment).readAhead(from: 1, count: cache.readAheadBytes / 4 - 1)
     }
 
@@ -220,8 +227,9 @@ extension TieredPartition {
         }
     }
 
-    /// Returns the aborted transactions that overlap `offsets`. Their markers may be in any later segment, remote or
-    /// local. The search stops at the first marker whose last stable offset is beyond `offsets` (KAFKA-17801).
+    /// Returns the aborted transactions that overlap `offsets`. The abort marker of such a transaction may be in any
+    /// later segment, remote or local. The search stops at the first marker whose last stable offset is at or above the
+    /// end of `offsets` (KAFKA-17801).
     private func abortedTransactions(in offsets: Range<Offset>, _ remote: RemoteLog)
         throws(ReadInterruption) -> [AbortedTransaction]
     {

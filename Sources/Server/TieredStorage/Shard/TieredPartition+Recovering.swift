@@ -11,10 +11,11 @@ internal import Telemetry
 
 /// The recovery of a replica that has lost local data (decision 0267).
 extension TieredPartition {
-    /// The delay before a waiting leader checks again whether its log has restarted.
+    /// The delay before a replica that waits to become the leader checks again whether its log has restarted.
     private static let restartCheckDelay = Duration.milliseconds(100)
 
-    /// The reason why the replica must neither upload segments nor delete local segments, or nil.
+    /// The loss of metadata that prevents this replica from uploading segments and from deleting local segments, or nil
+    /// if no loss was detected.
     var metadataLoss: RemoteLogFailure? {
         var loss = service.metadata.loss ?? missingMetadata
         loss?.time = context.loop.wallTime
@@ -39,8 +40,9 @@ extension TieredPartition {
         else { return }
         guard partition.settings.tiering != nil else { return partition.startLeading() }
         guard isLoaded || service.metadata.loss != nil else {
-            // If the metadata topic is unavailable, a log that shows no sign of data loss is compared with the bucket
-            // instead. Otherwise the partition would be unavailable too.
+            // The metadata is not loaded yet. If loading has failed and the log shows no sign of data loss, compare the
+            // log with the objects in the bucket instead. Without this fallback, an outage of the metadata topic would
+            // also make this partition unavailable.
             let log = partition.log
             let looksIntact = log.size > 0 && !log.recoveryReport.hasLostSyncedData
             if loading.failure != nil, looksIntact { leadIfLogReachesBucketEnd() }
@@ -57,12 +59,13 @@ extension TieredPartition {
         partition.startLeading()
     }
 
-    /// Makes the replica the leader if the bucket has no record beyond its log (decision 0281).
+    /// Makes the replica the leader if the bucket has no record at or above the log end offset (decision 0281).
     private func leadIfLogReachesBucketEnd() {
         guard checkingBucket.mayStart(at: context.loop.now) else { return }
         checkingBucket.isRunning = true
         let resume = context.callback { [self] (result: Result<Offset?, RemoteStorageError>) in
-            // If the metadata has arrived in the meantime, the check against the metadata decides.
+            // If the metadata was loaded in the meantime, ignore this result. `prepareToLead` then checks the log
+            // against the metadata.
             guard isCurrent, !isLoaded else { return }
             let failure = reasonToWait(uploadedEnd: result)
             finish(\.checkingBucket, "startLeader", failure) { [self] in
@@ -94,7 +97,8 @@ extension TieredPartition {
             .metadata, "\(RemoteLogMetadataTopic.name) is unavailable, and \(finding)")
     }
 
-    /// Repeats the check, because a restart of the log may wait for a checkpoint, or for records to be set aside.
+    /// Calls `prepareToLead` again after a delay. The log may not have restarted yet, because a restart can wait for a
+    /// checkpoint to be written or for the old records to be set aside.
     private func prepareToLeadLater() {
         recovering.retryTime = context.loop.now + Self.restartCheckDelay
         context.loop.scheduleTimer(at: recovering.retryTime) { [self] in prepareToLead() }
@@ -111,7 +115,7 @@ extension TieredPartition {
         download(segment, "startLeader", next: prepareToLeadLater).restartLog(startingAt: start)
     }
 
-    /// Starts to restore the producer state at the start of the local log, if the log has lost its snapshot.
+    /// Starts to restore the producer state at the start of the local log, if the log has lost its producer snapshot.
     func restoreProducers() {
         guard partition.log.lacksProducerState, role != .idle,
             recovering.mayStart(at: context.loop.now),
@@ -121,8 +125,8 @@ extension TieredPartition {
         download(segment, "restoreProducers", next: {}).restoreProducers()
     }
 
-    /// Begins a recovery from `segment`. `next` runs immediately after a success, or after a backoff if the download
-    /// fails.
+    /// Marks a recovery as running, and returns the download of the state of `segment`. The caller must start the
+    /// download. `next` runs immediately after a success, or after a backoff if the download fails.
     private func download(
         _ segment: RemoteSegmentMetadata, _ operation: String, next: @escaping () -> Void
     ) -> SegmentStateDownload {

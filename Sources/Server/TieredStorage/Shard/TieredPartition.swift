@@ -18,7 +18,7 @@ final class TieredPartition {
         /// The failure of the last operation, or nil if it succeeded.
         var failure: RemoteLogFailure?
         var failureCount = 0
-        /// The earliest time at which a failed operation may be retried.
+        /// The earliest time at which the failed operation may be retried.
         var retryTime = Instant.zero
 
         func mayStart(at now: Instant) -> Bool { !isRunning && now >= retryTime }
@@ -34,7 +34,8 @@ final class TieredPartition {
 
     /// True once the replayed metadata includes everything that was written before this object was created.
     private(set) var isLoaded = false
-    /// True if the replica had loaded the metadata in its previous role, so that it can already report its status.
+    /// True if the replica had loaded the metadata in its previous role or leader epoch. The replica can then report
+    /// its status before it has loaded the metadata again.
     var wasLoaded = false
     var loading = Activity()
     var copying = Activity()
@@ -46,13 +47,13 @@ final class TieredPartition {
     private var hasTriedToSkip = false
     /// The time at which each unfinished copy first became due for deletion.
     var unfinishedCopyTimes: [UUID: Instant] = [:]
-    /// The values of the gauges at the last run of the periodic tasks.
+    /// The values of the gauges, as the last run of the periodic tasks computed them.
     var gaugeSamples: [(metric: MetricDefinition, value: Int64)] = []
 
     var readFailure: RemoteLogFailure?
-    /// True from an interrupted read until the readers are woken.
+    /// True from the time that a read is interrupted until the readers are woken.
     var isReadPending = false
-    /// The time of the earliest timer that wakes the readers.
+    /// The deadline of the earliest timer that wakes throttled readers.
     var wakeTime = Instant.distantFuture
     /// The positions at which recent reads stopped, keyed by the offset that each reader will request next.
     var cursors: [Offset: SegmentCursor] = [:]
@@ -75,7 +76,8 @@ final class TieredPartition {
     var context: ShardContext { partition.context }
     var service: RemoteLogService { manager.service }
 
-    /// True while the replica has the role for which this object was created.
+    /// True while the replica is online and still has the role, the leader epoch and the value of
+    /// `remote.storage.enable` for which this object was created.
     var isCurrent: Bool {
         !context.isClosed && manager.partitions[partition.key] === self && !partition.isOffline
             && manager.replicaManager.partitions[partition.key] === partition
@@ -83,8 +85,8 @@ final class TieredPartition {
             && (partition.settings.tiering != nil) == isTiered
     }
 
-    /// True if this replica may upload and delete segments. A leader whose broker no longer renews its lease may
-    /// already have been replaced.
+    /// True if this replica may upload and delete segments. The broker must still be renewing its lease with the
+    /// controller, because another replica may otherwise have become the leader.
     var mayLead: Bool {
         isCurrent && isLoaded && role == .leader && service.metadata.loss == nil
             && context.node.lease.isRenewing(at: context.loop.clock)
@@ -160,7 +162,8 @@ final class TieredPartition {
         updateGauges(dueForDeletion: due)
     }
 
-    /// Ends an operation. Calls `next` immediately after a success, or after a backoff if the operation failed.
+    /// Records the end of an operation. Calls `next` immediately after a success, or after an exponential backoff if
+    /// the operation failed.
     func finish(
         _ activity: ReferenceWritableKeyPath<TieredPartition, Activity>, _ operation: String,
         _ failure: RemoteLogFailure?, next: @escaping () -> Void
@@ -178,7 +181,7 @@ final class TieredPartition {
         context.loop.scheduleTimer(at: time, next)
     }
 
-    /// Logs a failure, and returns it with the current time.
+    /// Logs a failure, and returns a copy of the failure whose `time` is the current time.
     func report(_ failure: RemoteLogFailure, _ operation: String) -> RemoteLogFailure {
         context.node.log.write(
             .warn, "remoteLogOperationFailed", peer: operation,
@@ -195,8 +198,8 @@ final class TieredPartition {
             !tiering.isCopyDisabled, !partition.areAppendsBlocked
         else { return }
         do throws(LogError) {
-            // Write the marker now, so that the log also persists the start offset when total retention deletes local
-            // segments.
+            // Write the tiered marker file before any segment is deleted. With the marker, the log also persists its
+            // start offset when total retention deletes local segments.
             if partition.log.isOnDisk { try partition.log.writeTieredMarker() }
             let removal = try partition.log.deleteUploadedSegments(
                 below: remoteLog().uploadedEnd, age: tiering.localRetention,
@@ -209,8 +212,8 @@ final class TieredPartition {
         }
     }
 
-    /// Makes one attempt to start a new, empty follower at the end of the uploaded segments. Returns true while the
-    /// attempt runs.
+    /// Tries to start a new, empty follower at the end of the uploaded segments (KIP-1023). The follower makes only one
+    /// attempt in each leader epoch. Returns true while that attempt is in progress.
     func skipUploadedRecords(leaderStart: Offset) -> Bool {
         guard FollowerStart.maySkipUploadedRecords(partition),
             !partition.assigned.inSyncReplicas.contains(context.nodeID)
@@ -230,7 +233,7 @@ final class TieredPartition {
             let completion = { [self] (failure: RemoteLogFailure?) in
                 if failure != nil { metrics.count(MetricCatalog.buildRemoteLogAuxStateErrors) }
                 done()
-                // The replica fetcher requests the next attempt.
+                // No retry is scheduled here, because the replica fetcher requests the next attempt.
                 finish(\.startingFollower, "startFollower", failure) {}
             }
             guard isCurrent, let connection = manager.connections.peer(of: leader) else {

@@ -1,7 +1,8 @@
 internal import Model
 internal import Telemetry
 
-/// The tiered storage metrics of one topic on one event loop. The series are removed with this object.
+/// The tiered storage metrics of one topic on one event loop. The metrics are unregistered when this object is
+/// deinitialized.
 final class TieredTopicMetrics {
     private let registry: Metrics
     private let topic: String

@@ -2,7 +2,7 @@ public import Bytes
 public import Model
 public import Ports
 
-/// A bucket in virtual time, which several simulated processes share.
+/// A simulated object store bucket, which runs in virtual time and is shared by several simulated processes.
 ///
 /// Each request has a delay, then takes effect atomically, and its response has another delay. A request that was sent
 /// takes effect even if its process ends. All delays and faults derive from the store's seed.
@@ -30,7 +30,8 @@ public final class SimulatedObjectStore: @unchecked Sendable {
     public var faults = Faults()
     /// While this value is set, every request that reaches the store fails with this kind of error.
     public var outage: ObjectStorageError.Kind?
-    /// While this value is set, listings omit the objects that were written later, as an inconsistent store may do.
+    /// While this value is set, listings omit the objects that were written after this time, as an eventually
+    /// consistent store may do.
     public var listingTime: Timestamp?
     /// Called after an upload or a deletion has taken effect. The content is nil for a deletion.
     public var onChange: ((_ key: String, _ newContent: SharedBytes?) -> Void)?
@@ -57,7 +58,7 @@ public final class SimulatedObjectStore: @unchecked Sendable {
         SimulatedObjectStoreClient(store: self, process: process)
     }
 
-    /// The keys of all objects, in the order of their bytes.
+    /// The keys of all objects, sorted by their UTF-8 bytes.
     public var keys: [String] { objects.keys.sorted { $0.compareBytes(to: $1) < 0 } }
 
     /// The content of an object. Setting it corrupts, creates or removes the object without calling `onChange`.

@@ -63,7 +63,8 @@ final class SimulatedObjectStoreClient: ObjectStorage, @unchecked Sendable {
         }
     }
 
-    /// Runs `work` outside the event loops, unless the process has ended. A paused process runs it when it resumes.
+    /// Runs `work` outside the event loops, unless the process has ended. A paused process runs `work` when the process
+    /// resumes.
     private func runInProcess(after delay: Duration, _ work: @escaping () -> Void) {
         time.schedule(after: time.lag + delay) { [self] in
             guard process.mayRun(orLater: { [self] in runInProcess(after: .zero, work) }) else {

@@ -21,7 +21,8 @@ extension SimulatedObjectStore {
             let storage = try RemoteStorageManager(
                 store: client(for: process), settings: layout, fileSystem: world.fileSystem,
                 entropy: world.entropy)
-            // A segment of 1 KiB then has several blocks, which are read ahead in two groups.
+            // With this block size, a segment of 1 KiB has several blocks, and read-ahead downloads the blocks in two
+            // groups.
             return TieredStorageBackend(
                 storage: storage, prefersLargeReads: true, blockBytesMax: 192
             ) {

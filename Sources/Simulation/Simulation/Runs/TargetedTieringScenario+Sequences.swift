@@ -14,8 +14,8 @@ extension TargetedTieringScenario {
 
     // MARK: Uploads and deletions
 
-    /// Elects a stale replica, and then writes past the former log end. If the election discards uploaded records, the
-    /// new leader must upload its own records at these offsets (KAFKA-15241).
+    /// Elects a stale replica uncleanly, and then produces records beyond the former log end offset. If the election
+    /// discards uploaded records, the new leader must upload its own records at these offsets (KAFKA-15241).
     func electUncleanly(_ kind: TieredCluster.UncleanElection) {
         let hasDiscardedUploads = tiered.electUncleanly(kind, in: partition, of: workload)
         require(
@@ -28,8 +28,8 @@ extension TargetedTieringScenario {
         verifyNoObjectsLeak()
     }
 
-    /// Changes the leader until a new leader uploads a segment that begins inside its predecessor's last segment.
-    /// Retention then passes both segments while consumers read them (KAFKA-16890).
+    /// Changes the leader until a new leader uploads a segment that starts inside the previous leader's last segment.
+    /// Retention then deletes both segments while consumers read them (KAFKA-16890).
     func expireOverlappingSegments() {
         let invariants = tiered.invariants
         for _ in 0..<Self.leaderChangesMax where invariants.overlapEnd(in: partition) == nil {
@@ -39,7 +39,7 @@ extension TargetedTieringScenario {
         guard let end = invariants.overlapEnd(in: partition) else {
             return require(false, .clusterRecovers, "no remote segments overlap")
         }
-        // At this rate, retention rarely passes both segments in one step.
+        // Produce slowly, so that retention rarely deletes both segments in the same pass.
         stopProducers()
         startProducer(every: .milliseconds(200))
         tiered.waitUntil("retention has passed the overlap") {
@@ -52,8 +52,9 @@ extension TargetedTieringScenario {
         verifyNoObjectsLeak()
     }
 
-    /// Kills the leader of an idle partition after each object of an upload (Redpanda issue 8959), and then after the
-    /// first object of a deletion (KAFKA-16511, KAFKA-17062 and KAFKA-17428).
+    /// Kills the leader of an idle partition after it has uploaded each of a segment's three objects (Redpanda issue
+    /// 8959). Then kills the leader after it has deleted the first object of a segment (KAFKA-16511, KAFKA-17062 and
+    /// KAFKA-17428).
     func interruptTransfers() {
         for suffix in [".log", ".indexes", ".rsm-manifest"] {
             waitUntilAllIsRemote()
@@ -108,9 +109,9 @@ extension TargetedTieringScenario {
 
     // MARK: The metadata topic
 
-    /// Restarts all replicas while the only broker of the metadata topic is down. A follower and a consumer need remote
-    /// segments meanwhile. Both must continue afterwards, and so must local retention (KAFKA-19425, KAFKA-19523 and
-    /// KAFKA-19599).
+    /// Restarts all replicas while the only broker that hosts the metadata topic is down. During that outage, a
+    /// follower and a consumer need remote segments. After the outage, the follower, the consumer and local retention
+    /// must all resume (KAFKA-19425, KAFKA-19523 and KAFKA-19599).
     func restartWithoutMetadata() {
         var replicas = tiered.brokers
         let metadataBroker = replicas.remove(at: cluster.randomInt(0...3))
@@ -146,8 +147,8 @@ extension TargetedTieringScenario {
         verifyRecords()
     }
 
-    /// Deletes the metadata topic and restarts all brokers. Tiering must stop until a client gives up the remote
-    /// records (decision 0267).
+    /// Deletes the metadata topic and restarts all brokers. The brokers must neither upload nor delete segments until a
+    /// DeleteRecords request has removed the offsets whose metadata is lost (decision 0267).
     func deleteMetadataTopic() {
         waitUntilAllIsRemote()
         let (admin, lostEnd) = (workload.admin, committedEnd)
@@ -170,7 +171,7 @@ extension TargetedTieringScenario {
         verifyRecords()
     }
 
-    /// Kills all brokers, calls `change` for each of them, and waits until they have recovered.
+    /// Kills all brokers, calls `change` for each broker, and waits until the brokers have restarted and recovered.
     private func restartBrokers(after change: (SimulatedNode) -> Void) {
         for node in tiered.brokers {
             node.kill()
@@ -229,8 +230,8 @@ extension TargetedTieringScenario {
 
     // MARK: Transactions
 
-    /// Fetches a transactional record that many remote segments follow. The broker may download only from the record's
-    /// segment and from the next segment that aborts a transaction (KAFKA-16780).
+    /// Fetches a transactional record that is followed by many remote segments. The broker may download data only from
+    /// the segment that contains the record, and from the next segment that contains an abort marker (KAFKA-16780).
     func countDownloadsOfCommittedReads() {
         waitUntilAllIsRemote()
         let firstOffset = committedEnd
@@ -238,7 +239,7 @@ extension TargetedTieringScenario {
         producer.start()
         tiered.waitUntil("many transactions are aborted") { tiered.transactions.abortCount >= 20 }
         finish(producer)
-        // The last transaction has one record, which its marker follows.
+        // The last transaction consists of one record, followed by the commit marker.
         let lastOffset = committedEnd - 2
         startProducer()
         advance(milliseconds: 1_500...2_000)
@@ -273,8 +274,9 @@ extension TargetedTieringScenario {
         return segments.count
     }
 
-    /// Aborts a transaction whose record is only in the bucket and whose marker is local. All replicas then lose the
-    /// files from which they know of that transaction (decision 0267).
+    /// Aborts a transaction whose record is only in the bucket and whose abort marker is in the local log. All replicas
+    /// then lose their producer snapshots and transaction indexes, which are the only local files that describe the
+    /// transaction (decision 0267).
     func loseSnapshots() {
         let crashed = tiered.makeTransactionalProducer(
             id: 0, workload, transactionLength: .seconds(9))
@@ -305,7 +307,8 @@ extension TargetedTieringScenario {
         verifyTransactions()
     }
 
-    /// Waits until `producer` has committed its last transaction, and the marker is committed.
+    /// Waits until `producer` has committed its last transaction, and then allows time for the commit marker to be
+    /// replicated.
     private func finish(_ producer: SimulatedTransactionalProducer) {
         producer.finish()
         tiered.waitUntil("the last transaction is committed") { producer.isDone }

@@ -2,11 +2,11 @@ internal import Metadata
 internal import Model
 internal import SimulatedIO
 
-/// The simulation for one seed that scripts a known fault of tiered storage. `docs/testing-tiered-storage.md` lists
-/// the reports on which the sequences are based.
+/// A scripted simulation that reproduces the conditions of one known tiered storage bug.
+/// `docs/testing-tiered-storage.md` lists the bug reports on which the sequences are based.
 ///
 /// The seed selects the sequence, the affected nodes and the timing. A seed fails if its sequence does not reach the
-/// conditions of the fault.
+/// conditions of the bug.
 final class TargetedTieringScenario {
     /// The sequences in the order of their seeds, starting at seed 1. Add new sequences at the end.
     enum FaultSequence: String, CaseIterable {
@@ -104,7 +104,7 @@ final class TargetedTieringScenario {
 
     // MARK: Steps
 
-    /// Reports `rule` unless `condition` is true or an earlier violation has halted the simulation.
+    /// Reports a violation of `rule` if `condition` is false, unless an earlier violation has halted the simulation.
     func require(_ condition: Bool, _ rule: Invariant, _ cause: String) {
         if !condition, !cluster.time.isHalted { cluster.checker.report(rule, cause) }
     }

@@ -3,17 +3,20 @@ internal import ClientRuntime
 internal import Model
 internal import SimulatedIO
 
-/// A cluster with tiered storage, its bucket, and the steps that the tiered storage simulations share.
+/// A simulated cluster with tiered storage and its bucket. This class also provides the steps that all tiered storage
+/// simulations share.
 final class TieredCluster {
     /// The circumstances of an unclean election.
     enum UncleanElection: CaseIterable {
-        /// The elected replica has missed uploaded records. The other brokers return right after the election.
+        /// The elected replica lacks uploaded records. The other brokers restart immediately after the election.
         case staleReplica
-        /// The other brokers stay down for so long that the elected replica compares its log with the bucket.
+        /// The other brokers stay down until the requests to the metadata topic time out, so the elected replica
+        /// compares its log with the objects in the bucket.
         case metadataOutage
-        /// As `metadataOutage`, but the store's listings omit the missed segments, so the election discards them.
+        /// The same as `metadataOutage`, but the store's listings omit the segments that the replica lacks. The
+        /// election therefore discards these segments.
         case staleListing
-        /// The elected replica has an empty disk, and must wait until the other brokers have returned.
+        /// The elected replica has an empty disk, and must wait until the other brokers have restarted.
         case emptyDisk
     }
 
@@ -67,7 +70,7 @@ final class TieredCluster {
         cluster.checker.inSync(partition).map { cluster[Int($0.rawValue)] }
     }
 
-    /// Returns the highest offset at which the local log of any replica has begun.
+    /// Returns the highest local log start offset that any replica has had.
     func localStart(of partition: TopicPartition) -> Offset {
         invariants.remoteOffsets(of: partition).upperBound
     }
@@ -98,7 +101,8 @@ final class TieredCluster {
     /// Starts to check the topic of `workload`.
     func watch(_ workload: Workload, retentionBytes: Int?) {
         invariants.watch(workload.topic, retentionBytes: retentionBytes)
-        // The general checker sees only the local logs, so `invariants` checks the start offsets instead.
+        // The general invariant checker sees only the local logs, so it must accept any deletion. `invariants` checks
+        // the log start offsets instead.
         for partition in workload.partitions {
             cluster.checker.allowDeletion(partition, upTo: Offset(.max))
         }
@@ -118,10 +122,11 @@ final class TieredCluster {
         return reader
     }
 
-    /// Verifies the history of `workload` against a consumer from `readFromStart` that has reached the end.
+    /// Verifies the history of `workload` against the records that `reader` has consumed. `reader` must come from
+    /// `readFromStart`, and must have reached the end of the topic.
     ///
-    /// Retention may have overtaken the consumer, so only the records after its last reset count. `checkRead` has
-    /// already checked that each reset skipped only deleted records.
+    /// Retention may have deleted records before the consumer read them, so this method uses only the records after the
+    /// consumer's last offset reset. `checkRead` has already checked that each reset skipped only deleted records.
     func verify(_ workload: Workload, against reader: SimulatedConsumer) {
         workload.history.verify(
             reader.records.mapValues { records in
@@ -132,7 +137,7 @@ final class TieredCluster {
             })
     }
 
-    /// Starts a `read_committed` consumer at the earliest offset, which passes its records to `transactions`.
+    /// Starts a `read_committed` consumer at the earliest offset. The consumer passes its records to `transactions`.
     func readCommitted(_ workload: Workload) -> SimulatedConsumer {
         let reader = workload.makeReader(isolation: .readCommitted)
         reader.onRecord = { [transactions] text, _, _ in transactions.read(text) }
@@ -140,7 +145,8 @@ final class TieredCluster {
         return reader
     }
 
-    /// Creates a transactional producer that has not started. The ID 0 uses version 2 of the transaction protocol.
+    /// Creates a transactional producer that has not started. The producer with the ID 0 uses version 2 of the
+    /// transaction protocol.
     func makeTransactionalProducer(
         id: Int, incarnation: Int = 0, _ workload: Workload, transactionLength: Duration?
     ) -> SimulatedTransactionalProducer {
@@ -153,8 +159,8 @@ final class TieredCluster {
 
     // MARK: Steps
 
-    /// Advances time until `condition` holds. Reports `rule` and returns false if that takes too long. Also returns
-    /// false if the simulation has halted.
+    /// Advances time until `condition` is true. If the condition is still false after `settlingTime`, this method
+    /// reports a violation of `rule` and returns false. The method also returns false if the simulation has halted.
     @discardableResult
     func expect(_ rule: Invariant, _ cause: @autoclosure () -> String, _ condition: () -> Bool)
         -> Bool
@@ -168,7 +174,7 @@ final class TieredCluster {
         return false
     }
 
-    /// Advances time until a step has taken effect, as `expect` does.
+    /// Advances time until `condition` is true. Reports a violation of `clusterRecovers` after a timeout.
     @discardableResult
     func waitUntil(_ expectation: String, _ condition: () -> Bool) -> Bool {
         expect(.clusterRecovers, "timed out waiting until \(expectation)", condition)
@@ -183,11 +189,11 @@ final class TieredCluster {
         }
     }
 
-    /// Kills a follower of a healthy partition, and returns it once the other replicas have deleted records that it
-    /// lacks. A producer must be running.
+    /// Kills a follower of a healthy partition, and waits until the other replicas have deleted local records that the
+    /// follower lacks. Returns the follower, or nil if that state was not reached. A producer must be running.
     ///
-    /// A degraded store can fail five of six upload attempts, so no deadline holds for its uploads. If the uploads take
-    /// too long, this method heals the store until they have finished.
+    /// A degraded store can fail five of six upload attempts, so its uploads can exceed any deadline. If the uploads
+    /// take longer than `degradedUploadTime`, this method disables the store's faults until the uploads have finished.
     func leaveFollowerBehind(in partition: TopicPartition, replacingDisk: Bool = false)
         -> SimulatedNode?
     {

@@ -35,7 +35,8 @@ extension TieredStorageScenario {
         }
     }
 
-    /// Makes the store slow and unreliable. A failed upload leaves some of its objects behind (Redpanda issue 8959).
+    /// Makes the store slow and unreliable. A failed upload can leave some of its objects in the bucket (Redpanda issue
+    /// 8959).
     func degradeStore() {
         var faults = SimulatedObjectStore.Faults()
         faults.latency = 2_000...pick([30_000, 600_000])

@@ -3,9 +3,9 @@ internal import Metadata
 internal import Model
 internal import SimulatedIO
 
-/// The tiered storage simulation for one seed. Three topics with small segments are tiered while brokers fail,
-/// replicas move, and the object store is slow, fails and is down. Consumers repeatedly read from the bucket.
-/// Three of every seven seeds also have an unclean election.
+/// The tiered storage simulation for one seed. Three topics with small segments are tiered. Meanwhile, brokers fail,
+/// replicas are reassigned, and the object store becomes slow, returns errors or is unavailable. Consumers repeatedly
+/// read from the bucket. Three of every seven seeds also have an unclean election.
 ///
 /// After the faults, every retained record must be readable. Then, while a broker is down, the topics are deleted or
 /// have tiered storage disabled, and their objects must disappear.
@@ -24,14 +24,15 @@ public final class TieredStorageScenario {
     private let payments: Workload
     private var producers: [SimulatedTransactionalProducer] = []
     private var readers: [Identifier: SimulatedConsumer] = [:]
-    /// The objects that are corrupt or missing now, with their intact contents.
+    /// The objects that are currently corrupt, with their original contents.
     var damagedObjects: [(key: String, content: SharedBytes)] = []
     var faultCount = 0
 
     public init(seed: UInt64, recordsTimeline: Bool) {
         let outage: TieredCluster.UncleanElection = seed % 14 == 5 ? .metadataOutage : .staleListing
         uncleanElection = [4: .staleReplica, 5: outage, 6: .emptyDisk][seed % 7]
-        // An unclean election needs a quorum while only one broker runs.
+        // An unclean election needs a controller quorum while only one broker is running, so these seeds use a
+        // dedicated controller.
         var plan: ClusterSpec =
             uncleanElection == nil
             ? .combined(3, brokers: 1) : .separate(controllers: 1, brokers: 4)
@@ -117,14 +118,15 @@ public final class TieredStorageScenario {
         let workload = pick([orders, orders, events])
         readers.removeValue(forKey: workload.topic)?.close()
         tiered.waitUntil("the admin operations have ended") { orders.admin.isIdle }
-        // The checker learns of a killed broker's departure from the ISR with a delay.
+        // Wait, because the checker sees only after a delay that a killed broker has left the ISR.
         cluster.time.advance(.seconds(1))
         guard tiered.waitUntilHealthy() else { return }
         if cluster.randomInt(0...2) == 0 { degradeStore() }
         tiered.electUncleanly(kind, in: pick(workload.partitions), of: workload)
     }
 
-    /// Replaces the consumer of a topic without transactions by a consumer that starts at the earliest offset.
+    /// Closes the topic's current consumer, and starts a new consumer at the earliest offset. The topic must have no
+    /// transactions.
     @discardableResult
     func readFromStart(_ workload: Workload) -> SimulatedConsumer {
         let reader = tiered.readFromStart(workload)
@@ -211,7 +213,8 @@ public final class TieredStorageScenario {
         }
     }
 
-    /// Deletes two topics while the leader of one partition is dead, and disables tiered storage for the third topic.
+    /// Deletes two topics while the leader of one of their partitions is down, and disables tiered storage for the
+    /// third topic.
     private func removeTopics() {
         for workload in workloads { invariants.release(workload.topic) }
         if let leader = cluster.checker.leadership(of: orders.partitions[0]) {

@@ -8,7 +8,7 @@ internal import RemoteStorage
 internal import TextFormats
 internal import ToolKit
 
-/// A tool's connection to the remote storage that a broker's configuration file names.
+/// A tool's connection to the remote storage that a broker's configuration file specifies.
 struct Bucket: Sendable {
     typealias StoreCompletion<Value> = @Sendable (Result<Value, ObjectStorageError>) -> Void
 

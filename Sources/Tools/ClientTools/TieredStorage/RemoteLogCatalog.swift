@@ -7,7 +7,7 @@ internal import ToolKit
 /// The remote segments of a cluster, according to the topic `__remote_log_metadata`.
 struct RemoteLogCatalog {
     private(set) var cache = RemoteLogMetadataCache()
-    /// The segments whose deletion has finished. No transition leaves that state.
+    /// The IDs of the segments whose deletion has finished. That state is final.
     private(set) var deletedSegments: Set<UUID> = []
 
     /// Reads all records that were committed before this call.
@@ -42,7 +42,8 @@ struct RemoteLogCatalog {
         }
     }
 
-    /// Returns the segments of a partition that are completely uploaded and not being deleted, by start offset.
+    /// Returns the segments of a partition that are completely uploaded and not being deleted, in ascending order of
+    /// start offset.
     func readableSegments(of partition: PartitionKey) -> [RemoteSegmentMetadata] {
         cache[partition]?.segments.filter { $0.state == .copyFinished } ?? []
     }

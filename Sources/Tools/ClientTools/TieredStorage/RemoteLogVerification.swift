@@ -12,8 +12,8 @@ struct RemoteLogVerification {
     struct Target: Sendable {
         let partition: TopicPartition
         let key: PartitionKey
-        /// The highest local log start offset of the replicas, read before the metadata. Remote segments must cover the
-        /// offsets from the log start up to this offset.
+        /// The highest local log start offset of the replicas, which must be read before the metadata. Remote segments
+        /// must cover the offsets from the log start offset up to this offset.
         let localStart: Offset
     }
 
@@ -34,8 +34,8 @@ struct RemoteLogVerification {
 
     /// Verifies the partitions, and returns true if their remote segments are complete and intact.
     func run(_ targets: [Target]) async throws(ToolFailure) -> Bool {
-        // A leader raises the log start before it deletes a segment. The log start is read after the metadata, so a
-        // segment that retention has just deleted is not reported as a gap.
+        // A leader advances the log start offset before it deletes a segment. This method reads the log start offset
+        // after the metadata, so a segment that retention has just deleted is not reported as a gap.
         let catalog = try await RemoteLogCatalog.load(client, on: host)
         let starts = try await requireSuccess(
             await admin.listOffsets(targets.map { ($0.partition, .earliest) }))
@@ -95,7 +95,8 @@ struct RemoteLogVerification {
         return next < range.upperBound ? gaps + [next..<range.upperBound] : gaps
     }
 
-    /// Returns the offset up to which `segment` has the leader's records, or its start offset if it has no such record.
+    /// Returns the offset (exclusive) up to which `segment` matches the leader's log. Returns the start offset of the
+    /// segment if no record matches.
     private static func matchingEnd(
         of segment: RemoteSegmentMetadata, epochEnds: [LeaderEpoch: Offset]
     ) -> Offset {
@@ -133,7 +134,7 @@ struct RemoteLogVerification {
             "\(target.partition): \(subject) intact, with offsets \(start.rawValue) to \(end.rawValue)"
     }
 
-    /// Prints the damaged segments and returns their partitions. Skips the segments that a broker has begun to delete
+    /// Prints the damaged segments and returns their partitions. Skips the segments that a broker has started to delete
     /// during the verification.
     private func report(_ damaged: [DamagedSegment]) async throws(ToolFailure) -> [TopicPartition] {
         guard !damaged.isEmpty else { return [] }
@@ -161,7 +162,8 @@ struct RemoteLogVerification {
             do {
                 problem = try await findProblem(in: segment, of: target)
             } catch {
-                // An outage or wrong credentials are no evidence of damage, and would affect every segment.
+                // An outage or wrong credentials do not show that the segment is damaged. Stop, because such an error
+                // would affect every segment.
                 if case .store(let failure) = error, failure.kind != .noSuchKey {
                     throw .failed("The bucket cannot be read: \(error.description)")
                 }
@@ -174,7 +176,8 @@ struct RemoteLogVerification {
         return damaged
     }
 
-    /// Downloads the three objects of a segment, and returns the first difference from the metadata.
+    /// Downloads the three objects of a segment. Returns a description of the first problem, or nil if the segment is
+    /// intact.
     private func findProblem(in segment: RemoteSegmentMetadata, of target: Target)
         async throws(RemoteStorageError) -> String?
     {

@@ -3,7 +3,8 @@ internal import Model
 internal import Records
 internal import RemoteLogMetadata
 
-/// The check of one remote segment's batches against their checksums, the segment's metadata and its offset index.
+/// A scanner that checks the batches of one remote segment against their checksums, the segment's metadata and its
+/// offset index.
 ///
 /// A checksum does not cover a batch's base offset and leader epoch, so the scanner compares both with the metadata.
 /// Offsets may have gaps, because a topic may have been compacted before it was tiered.
@@ -16,7 +17,8 @@ struct RemoteSegmentScanner {
     private static let indexEntrySize = 8
 
     private let segment: RemoteSegmentMetadata
-    /// The offset of each index entry whose position the scan has not reached, by position.
+    /// The offset index entries that the scan has not reached yet. The key is the position of an entry, and the value
+    /// is its relative offset.
     private var indexEntries: [Int: Int64] = [:]
     private var nextOffset: Offset
     /// The position of the first batch that has not been checked.
@@ -34,7 +36,7 @@ struct RemoteSegmentScanner {
             let position = Int(index.integer(at: start + 4, as: Int32.self))
             indexEntries[position] = Int64(index.integer(at: start, as: Int32.self))
         }
-        // A lookup that finds no entry starts at position 0 anyway.
+        // An entry for position 0 needs no check, because a lookup that finds no entry also starts at position 0.
         indexEntries[0] = nil
     }
 

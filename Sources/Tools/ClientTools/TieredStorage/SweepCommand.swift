@@ -63,9 +63,10 @@ package enum SweepCommand: Tool {
         return ExitCode.success
     }
 
-    /// Lists the objects below the key prefix, except the object that names the cluster that owns the prefix.
+    /// Lists the objects with the configured key prefix, except the owner object, which contains the ID of the cluster
+    /// that owns the prefix.
     ///
-    /// - Throws: An error if that object names another cluster.
+    /// - Throws: An error if the owner object contains the ID of another cluster.
     private static func listObjects(in bucket: Bucket, ownedBy admin: Admin)
         async throws(ToolFailure) -> [ObjectSummary]
     {
@@ -95,11 +96,12 @@ package enum SweepCommand: Tool {
         return objects
     }
 
-    /// Returns the topics that neither exist nor can be undeleted.
+    /// Returns the topics that no longer exist and cannot be undeleted.
     ///
-    /// A listing omits the topics that the user may not describe, so the method describes each topic by name, which
-    /// fails without that permission. The method describes the topics before and after it lists the deleted topics, so
-    /// it also finds a topic that is deleted or undeleted in between.
+    /// A topic listing omits the topics that the user may not describe, so these topics would appear to be deleted.
+    /// This method therefore describes each topic by name, which fails without the Describe permission. The method
+    /// describes the topics both before and after it lists the deleted topics, so it does not return a topic that is
+    /// deleted or undeleted in between.
     private static func withoutExistingTopics(_ topics: [SweepPlan.TopicObjects], _ admin: Admin)
         async throws(ToolFailure) -> [SweepPlan.TopicObjects]
     {

@@ -5,10 +5,10 @@ internal import RemoteStorage
 
 /// The classification of a bucket's objects by `martlet sweep` (decision 0266).
 ///
-/// An object can be an orphan only if its segment appears in this cluster's metadata. A broker commits a segment's
-/// first metadata record before it uploads the segment's objects. Because the metadata is read after the listing, an
-/// upload in progress always belongs to a segment that is known and not deleted. The objects of another cluster belong
-/// to no known segment.
+/// The tool treats an object as orphaned only if the object's segment appears in this cluster's metadata, so the
+/// objects of another cluster are never deleted. A broker commits a segment's first metadata record before it uploads
+/// the segment's objects, and the tool reads the metadata after it has listed the objects. An upload in progress
+/// therefore always belongs to a segment that is in the metadata and is not deleted.
 struct SweepPlan {
     /// The objects of one topic's segments that the metadata does not mark as deleted.
     struct TopicObjects {
@@ -21,7 +21,8 @@ struct SweepPlan {
     /// segments.
     static let quietPeriod = Duration.minutes(60)
 
-    /// The objects of segments whose deletion has finished. A delayed upload creates such objects.
+    /// The objects of segments whose deletion has finished. Such an object is created by an upload request that reaches
+    /// the store after the deletion.
     private(set) var objectsOfDeletedSegments: [ObjectSummary] = []
     /// The topics that have received no object during `quietPeriod`, sorted by name. Their objects are orphans if the
     /// topic no longer exists.
