@@ -12,8 +12,8 @@ extension BackupSession {
         var isInvalid = false
     }
 
-    /// A consistent cut that becomes a restore point once all brokers have confirmed the partition leaders that it
-    /// used.
+    /// A consistent cut that is not confirmed yet. The cut becomes a restore point once all brokers have confirmed that
+    /// the partition leaders from which it was read are current.
     package struct Candidate {
         fileprivate var cuts: [LogID: LogCut] = [:]
         fileprivate var groupOffsets: [GroupPartition: GroupOffset] = [:]
@@ -21,14 +21,16 @@ extension BackupSession {
 
     package enum SearchResult {
         case found(Candidate)
-        /// More sweeps are needed to decide the transaction of this producer in this partition.
+        /// More sweeps are needed to decide whether the cut includes the transaction of this producer in this
+        /// partition.
         case undecided(TopicPartition, ProducerID)
         /// The attempt must be abandoned, because a log was compacted or truncated, a high watermark moved backward, or
         /// a broker may have restarted.
         case invalid
     }
 
-    /// Begins an attempt. Everything that has been read so far will be part of its cut.
+    /// Begins an attempt to find a restore point. All batches that have been read so far will be part of the attempt's
+    /// cut.
     package mutating func beginAttempt() {
         attempt = Attempt()
         for partition in partitions { trackers[partition]?.holdChanges() }
@@ -46,7 +48,8 @@ extension BackupSession {
             let position = trackers[partition]?.progress.position
             let lowest = attempt?.highWatermarks[partition]?.last ?? position ?? .zero
             guard let offset = sweep[partition], offset >= lowest else {
-                // The next copy pass checks whether the log was truncated.
+                // The high watermark is missing or has decreased. The next copy pass checks whether the log was
+                // truncated.
                 trackers[partition]?.confirmedEpoch = nil
                 attempt?.isInvalid = true
                 continue
@@ -90,7 +93,8 @@ extension BackupSession {
     /// Makes a candidate the restore point of the next object.
     ///
     /// - Parameters:
-    ///   - fetchedOffsets: The offsets that the groups reported before the attempt, if `readsOffsetsTopic` is false.
+    ///   - fetchedOffsets: The committed offsets that were fetched from the group coordinators before the attempt. They
+    ///     are used only if `readsOffsetsTopic` is false.
     ///   - time: A time after the last sweep, so that the point contains nothing that was written later.
     package mutating func commit(
         _ candidate: Candidate, fetchedOffsets: [GroupPartition: GroupOffset], time: Timestamp

@@ -1,11 +1,14 @@
 package import Bytes
 package import Model
 
-/// The state machine that writes one chain, which is a full copy of the cluster followed by increments. It receives the
-/// brokers' responses, and produces the chain's objects.
+/// The state machine that writes one chain, which is a full copy of the cluster followed by increments. The session
+/// receives the brokers' responses, and produces the chain's objects.
 ///
-/// A round has two phases. A *copy pass* lists the high watermarks of all logs and fetches up to them. An *attempt*
-/// then lists the high watermarks in several *sweeps*, fetches up to the last sweep, and finds a `ConsistentCut`.
+/// The session works in *rounds*. Each round produces one restore point, and has two phases:
+///
+/// 1. A *copy pass* lists the high watermarks of all logs, and fetches each log up to its high watermark.
+/// 2. An *attempt* lists the high watermarks again in several *sweeps*, fetches each log up to the last sweep, and then
+///    searches for a `ConsistentCut`.
 package struct BackupSession {
     /// The fetch of one log.
     package struct Fetch: Equatable, Sendable {
@@ -40,14 +43,14 @@ package struct BackupSession {
     static let checkpointInterval: Int64 = 64
     /// Kafka's default of `delete.retention.ms`.
     private static let defaultTombstoneRetention = Duration.hours(24)
-    /// If the backup lags by this much, `delete.retention.ms` may have been lowered and raised again without the
-    /// session noticing.
+    /// The lag at which the session no longer trusts the value of `delete.retention.ms` that it has read. During a
+    /// longer period, the value may have been lowered and raised again without the session noticing.
     private static let unobservedTimeMax = Duration.minutes(5)
 
     /// The manifest of the last object, without its chunks. Before the first object, its sequence number is -1.
     package private(set) var head: ObjectManifest
     package var settings = ClusterSettings()
-    /// The size of the batches that wait for the next object.
+    /// The size in bytes of the batches that have been fetched but are not part of an object yet.
     package private(set) var pendingBytes = 0
     package internal(set) var state: BackupState
     var trackers: [TopicPartition: LogTracker] = [:]
@@ -56,11 +59,12 @@ package struct BackupSession {
     package private(set) var partitions: [TopicPartition] = []
     var deniedTopics: Set<Identifier> = []
     var attempt: Attempt?
-    /// The time of the restore point that the next object holds.
+    /// The time of the restore point that the next object will hold, or nil if that object will hold no restore point.
     var pendingPointTime: Timestamp?
     /// Whether this process has completed a copy pass.
     private var hasCaughtUp = false
-    /// The first log ID that this process assigns. An earlier process started to copy the logs with lower IDs.
+    /// The first log ID that this process assigns. The copies of the logs with lower IDs were started by an earlier
+    /// process.
     private let firstNewLogID: LogID
     private var connectionCount = 0
     private var storedState: BackupState
@@ -90,7 +94,8 @@ package struct BackupSession {
         partitions = trackers.keys.sorted()
     }
 
-    /// Whether group offsets come from `__consumer_offsets`. Otherwise the caller must fetch them from the groups.
+    /// Whether the session reads the group offsets from `__consumer_offsets`. If the value is false, the caller must
+    /// fetch the offsets from the group coordinators.
     package var readsOffsetsTopic: Bool {
         trackers[TopicPartition(TopicSelection.offsetsTopic, 0)] != nil
     }
@@ -122,7 +127,7 @@ package struct BackupSession {
     }
 
     /// Returns true if a leader's epoch is lower than the epoch of a copied batch. Either the metadata is outdated, or
-    /// the cluster has returned to an earlier state.
+    /// the cluster was restored from an earlier state.
     private func isBehindCopy(_ found: ClusterTopology.Partition, of partition: TopicPartition)
         -> Bool
     {
@@ -184,7 +189,7 @@ package struct BackupSession {
                 copyAgain(tracker.log, because: .truncated(partition), now: now)
             }
             trackers[partition]?.outOfRangeOffset = nil
-            // A copy that begins at the log start offset has missed nothing.
+            // A new copy begins at the log start offset, so the records before that offset are not reported as missed.
             if let missed = trackers[partition]?.advanceLogStart(to: start),
                 missed.lowerBound > .zero || logIDs[partition].flatMap({ state.cuts[$0] }) != nil
             {
@@ -194,9 +199,11 @@ package struct BackupSession {
     }
 
     /// Receives the number of connections that the client has opened so far. A new connection can mean that a broker
-    /// has restarted with different records, so the last batch of each copy is compared with the leader's log again.
+    /// has restarted with different records. The session therefore compares the last copied batch of each log with the
+    /// leader's log again.
     ///
-    /// - Returns: True if the number has changed. The results of the fetches in flight must then be discarded.
+    /// - Returns: True if the number has changed. The caller must then discard the results of the fetches that were in
+    ///   flight.
     @discardableResult
     package mutating func receive(connectionCount count: Int) -> Bool {
         guard count != connectionCount else { return false }
@@ -216,8 +223,8 @@ package struct BackupSession {
         guard progress.position < target || tracker.confirmedEpoch != leaderEpoch else {
             return nil
         }
-        // A leader whose log ends before the copy cannot return the last copied batch. A fetch at the end of the copy
-        // then reveals the truncation.
+        // If the leader's log ends before the copy ends, the leader cannot return the last copied batch for a
+        // comparison. Fetch at the end of the copy in that case, so that the response reveals the truncation.
         let repeated = progress.position <= target ? tracker.comparisonOffset(in: leaderEpoch) : nil
         return Fetch(
             partition: partition, offset: repeated ?? progress.position,
@@ -273,7 +280,8 @@ package struct BackupSession {
             let read = try trackers[partition]?.read(records), let tracker = trackers[partition]
         else { return false }
         if read.hasGaps {
-            // Compaction may have removed a record because of a newer record that lies beyond the cut.
+            // Compaction may have removed a record because a newer record has the same key. That newer record may lie
+            // beyond the cut, so the attempt is invalid.
             attempt?.isInvalid = true
             if mayHaveMissedTombstones(of: log, now: now), from > tracker.logStartOffset,
                 !tracker.isRepeatedCopy
@@ -296,7 +304,8 @@ package struct BackupSession {
         let retention =
             settings.tombstoneRetention[log.partition.topic] ?? Self.defaultTombstoneRetention
         let lag = now - max(log.startTime, state.caughtUpTime)
-        // `delete.retention.ms` may have been lower at a time when the backup did not read the configs.
+        // `delete.retention.ms` may have been lower while the backup was not running, or while the backup lagged and
+        // did not read the configs.
         let hasPoint = logIDs[log.partition].flatMap { state.cuts[$0] } != nil
         let isResumed = !hasCaughtUp && (logIDs[log.partition] ?? firstNewLogID) < firstNewLogID
         return lag >= retention || isResumed || hasPoint && lag >= Self.unobservedTimeMax
@@ -310,7 +319,7 @@ package struct BackupSession {
 
     // MARK: Objects
 
-    /// Returns the content of the chain's next object. The objects must be stored in order, and none may be skipped.
+    /// Returns the content of the chain's next object. The caller must store every object, in order.
     package mutating func takeObject() -> (manifest: ObjectManifest, chunks: [LogChunk]) {
         (state.logs, state.progress, state.lastBatches) = ([:], [:], [:])
         for (partition, id) in logIDs {

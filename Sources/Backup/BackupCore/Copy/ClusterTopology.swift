@@ -43,10 +43,10 @@ package struct TopicSelection {
 
     private let matches: (Identifier) -> Bool
 
-    /// - Parameter matches: The user's filter. It is not applied to the broker's internal topics.
+    /// - Parameter matches: The user's filter. The filter is not applied to the broker's internal topics.
     package init(matches: @escaping (Identifier) -> Bool) { self.matches = matches }
 
-    /// Returns true if the backup needs to know the leaders of a topic.
+    /// Returns true if the backup copies a topic, or needs to know the topic's partition leaders.
     package func isObserved(_ topic: Identifier) -> Bool {
         topic == Self.offsetsTopic || topic == Self.transactionsTopic
             || !Self.clusterSpecificTopics.contains(topic) && matches(topic)
@@ -59,7 +59,7 @@ package struct ClusterSettings: Sendable {
     package var records: [SharedBytes] = []
     /// Each topic's `delete.retention.ms`, which is how long compaction keeps tombstones and transaction markers.
     package var tombstoneRetention: [Identifier: Duration] = [:]
-    /// Sentences that describe what could not be read.
+    /// Messages for the user that describe which settings could not be read.
     package var omissions: [String] = []
 
     package init() {}

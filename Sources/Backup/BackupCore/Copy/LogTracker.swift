@@ -3,8 +3,8 @@ internal import InternalRecords
 internal import Model
 internal import Records
 
-/// The state of the copy of one log. It tracks transactions from the batch headers, and decompresses only the records
-/// of `__consumer_offsets`.
+/// The state of the copy of one log. The tracker follows transactions by reading the batch headers, and decompresses
+/// only the records of `__consumer_offsets`.
 struct LogTracker {
     /// The outcome of reading one fetch response.
     struct Read {
@@ -20,7 +20,7 @@ struct LogTracker {
         case equal
         /// The response has no complete batch, for example because other partitions have filled it.
         case unknown
-        /// Compaction has removed or rewritten the batch, so the two histories cannot be compared.
+        /// Compaction has removed or rewritten the batch, so the copy cannot be compared with the leader's log.
         case compacted
         case different
     }
@@ -31,10 +31,10 @@ struct LogTracker {
     private(set) var lastBatch: BatchFingerprint?
     /// The highest log start offset that any leader has reported.
     private(set) var logStartOffset = Offset.zero
-    /// The latest reported log start offset. It decreases if a broker returns to an earlier state, and also if a new
-    /// leader has deleted fewer records than its predecessor.
+    /// The log start offset that the current leader has reported most recently. This offset decreases if a broker
+    /// restarts from an earlier state, and also if a new leader has deleted fewer records than the previous leader.
     private var leaderStartOffset = Offset.zero
-    /// The leader epoch in which a fetch has confirmed that the leader's log matches the copy. It is nil after a
+    /// The leader epoch in which a fetch has confirmed that the leader's log matches the copy. The value is nil after a
     /// reconnection.
     var confirmedEpoch: LeaderEpoch?
     /// The offset of the last fetch, if that fetch failed with `OFFSET_OUT_OF_RANGE`.
@@ -60,10 +60,12 @@ struct LogTracker {
     /// The transaction runs that the next cut must either include or exclude.
     var runs: [TransactionRun] { finishedRuns + progress.openRuns }
 
-    /// Starts to keep new offset commits and finished runs separately, because they may lie beyond the next cut.
+    /// Starts to keep new offset commits and finished runs apart from the earlier state, because the new changes may
+    /// lie beyond the next cut.
     mutating func holdChanges() { isHolding = true }
 
-    /// Applies the offset commits that were read since `holdChanges()`, because every later cut contains them.
+    /// Applies the offset commits that were read since `holdChanges()`, and forgets the finished runs. Every later cut
+    /// contains these commits and runs.
     mutating func releaseChanges() {
         isHolding = false
         Self.merge(heldCommits + finishedRuns.filter(\.isCommitted).flatMap(\.commits), &commits)
@@ -79,13 +81,15 @@ struct LogTracker {
 
     /// Records the log start offset. Returns the offsets that were deleted before they were copied.
     mutating func advanceLogStart(to start: Offset) -> Range<Offset>? {
-        // A lower offset does not prove that the log differs, so it causes only a comparison of the last copied batch.
+        // A lower log start offset does not prove that the log has changed. The tracker therefore only requests a new
+        // comparison of the last copied batch.
         if start < leaderStartOffset { confirmedEpoch = nil }
         leaderStartOffset = start
         logStartOffset = max(logStartOffset, start)
         guard start > progress.position else { return nil }
         let skipped = progress.position..<start
-        // Each open transaction either ends in the skipped range, or is tracked again from its next batch.
+        // Forget the open transactions. Each transaction either ends in the skipped range, or is tracked again from its
+        // next batch.
         progress = LogProgress(position: start, lastEpoch: .none, openRuns: [])
         lastBatch = nil
         return skipped

@@ -1,35 +1,42 @@
 internal import Model
 
-/// The search for a consistent cut through all logs (decision 0268, which also has the proof).
+/// The search for a consistent cut through all logs. A cut is an end offset for each log. The cut is consistent if it
+/// contains each transaction either in all partitions or in no partition. Decision 0268 has the proof of the algorithm.
 ///
-/// A *sweep* reads the high watermark of every log, and ends before the next sweep starts. Between two sweeps, the
-/// coordinators report which producers are *settled*, which means that no marker of the producer is being
-/// written. A *run* is the batches that one transaction wrote to one partition. The cut starts at the first sweep and
-/// grows until these rules hold:
+/// The algorithm uses three terms:
+///
+/// - A *sweep* reads the high watermark of every log. A sweep ends before the next sweep starts.
+/// - A producer is *settled* if no transaction marker is being written for the producer. The transaction coordinators
+///   report the settled producers between two sweeps.
+/// - A *run* consists of the batches that one transaction wrote to one partition.
+///
+/// The cut starts at the high watermarks of the first sweep, and grows until these rules hold:
 ///
 /// 1. A committed run whose marker is inside the cut is included.
-/// 2. If a run is included, so is every committed run of its producer that is not provably of a later transaction.
-/// 3. If a run that commits group offsets is included, so are the records and transactions before those offsets.
+/// 2. If a run is included, every other committed run of the same producer is included too, unless that other run
+///    provably belongs to a later transaction.
+/// 3. If an included run commits group offsets, the records and transactions before these offsets are included too.
 /// 4. The cut contains all batches of an included run.
 ///
-/// Transaction markers do not identify their transaction, so rule 2 may include more than is necessary.
+/// Transaction markers do not identify their transaction, so rule 2 may include more runs than are necessary.
 struct ConsistentCut {
-    /// One log's high watermarks and runs. `runs` has the runs that are open at the end of the copy, and the runs that
-    /// ended after the first sweep began.
+    /// The high watermarks and the runs of one log. `runs` contains the runs that are still open at the end of the
+    /// copied batches, and the runs that ended after the first sweep began.
     struct Log {
         let partition: TopicPartition
         /// The high watermark in each sweep, in ascending order. The log has been copied up to the last high watermark.
         let highWatermarks: [Offset]
         let runs: [TransactionRun]
 
-        /// Returns the first sweep whose high watermark is above `offset`, or the number of sweeps if there is none.
+        /// Returns the index of the first sweep whose high watermark is above `offset`. Returns the number of sweeps if
+        /// there is no such sweep, or if `offset` is nil.
         func sweep(seeing offset: Offset?) -> Int {
             offset.flatMap { offset in highWatermarks.firstIndex { offset < $0 } }
                 ?? highWatermarks.count
         }
     }
 
-    /// A run that the sweeps so far can neither include nor exclude. More sweeps may decide it.
+    /// The error that identifies a run that can be neither included nor excluded yet. More sweeps may allow a decision.
     struct Undecided: Error, Hashable {
         let partition: TopicPartition
         let producerID: ProducerID
@@ -40,7 +47,7 @@ struct ConsistentCut {
         let run: Int
     }
 
-    /// The end of the cut in each log.
+    /// The end offset (exclusive) of the cut in each log.
     private(set) var ends: [Offset]
     private let logs: [Log]
     /// The producers that were settled between each sweep and the next sweep.
@@ -51,7 +58,10 @@ struct ConsistentCut {
     /// The included runs to which the rules have not been applied yet.
     private var pending: [RunIndex] = []
 
-    /// - Parameter settled: One set for each interval between two sweeps. There must be at least one set.
+    /// Computes the cut.
+    ///
+    /// - Parameter settled: The settled producers for each interval between two sweeps. There must be at least one
+    ///   interval.
     init(of logs: [Log], settled: [Set<ProducerID>]) throws(Undecided) {
         self.logs = logs
         self.settled = settled
@@ -63,7 +73,8 @@ struct ConsistentCut {
             }
         }
         for log in logs.indices { extend(log, to: logs[log].highWatermarks[0]) }
-        // Before the first sweep, any producer may have had its marker written to one log but not yet to another log.
+        // When the first sweep ran, a transaction may have had its marker in one log but not yet in another log.
+        // Include every run that may belong to such a transaction.
         for producer in runsByProducer.keys.sorted() {
             for index in runsByProducer[producer] ?? [] where !isLater(index, thanMarkerIn: 0) {
                 try require(index)
@@ -94,7 +105,8 @@ struct ConsistentCut {
     private mutating func applyRules(to index: RunIndex) throws(Undecided) {
         let run = self[index]
         let sweep = logs[index.log].sweep(seeing: run.markerOffset)
-        // Only the sweep after the marker is certain to have seen all batches of the transaction.
+        // Only the sweep that follows the first sweep with the marker is certain to cover all batches of the
+        // transaction, so that sweep must exist.
         guard sweep < settled.count else { throw undecided(index) }
         extend(index.log, to: run.offsets.upperBound)
         for other in runsByProducer[run.producerID] ?? [] where !included.contains(other) {
@@ -111,12 +123,15 @@ struct ConsistentCut {
         }
     }
 
-    /// Returns true if a run provably belongs to a later transaction than any marker of its producer that `sweep` saw.
+    /// Returns true if the run provably belongs to a later transaction than every marker of the same producer that is
+    /// below the high watermarks of `sweep`.
     private func isLater(_ index: RunIndex, thanMarkerIn sweep: Int) -> Bool {
         let (log, run) = (logs[index.log], self[index])
-        // All batches of a transaction are below the high watermarks before its first marker is written.
+        // All batches of a transaction are below the high watermarks before the transaction's first marker is written.
+        // A run that first appears two or more sweeps after the marker therefore belongs to a later transaction.
         if log.sweep(seeing: run.offsets.lowerBound) > sweep + 1 { return true }
-        // All markers of a transaction are below the high watermarks when its producer is settled again.
+        // All markers of a transaction are below the high watermarks by the time that the producer is settled again. A
+        // marker that is still missing in the following sweep therefore belongs to a later transaction.
         let next = (sweep..<settled.count).first { settled[$0].contains(run.producerID) }
         return next.map { log.sweep(seeing: run.markerOffset) > $0 + 1 } ?? false
     }
@@ -140,7 +155,7 @@ struct ConsistentCut {
         }
     }
 
-    /// Includes a run, if it was committed, because it may belong to an included transaction. Throws if the run is
+    /// Includes a run that may belong to an included transaction, unless the run was aborted. Throws if the run is
     /// still open.
     private mutating func require(_ index: RunIndex) throws(Undecided) {
         guard self[index].markerOffset != nil else { throw undecided(index) }

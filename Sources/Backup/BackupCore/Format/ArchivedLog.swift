@@ -25,14 +25,15 @@ package struct ArchivedLog: Hashable, Sendable {
 struct LogProgress: Hashable, Sendable {
     /// The offset of the next fetch.
     var position: Offset
-    /// The leader epoch of the last batch, with which the leader detects truncation (KIP-320).
+    /// The leader epoch of the last copied batch. The next fetch sends this epoch, so that the leader can detect a
+    /// truncation (KIP-320).
     var lastEpoch: LeaderEpoch
     /// The transactions that are open at `position`.
     var openRuns: [TransactionRun]
 }
 
-/// The identity of a record batch. Offsets and leader epochs are not enough, because a broker that starts from an old
-/// copy of its disk can assign them to other records.
+/// The identity of a record batch. An offset and a leader epoch do not identify a batch, because a broker that starts
+/// from an old copy of its disk can assign the same offset and epoch to different records.
 struct BatchFingerprint: Hashable, Sendable {
     let lastOffset: Offset
     /// The batch's CRC-32C, which covers its records, timestamps, producer ID and sequence number.
@@ -48,7 +49,8 @@ package struct LogCut: Hashable, Sendable {
         package let isCommit: Bool
     }
 
-    /// The log start offset and the end of the cut. A batch that contains the last offset is restored whole.
+    /// The range from the log start offset to the end of the cut. The batch that contains the last offset is restored
+    /// completely.
     package let offsets: Range<Offset>
     /// An epoch that is at least as high as the epoch of every batch in the cut.
     package let leaderEpoch: LeaderEpoch
@@ -61,7 +63,7 @@ struct TransactionRun: Hashable, Sendable {
     var producerEpoch: Int16
     /// The range from the first batch to the end of the last batch. Other producers' batches may lie in between.
     var offsets: Range<Offset>
-    /// The offset of the marker that ended the run, or nil if the run is open.
+    /// The offset of the transaction marker that ended the run, or nil if the run is still open.
     var markerOffset: Offset?
     var isCommitted = false
     /// The group offsets that the run commits, if the partition belongs to `__consumer_offsets`.
@@ -115,7 +117,7 @@ extension ArchivedLog: BackupCodable {
         self.init(
             partition: try reader.decode(), topicID: TopicID(try reader.decode()),
             replicationFactor: try reader.size(), startTime: try reader.decode())
-        // The name becomes a directory name, so it must not contain a path.
+        // The topic name becomes a directory name during a restore, so the name must not contain a path separator.
         let isLegal = partition.topic.text.allSatisfy {
             $0.isASCII && ($0.isLetter || $0.isNumber || "._-".contains($0))
         }

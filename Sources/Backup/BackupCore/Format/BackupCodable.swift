@@ -12,7 +12,8 @@ extension ByteReader {
         try Value(from: &self)
     }
 
-    /// Decodes an integer from -1 to `limit`. The default limit allows arithmetic without overflow.
+    /// Decodes an integer from -1 to `limit`. The default limit is low enough that arithmetic on the result does not
+    /// overflow.
     mutating func number(upTo limit: Int64 = 1 << 62) throws(DecodeError) -> Int64 {
         let value = try varlong()
         guard (-1...limit).contains(value) else { throw .invalidValue("number \(value)") }

@@ -35,8 +35,8 @@ package struct BackupError: Error, Hashable, Sendable, CustomStringConvertible {
         BackupError("The object \(object) is missing.", kind: .damagedObject)
     }
 
-    /// Returns this error with an added sentence that names the nearest usable restore point. Pass `.none` if no point
-    /// is usable.
+    /// Returns this error with an added sentence that names the nearest usable restore point. Pass `.none` as `time` if
+    /// no restore point is usable.
     package func naming(nearestPoint time: Timestamp) -> BackupError {
         let advice =
             time == .none

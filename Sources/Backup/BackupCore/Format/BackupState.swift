@@ -6,8 +6,8 @@ internal import Model
 ///
 /// After an object that has a restore point, the state describes the cluster at that point.
 package struct BackupState: Equatable, Sendable {
-    /// The first producer ID of a range that no controller allocates. The schema registry chooses its IDs from this
-    /// range.
+    /// The first producer ID of a range that no controller allocates. The schema registry chooses its own producer IDs
+    /// from this range.
     static let selfAssignedProducerIDs = ProducerID(1 << 62)
 
     package internal(set) var logs: [LogID: ArchivedLog] = [:]
@@ -15,7 +15,7 @@ package struct BackupState: Equatable, Sendable {
     package internal(set) var groupOffsets: [GroupPartition: GroupOffset] = [:]
     /// The configs, ACLs and quotas, as framed metadata records.
     package internal(set) var settings: [SharedBytes] = []
-    /// Sentences that describe what the backup could not read.
+    /// Messages for the user that describe what the backup could not read.
     package internal(set) var omissions: [String] = []
     /// The number of partitions of `__consumer_offsets`, or 0 if the backup cannot read that topic.
     var offsetsPartitionCount = 0
@@ -25,13 +25,13 @@ package struct BackupState: Equatable, Sendable {
     /// The last copied batch of each log.
     var lastBatches: [LogID: BatchFingerprint] = [:]
     package internal(set) var nextLogID = LogID(0)
-    /// The start time of the last complete copy pass. All records that were committed before this time have been
-    /// copied.
+    /// The start time of the last complete copy pass (see `BackupSession`). All records that were committed before this
+    /// time have been copied.
     var caughtUpTime = Timestamp.none
 
     package init() {}
 
-    /// Encodes the differences from `old`. The differences from an empty state are a checkpoint.
+    /// Encodes the differences from `old`. A checkpoint is encoded as the differences from an empty state.
     func changes(since old: BackupState) -> SharedBytes {
         var writer = ByteWriter(capacity: 1024)
         logs.encodeChanges(since: old.logs, to: &writer)

@@ -15,8 +15,9 @@ package struct LogChunk: Sendable {
 ///     magic "MBAK" | version: int16 | isEncrypted: int8 | salt: 16 bytes | manifest size: int32 |
 ///     CRC-32C of the preceding fields | CRC-32C of the manifest | manifest | chunks
 ///
-/// With a key, the manifest and each chunk are encrypted separately with AES-256-GCM. The object's key is the HMAC of
-/// its random salt under the user's key, and the nonce is the number of the part, so no nonce is used twice.
+/// With a key, the manifest and each chunk are encrypted separately with AES-256-GCM. The encryption key of an object
+/// is the HMAC of the object's random salt under the user's key. The nonce is the index of the part within the object.
+/// No combination of key and nonce is therefore used twice.
 package struct ObjectCodec: Sendable {
     /// The size of the fixed fields before the manifest.
     package static let prefixSize = 35
@@ -34,7 +35,8 @@ package struct ObjectCodec: Sendable {
 
     /// Returns an object as consecutive byte buffers. Without encryption, the record batches are not copied.
     ///
-    /// - Parameter salt: A random value. A writer also uses it to recognize an object that it has uploaded itself.
+    /// - Parameter salt: A random value. A writer also uses the salt to recognize an object that it has uploaded
+    ///   itself.
     package func encode(
         _ manifest: ObjectManifest, chunks: [LogChunk], salt: UUID
     ) throws(BackupError) -> [SharedBytes] {

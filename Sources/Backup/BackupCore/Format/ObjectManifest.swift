@@ -1,8 +1,8 @@
 internal import Bytes
 package import Model
 
-/// The first part of a backup object. It lists the chunks of record batches that follow it, and holds the changes of
-/// the `BackupState`.
+/// The first part of a backup object. The manifest lists the chunks of record batches that follow it in the object, and
+/// holds the changes to the `BackupState`.
 package struct ObjectManifest: Equatable, Sendable {
     /// Consecutive record batches of one log, exactly as a broker returned them.
     package struct Chunk: Equatable, Sendable {
@@ -20,11 +20,13 @@ package struct ObjectManifest: Equatable, Sendable {
     package let chainID: UUID
     /// The ID of the source cluster.
     package let clusterID: String
-    /// The sequence number of the newest checkpoint up to this object. A checkpoint stores the whole `BackupState`.
+    /// The sequence number of the newest checkpoint at or before this object. A checkpoint is an object that stores the
+    /// whole `BackupState`.
     package internal(set) var checkpointSequence: Int64 = 0
     /// The time of the chain's first restore point, or `.none`.
     package internal(set) var firstPointTime = Timestamp.none
-    /// The time of the newest restore point up to this object, or `.none`. Times increase within a chain.
+    /// The time of the newest restore point at or before this object, or `.none`. The times of the restore points
+    /// increase within a chain.
     package internal(set) var newestPointTime = Timestamp.none
     /// The sequence number of the object that has the newest restore point, or -1.
     package internal(set) var newestPointSequence: Int64 = -1
@@ -41,7 +43,7 @@ package struct ObjectManifest: Equatable, Sendable {
     ///
     /// - Parameters:
     ///   - manifestEnd: The position of the first chunk in the object.
-    ///   - bytesMax: The size limit of a range. A larger chunk has a range of its own.
+    ///   - bytesMax: The size limit of a range. A chunk that exceeds the limit gets a separate range.
     package func reads(
         from manifestEnd: Int, bytesMax: Int, of isSelected: (Chunk) -> Bool
     ) -> [(indexes: [Int], range: Range<Int>)] {

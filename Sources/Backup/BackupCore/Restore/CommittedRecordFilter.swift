@@ -2,13 +2,13 @@ internal import Bytes
 internal import Model
 package import Records
 
-/// The filter that finds the committed records of one partition in a restore point. It needs two passes over the
-/// chunks, because the outcome of a transaction follows its records.
+/// The filter that finds the committed records of one partition in a restore point. The filter needs two passes over
+/// the chunks, because the marker that commits or aborts a transaction comes after the transaction's records.
 package struct CommittedRecordFilter: Sendable {
     private let cut: LogCut
     /// The first offset of each producer's open transaction, during the first pass.
     private var open: [ProducerID: Offset] = [:]
-    /// The aborted ranges of each producer, in ascending order.
+    /// The offset ranges of each producer's aborted transactions, in ascending order.
     private var aborted: [ProducerID: [Range<Offset>]] = [:]
 
     package init(_ cut: LogCut) { self.cut = cut }

@@ -8,7 +8,7 @@ package struct OffsetCoverage {
     package private(set) var missed: [(partition: TopicPartition, offsets: Range<Offset>)] = []
     package private(set) var batchCount: Int64 = 0
     private var state = BackupState()
-    /// For each log, the range of offsets without gaps that ends with the log's newest chunk.
+    /// For each log, the contiguous range of offsets that ends with the log's newest chunk.
     private var covered: [LogID: Range<Offset>] = [:]
 
     package init() {}
@@ -32,7 +32,8 @@ package struct OffsetCoverage {
         findOffsetsMissedAfterLastChunks()
     }
 
-    /// Finds the logs whose position has passed their last chunk, because their log start offset has advanced.
+    /// Finds the logs whose copy position is beyond the end of their last chunk. That happens when the log start offset
+    /// advances past records that were not copied.
     private mutating func findOffsetsMissedAfterLastChunks() {
         let skipping = state.progress.filter { $0.value.position != covered[$0.key]?.upperBound }
         for (id, progress) in skipping.sorted(by: { $0.key < $1.key }) {
@@ -40,7 +41,8 @@ package struct OffsetCoverage {
                 guard end < progress.position, let log = state.logs[id] else { continue }
                 missed.append((log.partition, end..<progress.position))
             } else if state.cuts[id] == nil {
-                // A copy that begins at the log start offset has missed nothing.
+                // The log has no chunk and no restore point yet. Its copy begins at the log start offset, so no record
+                // was missed.
                 continue
             }
             covered[id] = progress.position..<progress.position

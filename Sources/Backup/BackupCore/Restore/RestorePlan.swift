@@ -6,8 +6,8 @@ package import Model
 internal import Records
 internal import Wire
 
-/// The layout of a restored cluster. It depends only on the restore point and the brokers, so that all nodes compute
-/// the same plan without communicating (decision 0270).
+/// The layout of a restored cluster. The plan depends only on the restore point and the brokers, so that all nodes
+/// compute the same plan without communicating (decision 0270).
 package struct RestorePlan: Sendable {
     /// A partition of the restored cluster.
     package struct Partition: Sendable {
@@ -19,11 +19,11 @@ package struct RestorePlan: Sendable {
         package let source: RestorePoint.Partition?
     }
 
-    /// The amount that is added to each leader epoch, so that it exceeds the epochs that clients have seen since the
-    /// restore point.
+    /// The amount that is added to each leader epoch, so that the new epoch exceeds any epoch that clients may have
+    /// seen since the restore point.
     static let epochIncrease: Int32 = 1_000
-    /// The distance from the highest copied producer ID to the first new producer ID. It also skips the IDs of
-    /// producers that have no batch in the backup.
+    /// The gap between the highest producer ID in the backup and the first producer ID that the restored cluster
+    /// allocates. The gap also skips the IDs of producers that have no batch in the backup.
     static let producerIDIncrease: Int64 = 1_000_000_000
     /// Kafka's defaults of `offsets.topic.num.partitions` and `offsets.topic.replication.factor`.
     private static let defaultOffsetsPartitionCount = 50
@@ -33,7 +33,7 @@ package struct RestorePlan: Sendable {
     private static let batchBytesTarget = 256 << 10
 
     package let point: RestorePoint
-    /// The ID of the new cluster. It is a hash of the plan, so that nodes with different plans reject each other.
+    /// The ID of the new cluster. The ID is a hash of the plan, so that nodes with different plans reject each other.
     package let clusterID: String
     /// An ID of the replica placement. Plans for the same chain, brokers and replication factor have the same ID.
     package let layoutID: UUID
@@ -94,8 +94,9 @@ package struct RestorePlan: Sendable {
         }
     }
 
-    /// Returns a number that spreads a topic's partitions evenly and does not depend on the other topics. A repeated
-    /// restore therefore finds every log where the earlier restore put it.
+    /// Returns the number from which a partition's brokers and log directory are derived. The numbers spread a topic's
+    /// partitions evenly, and do not depend on the other topics. A repeated restore therefore finds every log where the
+    /// earlier restore put the log.
     private static func slot(of partition: TopicPartition) -> Int {
         Int(CoordinatorPartitioner.partition(of: partition.topic, among: Int(Int32.max)))
             + Int(partition.partition)
@@ -123,8 +124,9 @@ package struct RestorePlan: Sendable {
 
     // MARK: Generated batches
 
-    /// Returns the batches that follow a partition's archived batches, starting at `offset`: the markers that end its
-    /// open transactions, or the committed offsets of a partition of `__consumer_offsets`.
+    /// Returns the batches that the restore appends to a partition, starting at `offset`. For a partition from the
+    /// backup, these batches are the markers that end the open transactions. For a partition of `__consumer_offsets`,
+    /// these batches contain the committed offsets.
     package func closingBatches(
         of partition: Partition, at offset: Offset
     ) throws(BackupError) -> [SharedBytes] {
@@ -215,9 +217,9 @@ package struct RestorePlan: Sendable {
         return records + [.producerIds(ProducerIdsRecord(brokerID: -1, nextProducerID: first))]
     }
 
-    /// Returns the record of a partition whose ISR contains only its leader. A broker's first registration counts as an
-    /// unclean restart, after which the controller elects only the last known leader (KIP-966). The followers already
-    /// have all records, so they join the ISR immediately.
+    /// Returns the metadata record of a partition. The ISR contains only the leader, because a broker's first
+    /// registration counts as an unclean restart, after which the controller elects only the last known leader
+    /// (KIP-966). The followers already have all records, so they join the ISR immediately.
     private static func record(of partition: Partition) -> PartitionRecord {
         let replicas = partition.replicas.map(\.rawValue)
         return PartitionRecord(

@@ -2,7 +2,7 @@ package import InternalRecords
 package import Model
 internal import Bytes
 
-/// A moment to which a cluster can be restored.
+/// A consistent state of the source cluster at one time, to which a cluster can be restored.
 package struct RestorePoint: Sendable {
     /// A partition and the part of its log that belongs to the point.
     package struct Partition: Sendable {
@@ -60,8 +60,9 @@ extension ConfigRecord {
     package static let brokerResource: Int8 = 4
     package static let groupResource: Int8 = 32
 
-    /// Returns this config for a copy with the given replication factor, or nil if the config refers to the brokers
-    /// or the remote storage of the source cluster.
+    /// Returns this config as it applies to a restored topic with the given replication factor, which limits
+    /// `min.insync.replicas`. Returns nil if the config refers to the brokers or the remote storage of the source
+    /// cluster.
     package func adapted(toReplicationFactor replicationFactor: Int) -> ConfigRecord? {
         let sourceSpecific = [
             "remote.", "local.retention.", "leader.replication.", "follower.replication.",

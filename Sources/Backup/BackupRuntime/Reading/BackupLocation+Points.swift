@@ -7,10 +7,10 @@ package struct LocatedPoint: Sendable {
     package let point: RestorePoint
     package let chain: ChainListing
 
-    /// The objects from which the point is restored.
+    /// The sequence numbers of the objects from which the point is restored.
     package var sequences: Range<Int64> { 0..<point.manifest.name.sequence + 1 }
 
-    /// The total size in bytes of these objects.
+    /// Returns the total size in bytes of the objects with the given sequence numbers.
     package func size(of sequences: Range<Int64>) -> Int64 {
         sequences.reduce(0) { $0 + chain.sizes[Int($1)] }
     }
@@ -42,8 +42,9 @@ extension BackupLocation {
             }
     }
 
-    /// Finds the newest restore point that is not after `time`, or the newest point of all if `time` is nil. A time
-    /// after the newest point is rejected, because the backup may lack records that were written before that time.
+    /// Finds the newest restore point that is not after `time`, or the newest restore point in the backup if `time` is
+    /// nil. A time after the newest point is rejected, because the backup may lack records that were written before
+    /// that time.
     package func findPoint(at time: Timestamp?, then: @escaping Completion<LocatedPoint>) {
         listChains { result in
             guard case .success(let chains) = result else { return then(result.noValue()) }
@@ -51,9 +52,11 @@ extension BackupLocation {
         }
     }
 
+    /// Searches `chains` for the restore point, starting with the newest chain.
+    ///
     /// - Parameters:
-    ///   - laterPoint: The time of the first point of the chains after `chains`.
-    ///   - laterDamage: The reason why a chain after `chains` has no readable point.
+    ///   - laterPoint: The time of the first restore point in the newer chains, which have already been searched.
+    ///   - laterDamage: The reason why a newer chain has no readable restore point.
     private func findPoint(
         at time: Timestamp?, in chains: ArraySlice<ChainListing>, laterPoint: Timestamp?,
         laterDamage: BackupError? = nil, then: @escaping Completion<LocatedPoint>
@@ -93,8 +96,8 @@ extension BackupLocation {
             .naming(nearestPoint: firstPoint)
     }
 
-    /// Returns the newest manifest before the object `end` that can be read. `damage` is the reason why the chain's
-    /// next object cannot be read, or the failure of a request.
+    /// Finds the newest readable manifest whose sequence number is below `end`. `then` also receives `damage`, which is
+    /// either the reason why the chain's next object cannot be read, or the failure of a request.
     package func newestIntactManifest(
         of chain: ChainListing, before end: Int64 = .max,
         then: @escaping (ObjectManifest?, _ damage: BackupError?) -> Void
@@ -102,7 +105,8 @@ extension BackupLocation {
         var intact: ObjectManifest?
         var damage = chain.missingObject.map(BackupError.missing)
         var candidates = 0..<min(end, Int64(chain.sizes.count))
-        // If the last object is unreadable, a binary search follows, because many objects may have a newer format.
+        // Try the last object first. If that object is unreadable, continue with a binary search, because many objects
+        // may have a newer format.
         func examine(_ sequence: Int64) {
             guard !candidates.isEmpty else { return then(intact, damage) }
             load(chain.name(sequence)) { result in
@@ -119,8 +123,9 @@ extension BackupLocation {
         examine(candidates.upperBound - 1)
     }
 
-    /// Adds the newest restore point before an unreadable object to the error. That point may be in an earlier chain.
-    /// Other errors are returned unchanged, and so is any error if the store fails during the search.
+    /// Adds advice to the error for an unreadable object. The advice names the newest restore point before that object,
+    /// which may be in an earlier chain. The error is returned unchanged if it has another cause, or if the store fails
+    /// during the search.
     func explain(_ error: BackupError, at name: ObjectName, then: @escaping (BackupError) -> Void) {
         guard error.isUnreadableObject else { return then(error) }
         func examine(_ chains: ArraySlice<ChainListing>) {
@@ -139,7 +144,7 @@ extension BackupLocation {
     }
 
     /// Uses binary search to find the last object whose newest point is not after `time`. A damaged object is treated
-    /// as being after `time`, because no point after it can be restored.
+    /// as being after `time`, because no restore point after a damaged object can be restored.
     private func search(
         _ chain: ChainListing, for time: Timestamp, in range: ClosedRange<Int64>,
         damage: BackupError? = nil, then: @escaping Completion<LocatedPoint>
@@ -182,7 +187,7 @@ extension BackupLocation {
 }
 
 extension Result {
-    /// Converts a failure to the result of another operation.
+    /// Converts a failed result to a result with another success type. The result must be a failure.
     func noValue<Other>() -> Result<Other, Failure> {
         map { _ in preconditionFailure("only a failure can be converted") }
     }

@@ -34,7 +34,7 @@ package struct BackupLocation: Sendable {
     /// A predicate that selects the chunks to read. It may run on any thread.
     package typealias ChunkFilter = @Sendable (ObjectManifest.Chunk) -> Bool
 
-    /// The number of attempts of a request. The delays between them add up to about 25 seconds.
+    /// The maximum number of attempts of a request. The delays between the attempts add up to about 25 seconds.
     private static let attemptsMax = 10
     /// The size of the first read of an object, which covers most manifests and all small objects.
     private static let firstReadBytes: Int64 = 128 << 10
@@ -59,7 +59,7 @@ package struct BackupLocation: Sendable {
         Duration.milliseconds(100).doubled(failures, upTo: .seconds(5))
     }
 
-    /// Makes a request until it succeeds, fails permanently or has used all attempts.
+    /// Repeats a request until the request succeeds, fails permanently or has been attempted `attemptsMax` times.
     func retrying<Value: Sendable>(
         failures: Int = 0,
         _ request:

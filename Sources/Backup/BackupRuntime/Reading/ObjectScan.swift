@@ -1,7 +1,7 @@
 internal import BackupCore
 internal import Model
 
-/// A reader of consecutive objects of a chain. It reads ahead, and returns the objects in order.
+/// A reader of consecutive objects of a chain. The scan reads ahead, and returns the objects in order.
 package final class ObjectScan {
     /// The limits on the number and total size of the objects that are read ahead. A single object may exceed the size
     /// limit.
@@ -18,7 +18,8 @@ package final class ObjectScan {
     private var waiter: BackupLocation.Completion<LoadedObject?>?
     private var chainID: UUID?
 
-    /// - Parameter sequences: Objects before the chain's first missing object.
+    /// - Parameter sequences: The sequence numbers of the objects to read. All these objects must precede the chain's
+    ///   first missing object.
     package init(
         _ sequences: Range<Int64>, of chain: ChainListing, in location: BackupLocation,
         chunks filter: @escaping BackupLocation.ChunkFilter = { _ in false }

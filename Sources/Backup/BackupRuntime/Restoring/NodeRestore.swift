@@ -7,8 +7,8 @@ internal import Ports
 internal import Records
 internal import TextFormats
 
-/// The restore of one node's partition logs (decision 0270). It blocks its loop on disk I/O, while the store's threads
-/// read ahead.
+/// The restore of one node's partition logs (decision 0270). The restore blocks its event loop on disk I/O, while the
+/// store's threads read ahead.
 ///
 /// The directories are unusable until the caller formats them with the plan's metadata, which is the last step.
 package final class NodeRestore {
@@ -32,9 +32,10 @@ package final class NodeRestore {
     private var replicas: [LogID: Replica] = [:]
     private var locks: [any DirectoryLock] = []
     private var bytesSinceCheckpoint: Int64 = 0
-    /// The first object that has batches beyond the restore point. A restore to a later point starts at this object.
+    /// The sequence number of the first object that has batches beyond the restore point. A subsequent restore to a
+    /// later point starts at this object.
     private var firstUnfinishedObject: Int64?
-    /// The newest restore point of the objects that have been written to the logs.
+    /// The time of the newest restore point in the objects that have been written to the logs.
     private var writtenPointTime = Timestamp.none
 
     /// Checks the directories and reads the progress of an earlier restore. Changes nothing.
@@ -63,7 +64,8 @@ package final class NodeRestore {
             if let log = stored.logs[name], log.id == partition.source?.id {
                 progress.logs[name] = log
             } else if let id = partition.source?.id, id < stored.nextLogID {
-                // The log was part of the earlier point, but not on this node. Its batches can be in any object.
+                // The log was part of the earlier restore point, but was not stored on this node. Any object may have
+                // batches of this log, so start at the first object.
                 progress.nextSequence = 0
             }
         }
@@ -72,7 +74,7 @@ package final class NodeRestore {
     private var fileSystem: any FileSystem { directories.fileSystem }
     private var now: Timestamp { location.loop.wallTime }
 
-    /// The objects that the restore has to read.
+    /// The sequence numbers of the objects that the restore has to read.
     package var sequences: Range<Int64> {
         let end = source.sequences.upperBound
         return (partitions.isEmpty ? end : progress.nextSequence)..<end
@@ -119,7 +121,7 @@ package final class NodeRestore {
         }
     }
 
-    /// Runs `body`, and converts the errors of the disk to messages.
+    /// Runs `body`, and converts a disk error to a `BackupError` that includes a remedy.
     private func onDisk<Value>(_ body: () throws -> Value) throws(BackupError) -> Value {
         do { return try body() } catch let error as BackupError {
             throw error
@@ -214,8 +216,8 @@ package final class NodeRestore {
         if bytesSinceCheckpoint >= checkpointBytes { try checkpoint(nextSequence: sequence + 1) }
     }
 
-    /// Syncs a log and closes its files if file descriptors are running low. A log keeps its files open until they are
-    /// synced, and a node can have more logs than file descriptors.
+    /// Syncs a log and closes its files if file descriptors are running low. A log keeps its files open until the files
+    /// are synced, and a node can have more logs than file descriptors.
     private func releaseFilesIfScarce(of log: PartitionLog) throws {
         guard fileSystem.descriptorPressure > .ample else { return }
         try log.flush()
@@ -236,7 +238,8 @@ package final class NodeRestore {
         bytesSinceCheckpoint = 0
     }
 
-    /// Appends the generated batches, closes the logs, and writes the checkpoints of a clean shutdown.
+    /// Appends the generated batches, closes the logs, and writes the checkpoint files that a clean shutdown would
+    /// write.
     private func closeLogs() throws {
         try checkpoint(nextSequence: source.sequences.upperBound)
         var starts: [String: [TopicPartition: Offset]] = [:]

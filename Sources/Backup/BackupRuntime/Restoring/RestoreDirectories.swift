@@ -48,7 +48,8 @@ package struct RestoreDirectories: Sendable {
                     "\(directory) is not empty, and a restore never replaces a node's data. Move the "
                         + "directory away, or change log.dirs. \(next)")
             }
-            // A directory from another node's restore may have been used by that node.
+            // The metadata directory has no progress file, so this directory comes from another node's restore. That
+            // node may already have used the directory.
             if !names.isEmpty,
                 !fileSystem.exists(PathName.join(metadataDirectory, RestoreProgress.fileName))
             {
@@ -58,7 +59,8 @@ package struct RestoreDirectories: Sendable {
         }
     }
 
-    /// Returns true if a directory has a metadata log that a node has used. Formatting writes only a snapshot.
+    /// Returns true if a node has already run on this directory. Formatting writes only a snapshot to the metadata
+    /// log's directory, so any other file there shows that a node has started.
     private func hasStarted(in directory: String) throws(FileError) -> Bool {
         let path = PathName.join(directory, SnapshotStore.directoryName)
         guard fileSystem.exists(path) else { return false }

@@ -4,7 +4,8 @@ internal import LogStorage
 internal import Model
 internal import Ports
 
-/// The durable progress of a node's restore. It lets the restore resume, or continue to a later restore point.
+/// The durable progress of a node's restore. The progress file lets an interrupted restore resume, or continue to a
+/// later restore point.
 ///
 /// The file has Kafka's checkpoint format. Its entries are `layout pointSequence nextSequence`, then `logs count
 /// nextLogID`, and then `directory logID end` for each log.
@@ -12,20 +13,21 @@ struct RestoreProgress {
     /// The progress of one log: the batches from the backup that have been written and synced.
     struct Log: Equatable {
         let id: LogID
-        /// The end of the archived batches. The markers that the restore appends come after it.
+        /// The end offset of the batches from the backup. The markers that the restore appends start at this offset.
         let end: Offset
     }
 
     static let fileName = ".martlet_restore"
 
-    /// A checksum of all inputs that determine which logs the node stores, and in which directories. A restore with a
-    /// different layout starts from the beginning.
+    /// A checksum of all inputs that determine which logs the node stores, and in which directories. If the checksum
+    /// differs from the stored checksum, the restore starts from the beginning.
     let layout: String
     /// The sequence number of the object that holds the restore point.
     var pointSequence: Int64
     /// The sequence number of the first object that may have batches that are not restored yet.
     var nextSequence: Int64 = 0
-    /// The backup began to copy the logs with this ID or a higher ID after the restore point.
+    /// The backup's next log ID at the restore point. Logs with this ID or a higher ID were first copied after the
+    /// restore point.
     var nextLogID = LogID(0)
     /// The restore progress of each partition's log, keyed by the name of the log's directory.
     var logs: [String: Log] = [:]

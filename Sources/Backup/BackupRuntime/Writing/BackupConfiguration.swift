@@ -7,11 +7,13 @@ package struct BackupConfiguration: Sendable {
     package var interval = Duration.seconds(5)
     /// The minimum time for which restore points are kept, or nil to keep all points.
     package var retention: Duration?
-    /// The limit of the rate at which records are fetched, or nil for no limit.
+    /// The maximum rate at which records are fetched, or nil for no limit.
     package var bytesPerSecond: Int64?
-    /// If set, the backup stops after one restore point, and fails if it makes no progress for this long.
+    /// The timeout of a one-time backup, or nil for a continuous backup. A one-time backup stops after one restore
+    /// point, and fails if it makes no progress for this long.
     package var onceTimeout: Duration?
-    /// The size at which an object is uploaded before the round ends. Two objects can be in memory.
+    /// The size in bytes at which an object is uploaded even though the round has not ended. Up to two objects can be
+    /// in memory at the same time.
     package var objectBytes = 32 << 20
     /// The maximum age of the configs, ACLs and quotas in a restore point.
     package var settingsMaxAge = Duration.seconds(30)
@@ -23,7 +25,7 @@ package struct BackupConfiguration: Sendable {
 package enum BackupEvent: Sendable {
     /// An object of this size in bytes is durable.
     case stored(ObjectName, size: Int)
-    /// A restore point is durable. `omissions` describes what it lacks.
+    /// A restore point is durable. `omissions` describes what is missing from the restore point.
     case restorePoint(Timestamp, partitionCount: Int, omissions: [String])
     case notice(BackupSession.Notice)
     /// A step has failed and will be repeated.

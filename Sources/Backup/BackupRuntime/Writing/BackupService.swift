@@ -3,10 +3,12 @@ package import ClientRuntime
 internal import Model
 internal import Ports
 
-/// A running backup. It continues the newest chain of a location, and applies the retention period (decision 0269).
+/// A running backup. The service continues the newest chain in a location, and applies the retention period (decision
+/// 0269).
 ///
-/// When the first point of the current chain reaches the retention period, the older chains are deleted and a new
-/// chain starts. The current chain continues until the new chain has its first point, so restore points have no gap.
+/// When the first restore point of the current chain is as old as the retention period, the older chains are deleted
+/// and a new chain starts. The current chain continues until the new chain has its first restore point, so there is no
+/// period without restore points.
 package final class BackupService {
     private let context: ChainWriter.Context
     private var writers: [Int64: ChainWriter] = [:]
@@ -26,7 +28,8 @@ package final class BackupService {
 
     private var location: BackupLocation { context.location }
 
-    /// Runs until `stop()` is called, a permanent error occurs, or a backup that runs once has its restore point.
+    /// Runs the backup until `stop()` is called or a permanent error occurs. A one-time backup also ends when it has
+    /// stored its restore point.
     package func run(then: @escaping BackupLocation.Completion<Void>) {
         onEnd = then
         location.listChains { [self] result in
@@ -35,7 +38,7 @@ package final class BackupService {
         }
     }
 
-    /// Stops at once. The batches that were fetched after the last object are fetched again by the next run.
+    /// Stops the backup immediately. The next run fetches the batches again that were not stored in an object.
     package func stop() { end(.success(())) }
 
     private func end(_ result: Result<Void, BackupError>) {
@@ -61,7 +64,8 @@ package final class BackupService {
         }
     }
 
-    /// Continues the last of `chains`, and also the chain before it if the last chain has no point yet.
+    /// Continues the last chain in `chains`. If that chain has no restore point yet, this method also continues the
+    /// preceding chain.
     private func resume(_ chains: ArraySlice<ChainListing>, sessions: [BackupSession]) {
         guard let chain = chains.last, sessions.last?.head.pointCount ?? 0 == 0 else {
             return sessions.forEach(start)
@@ -119,8 +123,8 @@ package final class BackupService {
         }
     }
 
-    /// Deletes chains. If a deletion fails, for example because of an object lock, it is retried when the next chain
-    /// starts.
+    /// Deletes chains. If a deletion fails, for example because of an object lock, the deletion is retried when the
+    /// next chain starts.
     private func delete(_ chains: ArraySlice<ChainListing>, then: @escaping () -> Void) {
         guard let chain = chains.first, onEnd != nil else { return then() }
         location.delete(chain, from: chain.lastSequence) { [self] result in

@@ -4,8 +4,8 @@ internal import ClientRuntime
 internal import Model
 internal import Ports
 
-/// The driver of a `BackupSession`. It runs rounds until it is stopped, and uploads one object at a time while it
-/// fetches the next object's batches.
+/// The driver of a `BackupSession`. The writer runs rounds until it is stopped. It uploads one object at a time, and
+/// fetches the batches of the next object during the upload.
 final class ChainWriter {
     /// The state that the writers of one backup share.
     final class Context {
@@ -31,7 +31,8 @@ final class ChainWriter {
             progressTime = location.loop.now
         }
 
-        /// Reports a failure. Returns false if a backup that runs once has made no progress for too long.
+        /// Reports a failure, and returns true if the operation should be retried. The result is false only if a
+        /// one-time backup has made no progress for `onceTimeout`.
         func shouldRetry(after error: BackupError) -> Bool {
             onEvent(.retrying(error))
             return configuration.onceTimeout.map { location.loop.now - progressTime < $0 } ?? true
@@ -40,16 +41,17 @@ final class ChainWriter {
 
     /// The total size of the responses to one set of concurrent Fetch requests.
     private static let fetchBytesMax = 8 << 20
-    /// The number of partitions in one set of Fetch requests. It keeps the cost of a request independent of the number
-    /// of partitions that are waiting.
+    /// The maximum number of partitions in one set of Fetch requests. The limit keeps the cost of a request independent
+    /// of the number of partitions that are waiting to be fetched.
     private static let fetchPartitionsMax = 500
     /// The number of consecutive sets of Fetch requests without progress, after which a copy pass gives up.
     private static let emptyFetchesMax = 5
-    /// If a copy pass takes at least this long, another pass runs before the attempt, so that the group offsets and the
-    /// topic list are recent.
+    /// If a copy pass takes at least this long, another copy pass runs before the attempt to find a restore point, so
+    /// that the group offsets and the topic list are recent. A round has at most `passesMax` copy passes.
     private static let shortPass = Duration.seconds(1)
     private static let passesMax = 3
-    /// The number of sweeps before each search for a cut, and the number of sweeps after which an attempt is abandoned.
+    /// `sweepsPerSearch` is the number of sweeps before each search for a cut. `sweepsMax` is the number of sweeps
+    /// after which an attempt is abandoned.
     private static let sweepsPerSearch = 3
     private static let sweepsMax = 36
     /// The pause before further sweeps, which gives the undecided transactions time to end.
@@ -64,8 +66,8 @@ final class ChainWriter {
     private var fetchedOffsets: [GroupPartition: GroupOffset] = [:]
     private var roundStart = Instant.zero
     private var failureCount = 0
-    /// The size of the Fetch responses that the next object's batches keep in memory. It includes the repeated and
-    /// partial batches in these responses.
+    /// The size of the Fetch responses that the next object's batches keep in memory. The size includes the batches in
+    /// these responses that were already copied or are incomplete.
     private var retainedBytes = 0
     private var isUploading = false
     private var afterUpload: (() -> Void)?
@@ -146,8 +148,8 @@ final class ChainWriter {
                 + "brokers belong to cluster \(id). Use a separate location for each cluster.")
     }
 
-    /// Passes a changed topic list to the session if all brokers report it. If the brokers disagree, the session keeps
-    /// copying the logs that it already knows.
+    /// Passes a changed topic list to the session if all brokers report the same list. If the brokers disagree, the
+    /// session keeps copying the logs that it already knows.
     private func follow(_ found: ClusterTopology, then: @escaping (BackupError?) -> Void) {
         guard !session.matches(found) else { return then(nil) }
         source.confirm(found) { [self] result in
@@ -262,7 +264,8 @@ final class ChainWriter {
         for request in fetches {
             let partition = request.partition
             guard let result = results.values[partition] else {
-                // A broker that throttles this client omits the partitions without an error.
+                // A broker that throttles this client omits partitions from its response without an error. Fetch these
+                // partitions again.
                 if results.failure == nil { remaining.append(partition) }
                 continue
             }

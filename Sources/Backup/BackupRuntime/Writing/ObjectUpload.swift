@@ -5,13 +5,14 @@ internal import ObjectAccess
 internal import Ports
 
 extension BackupLocation {
-    /// The delay between two series of attempts. A series can fail at once, for example if a read is denied.
+    /// The delay between two series of upload attempts. Without the delay, a series that fails immediately would cause
+    /// a busy loop, for example if a read is denied.
     private static let uploadRetryDelay = Duration.seconds(1)
 
-    /// Creates an object. Fails with `fenced` if another writer has created it first.
+    /// Creates an object. Fails with `fenced` if another writer has already created an object with this name.
     ///
-    /// - Parameter shouldRetry: Receives the failure after each series of attempts. The next object depends on this
-    ///   object, so a continuous backup must keep retrying.
+    /// - Parameter shouldRetry: Receives the failure after each series of attempts, and returns whether to start
+    ///   another series. The next object depends on this object, so a continuous backup must keep retrying.
     func create(
         _ name: ObjectName, pieces: [SharedBytes], shouldRetry: @escaping (BackupError) -> Bool,
         then: @escaping Completion<Void>

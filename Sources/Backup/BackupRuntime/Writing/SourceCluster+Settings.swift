@@ -9,7 +9,7 @@ internal import WireMessages
 extension SourceCluster {
     /// The number of resources in one DescribeConfigs request. A response has about 2 KB for each topic.
     private static let resourcesPerRequest = 500
-    /// The number of groups whose offsets are fetched at once.
+    /// The maximum number of groups whose offsets are fetched concurrently.
     private static let concurrentGroupsMax = 32
 
     /// The settings that have been read so far.
@@ -19,8 +19,8 @@ extension SourceCluster {
         var deniedConfigs: [Identifier] = []
         var failure: BackupError?
 
-        /// Returns the response if the request succeeded. Records an omission if the cluster rejects the request
-        /// permanently.
+        /// Returns the response if the request succeeded, and nil otherwise. A transient error is stored in `failure`.
+        /// A permanent error is recorded as an omission, unless the cluster has security disabled.
         func accept<Response>(
             _ result: Result<Response, ClientError>, _ subject: String,
             errorCode: (Response) -> ErrorCode
@@ -91,7 +91,7 @@ extension SourceCluster {
                     + "Grant the DescribeConfigs permission.")
         }
         do {
-            // The brokers list settings in no particular order.
+            // Sort the records, because the brokers list settings in no particular order.
             settings.records = try reading.records.map { try $0.framed().array }
                 .sorted { $0.lexicographicallyPrecedes($1) }.map { SharedBytes($0) }
         } catch {
@@ -146,7 +146,8 @@ extension SourceCluster {
             } else if isGroup {
                 isKept = config.configSource == ConfigSource.dynamicGroup.rawValue
             } else {
-                // The other cluster-wide configs describe listeners and threads, which belong to the source's machines.
+                // Keep only the cluster-wide configs that are defaults for topic logs. Most other cluster-wide configs
+                // describe listeners and threads, which are specific to the machines of the source cluster.
                 isKept = config.name.hasPrefix("log.") || config.name == "message.max.bytes"
             }
             guard isKept else { continue }

@@ -5,8 +5,8 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// The requests with which a backup reads the source cluster. No request changes the cluster. Each method makes one
-/// attempt, and reports a failure as a message for the log.
+/// The client through which a backup reads the source cluster. No request of this client changes the cluster. Each
+/// method makes one attempt, and reports a failure as an error whose description can be logged.
 final class SourceCluster {
     typealias Completion<Value> = BackupLocation.Completion<Value>
 
@@ -22,8 +22,8 @@ final class SourceCluster {
 
     /// The time limit of one request, unless `default.api.timeout.ms` is lower.
     private static let requestTimeoutMax = Duration.seconds(15)
-    /// The size limit of one Fetch response. The allocator maps new memory for each larger buffer, which costs CPU
-    /// time.
+    /// The size limit of one Fetch response. For a larger buffer, the allocator would map new memory each time, which
+    /// costs CPU time.
     private static let responseBytesMax = 3 << 20
 
     let admin: LoopAdmin
@@ -31,7 +31,8 @@ final class SourceCluster {
     private let selection: TopicSelection
     /// Caches whether each topic in the last metadata matches the topic filter, because matching a pattern is slow.
     private var isObserved: [Identifier: Bool] = [:]
-    /// The brokers to read the topology from. The first broker is used until a round fails, and then the next broker.
+    /// The brokers from which the topology can be read. The first broker in the list is used until a round fails, and
+    /// is then removed from the list.
     private var untriedBrokers: [BrokerID] = []
     private var knownBrokers: [BrokerID] = []
 
@@ -41,7 +42,7 @@ final class SourceCluster {
         self.selection = selection
     }
 
-    /// Runs `operation` for all elements at once, and returns the results in the order of the elements.
+    /// Runs `operation` for all elements concurrently, and returns the results in the order of the elements.
     func gather<Element, Value>(
         _ elements: [Element], _ operation: (Element, @escaping (Value) -> Void) -> Void,
         then: @escaping ([Value]) -> Void
@@ -84,7 +85,9 @@ final class SourceCluster {
         untriedBrokers = untriedBrokers.isEmpty ? knownBrokers : Array(untriedBrokers.dropFirst())
     }
 
-    /// Succeeds if every broker reports `expected`. A new leader always knows that it is the leader. Success therefore
+    /// Succeeds if every broker reports the topology `expected`.
+    ///
+    /// If a partition had a new leader, at least that leader would report a different topology. Success therefore
     /// proves that the leaders in `expected` were current until this call, and that no other selected partition had
     /// records.
     func confirm(_ expected: ClusterTopology, then: @escaping Completion<Void>) {
@@ -131,7 +134,7 @@ final class SourceCluster {
 
     // MARK: Offsets and producers
 
-    /// Groups elements, which are sorted by partition, by leader and then by topic.
+    /// Groups elements by leader and then by topic. The elements must be sorted by partition.
     private func byLeader<Element>(
         _ elements: [Element], _ topology: ClusterTopology, partition: (Element) -> TopicPartition
     ) -> [(leader: BrokerID, topics: [[Element]])] {
@@ -187,12 +190,13 @@ final class SourceCluster {
         }
     }
 
-    /// Returns the producers for which no coordinator is writing markers. A producer that no coordinator lists is not
-    /// returned.
+    /// Returns the producers for which no transaction coordinator is writing markers. The result omits any producer
+    /// that no coordinator lists.
     func settledProducers(in topology: ClusterTopology, then: @escaping (Set<ProducerID>) -> Void) {
         let request = ListTransactionsRequest()
         gather(topology.brokers, { send(request, to: .node($0), then: $1) }) { results in
-            // A broker that does not respond may be a producer's new coordinator.
+            // A broker that does not respond may have become the coordinator of any producer, so no producer is known
+            // to be settled.
             guard results.allSatisfy({ $0.value?.errorCode == ErrorCode.none }) else {
                 return then([])
             }
@@ -206,8 +210,8 @@ final class SourceCluster {
 
     // MARK: Records
 
-    /// Sends one Fetch request to each leader. The responses total about `bytesMax` bytes, but a response can always
-    /// hold one batch.
+    /// Sends one Fetch request to each leader. The total size of the responses is about `bytesMax` bytes at most, but a
+    /// response may exceed its limit to return one batch (KIP-74).
     func fetch(
         _ fetches: [BackupSession.Fetch], in topology: ClusterTopology, bytesMax: Int,
         then: @escaping (PartitionResults<BackupSession.FetchResult>) -> Void
