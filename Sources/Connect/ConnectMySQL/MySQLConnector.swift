@@ -39,8 +39,8 @@ final class MariaDBConnector: BinlogConnector {
     }
 }
 
-/// The shared implementation of both connectors. They differ only in their names and in the default TLS mode, because
-/// the task detects whether its server is MySQL or MariaDB.
+/// The shared implementation of both connectors. The connectors differ only in their names and in the default TLS mode,
+/// because the task detects whether its server is MySQL or MariaDB.
 protocol BinlogConnector: VerifiableSource {
     static var variant: ConnectorVariant { get }
     var config: Config { get }
@@ -75,7 +75,7 @@ extension BinlogConnector {
             let catalog = try MySQLCatalog(settings, cancellation: SQLCancellation())
             let end = try ServerCheck(catalog: catalog).checkBinlogIsComplete()
             if settings[MySQLKeys.snapshotMode] != .initialOnly {
-                // Only a dump shows whether the user has the privilege REPLICATION SLAVE.
+                // Only a dump request shows whether the user has the REPLICATION SLAVE privilege.
                 try catalog.scan(from: end) { _, _ in false }
             }
             return []

@@ -2,7 +2,8 @@ internal import ConnectAPI
 internal import ConnectCapture
 internal import ConnectDatabase
 
-/// The task of the MySQL and MariaDB connectors. It forms batches, stores offsets and reconnects.
+/// The task of the MySQL and MariaDB connectors. The task collects change events into batches, reports source offsets,
+/// and reconnects after failures.
 final class MySQLSourceTask: SourceTask {
     /// How often the task returns its position while no captured table changes. The stored position must keep up with
     /// the binlog, because the server purges old files whether or not the connector has read them.
@@ -15,7 +16,8 @@ final class MySQLSourceTask: SourceTask {
     private let collector: BatchCollector
 
     private var session: BinlogSession?
-    /// The snapshots that completed as the last session failed. The next session records their tables as repaired.
+    /// The snapshots that completed just before the last session failed. The next session records that the tables of
+    /// these snapshots no longer lack rows.
     private var completedSnapshots: [SnapshotRequest] = []
     private var position: BinlogPosition
     /// The position in the latest offset that `poll` has returned, and the time of that call.

@@ -13,7 +13,7 @@ final class MySQLTableReader: CapturedTableReader {
     private let context: any PluginContext
     private let cancellation = SQLCancellation()
     private let writer: BinlogEventWriter
-    /// The warnings about columns. They are not logged, because the running task already reports them.
+    /// The warnings about columns. These warnings are not logged, because the running task already reports them.
     private let warnings = TaskWarnings(log: PluginLog { _, _, _ in }, report: { _ in })
     private let source: SnapshotTables
     private var knownTables: [String: TableName] = [:]
@@ -28,7 +28,8 @@ final class MySQLTableReader: CapturedTableReader {
         let historyID = try context.offsets(for: [writer.events.partition])[
             writer.events.partition]?["history_id"]?.integer
         source = try context.interruption.runCancellable(cancellation) { [cancellation, warnings] in
-            // The history is optional here. It only supplies the original names of a few types, such as BOOLEAN.
+            // The history is optional here. The history only supplies the original names of a few types, such as
+            // BOOLEAN.
             _ = try historyID.map(history.recover)
             let catalog = try MySQLCatalog(settings, cancellation: cancellation)
             let environment = TableEnvironment(

@@ -2,7 +2,7 @@ internal import ConnectDatabase
 
 /// A binlog event that the connector cannot turn into change events.
 struct UndecodableEvent: Error, Equatable {
-    /// The end of the sentence "The event cannot be captured, because ...".
+    /// The text that completes the sentence "The event cannot be captured, because ...".
     var reason: String
     var remedy: String
 

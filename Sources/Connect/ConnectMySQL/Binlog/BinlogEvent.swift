@@ -65,7 +65,7 @@ struct BinlogEvent {
     var body: BinlogCursor
     private let flags: Int
 
-    /// Reads one whole event, including its checksum if it has one.
+    /// Reads one whole event from `cursor`. The body includes the checksum, if the event has a checksum.
     init(_ cursor: inout BinlogCursor) throws(UndecodableEvent) {
         time = Int64(try cursor.integer(4))
         kind = Kind(rawValue: UInt8(try cursor.integer(1)))
@@ -120,13 +120,13 @@ extension BinlogCursor {
 
 /// The contents of an event that begins a transaction.
 struct GTIDEvent {
-    /// The transaction's GTID, or nil if the server assigns no GTIDs.
+    /// The transaction's GTID, or nil if the server does not assign GTIDs.
     var gtid: GTID?
     /// The time of the commit on the original server in microseconds since 1970, or nil if the event lacks it.
     var commitTime: Int64?
-    /// True if the event replaces the statement BEGIN, as in MariaDB.
+    /// True if the event also acts as the transaction's BEGIN statement, as it does in MariaDB.
     var impliesBegin = false
-    /// True if the event replaces the statement XA START, as in MariaDB.
+    /// True if the event also acts as the transaction's XA START statement, as it does in MariaDB.
     var impliesXAStart = false
     /// True if the transaction only announces or cancels an ALTER TABLE, as with `binlog_alter_two_phase`.
     var isUncommittedAlter = false
@@ -172,7 +172,8 @@ struct GTIDEvent {
         }
     }
 
-    /// Reads the event of a GTID with a tag. A header of three integers precedes the fields, each of which has an ID.
+    /// Reads the event of a tagged GTID. The event has a header of three integers, followed by fields that each start
+    /// with a field ID.
     private mutating func readTagged(_ body: inout BinlogCursor) throws(UndecodableEvent) {
         for _ in 0..<6 { _ = try body.serializedInteger() }
         var uuid: [UInt8] = []
@@ -216,15 +217,17 @@ struct QueryEvent {
         text = event.kind == .compressedQuery ? try body.inflatingRest().rest : body.rest
     }
 
-    /// The session's default database, or an empty text.
+    /// The session's default database, or an empty string if the session has no default database.
     var database: String { databaseName.string }
 
-    /// Returns the session variables that determine the statement's meaning. A collation is 0 if the event lacks it.
+    /// Returns the session variables that determine the statement's meaning. A collation ID is 0 if the event does not
+    /// contain that collation.
     func session() throws(UndecodableEvent) -> (
         sqlMode: UInt64, clientCollation: Int, serverCollation: Int
     ) {
         var (cursor, sqlMode) = (variables, UInt64(0))
-        // Servers write these variables first. The sizes of later variables depend on the server's version.
+        // Servers write the variables that this method needs first. The method stops at any other variable, because the
+        // size of that variable depends on the server's version.
         while !cursor.isAtEnd {
             switch try cursor.integer(1) {
             case 0, 3: try cursor.skip(4)

@@ -1,10 +1,10 @@
 internal import Compression
 internal import ConnectDatabase
 
-/// A reader that turns the packets of a binlog dump into events. It verifies checksums, tracks the position, and
-/// replaces a compressed transaction with the events that the transaction contains.
+/// A reader that turns the packets of a binlog dump into events. The reader verifies checksums, tracks the position,
+/// and replaces a compressed transaction with the events that the transaction contains.
 final class BinlogReader {
-    /// A function that reads the next packet. It returns false if no packet arrives within the time limit.
+    /// A function that reads the next packet. The function returns false if no packet arrives within the time limit.
     typealias PacketSource = (_ packet: inout [UInt8], _ limit: Duration) throws -> Bool
 
     private static let checksumSize = 4
@@ -44,8 +44,8 @@ final class BinlogReader {
         return try nextInPayload()
     }
 
-    /// Returns the next event of the compressed transaction. After an error, the reader continues after the
-    /// transaction.
+    /// Returns the next event of the current compressed transaction, or nil if no event remains. After an error, the
+    /// reader skips the rest of that transaction.
     private func nextInPayload() throws(UndecodableEvent) -> BinlogEvent? {
         guard let current = payload.take(), let event = try current.next() else { return nil }
         payload = current
@@ -54,7 +54,8 @@ final class BinlogReader {
 
     private func removeChecksum(from event: inout BinlogEvent) throws(UndecodableEvent) {
         guard event.kind != .formatDescription else {
-            // The event ends with the algorithm and with a checksum, even if the algorithm is none.
+            // A format description event always ends with the checksum algorithm and a checksum, even if checksums are
+            // disabled.
             guard event.body.remaining > Self.checksumSize else { throw .malformed }
             hasChecksums = packet[event.body.end - Self.checksumSize - 1] == 1
             fileCreated = event.time
@@ -82,7 +83,8 @@ final class BinlogReader {
             guard body.rest.elementsEqual(coordinates.file.utf8) else { return }
             coordinates.position = max(coordinates.position, event.nextPosition)
         } else if event.nextPosition != 0, event.kind != .formatDescription, !event.isArtificial {
-            // The header's position wraps at 4 GiB, which a file exceeds if it has a very large transaction.
+            // The position in the header has 32 bits and wraps at 4 GiB. A file can exceed that size if it contains a
+            // very large transaction.
             let distance = UInt32(truncatingIfNeeded: event.nextPosition &- coordinates.position)
             coordinates.position &+= Int64(distance)
         } else if !event.isArtificial, event.kind != .formatDescription {

@@ -13,7 +13,7 @@ struct GTID: Equatable, CustomStringConvertible {
         serverID.map { "\(source)-\($0)-\(number)" } ?? "\(source):\(number)"
     }
 
-    /// Returns the standard text of a UUID of 16 bytes.
+    /// Formats the 16 bytes of a UUID in the standard notation.
     static func uuidText(_ bytes: [UInt8]) -> String {
         [0..<4, 4..<6, 6..<8, 8..<10, 10..<16].map { Array(bytes[$0]).hexadecimal }.joined(
             separator: "-")
@@ -27,7 +27,7 @@ struct GTIDSet: Equatable, CustomStringConvertible {
     private struct Entry: Equatable {
         var source: String
         var serverID: UInt32?
-        /// The transaction numbers, as ascending ranges that neither overlap nor adjoin.
+        /// The transaction numbers, as ascending ranges that neither overlap nor are adjacent.
         var ranges: [ClosedRange<UInt64>] = []
 
         func contains(_ other: Entry) -> Bool {
@@ -126,7 +126,8 @@ struct GTIDSet: Equatable, CustomStringConvertible {
         return text
     }
 
-    /// The set with only the highest GTID of each MariaDB domain, which is the form in which a replica sends it.
+    /// The set with only the highest GTID of each MariaDB domain, which is the form in which a replica sends its
+    /// position.
     var latestPerDomain: GTIDSet {
         var result = self
         result.entries = entries.filter { entry in
@@ -140,7 +141,8 @@ struct GTIDSet: Equatable, CustomStringConvertible {
         guard gtid.serverID != nil else {
             return insert(gtid.number...gtid.number, gtid.source, nil)
         }
-        // Most transactions come from the same server as their predecessor, and need no new entry.
+        // Most transactions come from the same server as the previous transaction of the domain, so the existing entry
+        // can be updated in place.
         if let index = entries.firstIndex(where: { $0.source == gtid.source }),
             entries[index].serverID == gtid.serverID,
             index + 1 == entries.count || entries[index + 1].source != gtid.source
@@ -179,7 +181,8 @@ struct GTIDSet: Equatable, CustomStringConvertible {
         return result
     }
 
-    /// The set in the format of MySQL's COM_BINLOG_DUMP_GTID. Tags need the second version of that format.
+    /// The set in the format of MySQL's COM_BINLOG_DUMP_GTID. A set with tagged GTIDs uses the second version of that
+    /// format.
     var encoded: [UInt8] {
         let (count, hasTags) = (UInt64(entries.count), entries.contains { $0.source.contains(":") })
         var bytes: [UInt8] = []

@@ -52,7 +52,8 @@ enum ColumnStorage: Equatable {
         case 140 where first <= 4, 252 where first <= 4: self = .blob(lengthBytes: first)
         case 255 where first <= 4: self = .geometry(lengthBytes: first)
         case 254:
-            // The first byte is the real type. Two of its bits, inverted, are the high bits of a long CHAR's length.
+            // The first byte is the actual column type. For a long CHAR column, two bits of that byte hold the high
+            // bits of the length, inverted.
             let size = try metadata.integer(1)
             guard first != 247 && first != 248 || size <= 8 else { throw .malformed }
             self =
@@ -67,10 +68,10 @@ enum ColumnStorage: Equatable {
         }
     }
 
-    /// Returns the number of bytes of `digits` decimal digits, which are stored in groups of nine.
+    /// Returns the number of bytes that a DECIMAL needs for `digits` digits. The digits are stored in groups of nine.
     static func size(ofDigits digits: Int) -> Int { digits / 9 * 4 + (digits % 9 + 1) / 2 }
 
-    /// Moves past the length of the next value if the value has one, and returns the value's size.
+    /// Returns the size in bytes of the next value. If the value has a length prefix, this method reads the prefix.
     @inline(__always)
     func readValueSize(from row: inout BinlogCursor) throws(UndecodableEvent) -> Int {
         switch self {
@@ -112,7 +113,8 @@ enum ColumnStorage: Equatable {
     fileprivate var isGeometry: Bool { if case .geometry = self { true } else { false } }
 }
 
-/// A table map event, which describes a table's columns. It precedes the table's rows events in each transaction.
+/// A table map event, which describes a table's columns. The event precedes the table's rows events in each
+/// transaction.
 struct TableMap {
     /// A column. The optional properties are nil unless `binlog_row_metadata` makes the server write them.
     struct Column {
@@ -218,7 +220,8 @@ struct TableMap {
         }
     }
 
-    /// Reads either one collation for each column, or a default collation followed by the columns that differ from it.
+    /// Reads either one collation for each column, or a default collation followed by the columns that have another
+    /// collation.
     private mutating func readCollations(
         _ field: inout BinlogCursor, of indexes: [Int], hasDefault: Bool
     )

@@ -34,7 +34,8 @@ final class BinlogDecoder {
     /// The key in `rows` under which a transaction counts its statements, as if they were the rows of a table.
     private static let statementCounter = ""
 
-    /// The chunk of an incremental snapshot from which the decoder removes the rows that change.
+    /// The chunk of an incremental snapshot that waits to be written. The decoder removes a row from the chunk when the
+    /// stream delivers a change of that row.
     var pendingChunk: SnapshotChunk?
     /// The end of the last transaction that this decoder has seen.
     private(set) var lastCommit: BinlogCoordinates?
@@ -76,8 +77,8 @@ final class BinlogDecoder {
 
     var isInTransaction: Bool { transaction != nil }
 
-    /// Decodes the next event of `reader`, and waits at most `limit` for the event. If this method throws, it has
-    /// neither written events nor advanced the position.
+    /// Decodes the next event of `reader`, and waits at most `limit` for the event. If this method throws, the method
+    /// has neither written events nor advanced the position.
     func decodeNextEvent(
         of reader: BinlogReader, position: inout BinlogPosition, waiting limit: Duration
     ) throws -> CaptureStep {
@@ -162,7 +163,8 @@ final class BinlogDecoder {
             }
         case .rowsQuery, .annotation:
             guard !prepared.isPreparing else { return prepared.append(event) }
-            // In MySQL, a one-byte length precedes the statement. It is ignored, because most statements are longer.
+            // In MySQL, a one-byte length precedes the statement. The decoder ignores that length, because it is wrong
+            // for a statement of more than 255 bytes.
             if includesQuery {
                 transaction?.source.query =
                     event.body.rest.dropFirst(kind == .rowsQuery ? 1 : 0).string
@@ -219,7 +221,8 @@ final class BinlogDecoder {
         if header.impliesBegin { begin(opened, event: event, position: &position) }
     }
 
-    /// Returns the open transaction. A stream that starts at an offset of Debezium may lack the GTID event.
+    /// Returns the open transaction, and creates it if necessary. A stream that starts at an offset that Debezium wrote
+    /// may lack the transaction's GTID event.
     private func currentTransaction(at event: BinlogEvent, end: BinlogCoordinates)
         -> OpenTransaction
     {
@@ -373,8 +376,8 @@ final class BinlogDecoder {
                 change, origin: ChangeOrigin(source: block, transactionID: transaction.id),
                 to: writer.events)
             (count, source.row) = (count + 1, source.row &+ 1)
-            // A change that the task has already returned is converted and then dropped, so that `total_order` in later
-            // events stays the same.
+            // A change that the task has already returned is still converted and then discarded, so that later events
+            // have the same `total_order` as before the restart.
             guard count > returned else {
                 writer.events.records.removeSubrange(firstRecord...)
                 continue

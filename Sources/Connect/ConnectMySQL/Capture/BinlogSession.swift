@@ -3,8 +3,8 @@ internal import ConnectCapture
 internal import ConnectDatabase
 internal import SQLClient
 
-/// A task's database connections. The task may discard the session after any step, and a new session resumes at the
-/// same position.
+/// The database connections of a task, and the state that depends on these connections. The task may discard the
+/// session after any step, and a new session then resumes at the same position.
 final class BinlogSession {
     /// The intervals between the checks of the server's settings, and between the checks of its catalog.
     private static let checkIntervals = (
@@ -14,7 +14,8 @@ final class BinlogSession {
     /// The delay from a schema change to the next check of the catalog, so that consecutive changes cause only one
     /// check.
     private static let checkDelayAfterDDL = Duration.seconds(2)
-    /// The wait without an event after which the server counts as silent. It exceeds the server's heartbeat interval.
+    /// The time without an event after which the session considers the server silent. This time exceeds the server's
+    /// heartbeat interval.
     private static let silenceThreshold = Duration.milliseconds(300)
 
     let catalog: MySQLCatalog
@@ -86,7 +87,8 @@ final class BinlogSession {
         if streams {
             try recoverHistory(position: &position)
         } else if let id = position.historyID, !position.snapshots.isEmpty {
-            // Without a stream, the history only reveals hidden tables, so the snapshot can continue without it.
+            // Without streaming, the history is used only to detect hidden tables, so the snapshot can continue even if
+            // the history is missing.
             _ = try history.recover(upTo: id)
         }
         position = try inventory.adopt(position, sources: settings.gtidSources)
@@ -190,7 +192,7 @@ final class BinlogSession {
         pendingRowCounts = counts.isEmpty ? nil : (counts, try catalog.binlogStatus().end)
     }
 
-    /// Returns nil if the user may not read the table.
+    /// Counts the rows of a table up to `CaptureScope.countedRowsMax`. Returns nil if the user may not read the table.
     private func rowCount(of table: TableName) throws -> Int64? {
         do {
             return try catalog.countRows(of: table, upTo: CaptureScope.countedRowsMax)
@@ -203,7 +205,8 @@ final class BinlogSession {
     /// has made visible.
     private func readRevealedTables(position: inout BinlogPosition) throws {
         if streams {
-            // A table that is created later inherits the character set of a database that may have been hidden too.
+            // Record the databases that were hidden too, because a table that is created later inherits the character
+            // set of its database.
             let added = try catalog.databases().filter {
                 history.schema.characterSets[$0.key] == nil
             }
@@ -229,7 +232,7 @@ final class BinlogSession {
         position.scope.addedTables += revealed.map(\.description)
         position.scope.grants = grants
         // Add the tables to the history. Otherwise the next change of the privileges would cause another snapshot of
-        // them.
+        // these tables.
         let lookup = CatalogLookup(catalog)
         for name in revealed {
             guard let definition = try lookup.currentDefinition(of: name),
@@ -242,7 +245,8 @@ final class BinlogSession {
         }
     }
 
-    /// Fails the task because of a gap, unless `snapshot.mode` allows a new snapshot.
+    /// Handles a gap in the binlog. Requests a new initial snapshot if `snapshot.mode` allows that, and fails the task
+    /// otherwise.
     private func restartAfter(_ gap: BinlogInventory.Gap, position: inout BinlogPosition)
         throws(ConnectError)
     {
@@ -283,8 +287,8 @@ final class BinlogSession {
             )
             return position = start
         }
-        // If the definitions are the same before and after the transaction begins, they are also valid at the
-        // transaction's binlog position.
+        // Read the definitions before and after the snapshot transaction begins. If both results are equal, the
+        // definitions are also valid at the transaction's binlog position.
         let (schema, statements) = try catalog.readSchema()
         let transaction = try SnapshotTransaction(
             catalog: catalog, context: context, warnings: warnings)
@@ -326,7 +330,8 @@ final class BinlogSession {
                     "Check \(MySQLKeys.historyTopic.name), and that the topic's retention is unlimited. To rebuild the "
                     + "history from the catalog, set snapshot.mode=recovery.")
         }
-        // A recovery starts without tables, so that `TableResolver` verifies each definition before its first use.
+        // A history that is rebuilt starts without tables, so that `TableResolver` verifies each definition before its
+        // first use.
         var recovered = schema ?? DatabaseSchema()
         if schema == nil { position.scope.hasCompleteHistory = false }
         recovered.characterSets.merge(try catalog.databases()) { recorded, _ in recorded }

@@ -1,5 +1,5 @@
-/// The XA transactions that are prepared but not yet committed. The connector emits their change events only after XA
-/// COMMIT.
+/// The XA transactions that are prepared but not yet committed. The connector emits the change events of such a
+/// transaction only after XA COMMIT.
 ///
 /// This state is only a cache. If a transaction is too large or was prepared before the task started, its events are
 /// read again from the binlog (decision 0279).
@@ -14,7 +14,7 @@ final class PreparedTransactions {
             (self.file, self.events, self.reader) = (file, events[...], reader)
         }
 
-        /// Returns the next event, or nil if none arrives within `limit`. The last event has the kind `xaPrepare`.
+        /// Returns the next event, or nil if no event arrives within `limit`. The last event has the kind `xaPrepare`.
         func next(waiting limit: Duration) throws -> BinlogEvent? {
             guard let reader else { return events.popFirst() }
             guard !reader.hasEnded else { throw UndecodableEvent.malformed }
@@ -24,7 +24,7 @@ final class PreparedTransactions {
 
     private struct Transaction {
         var start: BinlogCoordinates
-        /// The transaction's events, or nil if they exceed the cache.
+        /// The transaction's events, or nil if the events do not fit into the cache.
         var events: [BinlogEvent]? = []
         var bytes = 0
     }

@@ -3,8 +3,8 @@ internal import ConnectCapture
 internal import ConnectDatabase
 internal import SQLClient
 
-/// The component that merges snapshots into the binlog stream. It writes a snapshot's rows after the transactions that
-/// the snapshot contains, and before all later transactions (decision 0278).
+/// The component that merges snapshots into the binlog stream. The runner writes a snapshot's rows after the
+/// transactions whose changes the snapshot contains, and before all later transactions (decision 0278).
 final class SnapshotRunner {
     private static let retryDelay = Duration.milliseconds(100)
 
@@ -19,7 +19,7 @@ final class SnapshotRunner {
     private let streams: Bool
 
     private var reader: SnapshotReader?
-    /// True once the stream has reached the position of `reader`, so that its rows can be written.
+    /// True once the stream has reached the position of `reader`, so that the reader's rows can be written.
     private var isReading = false
     /// The tables of the current incremental snapshot, and the connection that reads its chunks.
     private var incremental:
@@ -74,7 +74,7 @@ final class SnapshotRunner {
         }
     }
 
-    /// Copies the progress of the running snapshot into `position`, and shows it in the task's status.
+    /// Copies the progress of the running snapshot into `position`, and shows the progress in the task's status.
     func recordProgress(in position: inout BinlogPosition) {
         guard isReading, let reader else { return }
         record(reader.progress, estimatedRows: reader.estimatedRows, in: &position)
@@ -152,8 +152,9 @@ final class SnapshotRunner {
         if decoder.pendingChunk == nil { nextAttempt = context.uptime + Self.retryDelay }
     }
 
-    /// Reads a chunk that reflects all streamed transactions. A server sends a transaction shortly before the
-    /// transaction becomes visible to queries, and this method returns nil during that time.
+    /// Reads a chunk that reflects all transactions that have been streamed. Returns nil if a streamed transaction is
+    /// not visible to queries yet. That can happen because a server sends a transaction shortly before the transaction
+    /// becomes visible.
     private func queryChunk(
         of table: CapturedTable, request: SnapshotRequest, on connection: MariaDBConnection,
         position: BinlogPosition

@@ -47,7 +47,8 @@ struct StatementDecoder {
     }
 
     /// Returns the part of `effects` that concerns the tables and databases in the schema history. A table that was
-    /// tracked under earlier filters remains tracked, so that its definition is not stale if the filters change back.
+    /// tracked under earlier filters remains tracked, so that the table's definition is current if the filters change
+    /// back.
     private func trackedPart(of effects: StatementEffects) throws -> StatementEffects {
         func isTracked(_ name: TableName) throws -> Bool {
             try history.schema.tables[name] != nil || settings.tracks(name)
@@ -103,7 +104,7 @@ struct StatementDecoder {
     private func warnOfRowsWithoutEvents(_ effects: StatementEffects)
         throws
     {
-        // The events of a renamed table's rows, if there are any, are in the topic of its earlier name.
+        // A renamed table counts as changed, because any events for its rows are in the topic of its former name.
         let changed =
             effects.silentlyChanged + effects.tables.filter { $0.previousName != nil }.map(\.name)
         var dropped = effects.tables.filter { $0.kind == .drop }.map(\.name)

@@ -2,7 +2,8 @@ internal import ConnectAPI
 internal import ConnectCapture
 internal import ConnectDatabase
 
-/// The component that finds the definition with which the rows after a table map can be decoded (decision 0276).
+/// The component that finds the table definition for decoding the rows events that follow a table map event (decision
+/// 0276).
 ///
 /// The resolver uses the first of these sources that agrees with the table map: the schema history, the table map's own
 /// full metadata, and the catalog. The catalog is used only if no later DDL statement has changed the table.
@@ -15,15 +16,16 @@ final class TableResolver {
         init(map: TableMap, table: CapturedTable) { (self.map, self.table) = (map, table) }
     }
 
-    /// The number of cached table maps above which the cache is cleared. A server assigns new IDs when it reopens
-    /// tables.
+    /// The number of cached table maps above which the cache is cleared. The cache would otherwise grow without limit,
+    /// because a server assigns a new table ID whenever it reopens a table.
     private static let cachedMapsMax = 4_096
 
     private let environment: TableEnvironment
     private let history: SchemaHistory
     private let lookup: any ServerLookup
     private let isMariaDB: Bool
-    /// The bytes of each table map and its table, by the table's ID. The table is nil if its rows are not decoded.
+    /// The bytes of each table map and the corresponding table, keyed by table ID. The table is nil if the connector
+    /// does not decode its rows.
     private var maps: [Int: (bytes: [UInt8], table: MappedTable?)] = [:]
     private var tables: [TableName: CapturedTable] = [:]
 
@@ -69,14 +71,15 @@ final class TableResolver {
     /// transactions.
     func transactionEnded() { if maps.count > Self.cachedMapsMax { maps = [:] } }
 
-    /// Handles a table map event. `end` is the position from which later DDL statements make the catalog unusable for
-    /// this table.
+    /// Handles a table map event. The catalog's definition of the table is used only if the binlog has no DDL statement
+    /// about the table after the position `end`.
     func add(_ event: BinlogEvent, end: BinlogCoordinates, position: inout BinlogPosition) throws {
         var body = event.body
         let id = try body.integer(TableMap.idSize)
         if let known = maps[id], body.rest == known.bytes[...] { return }
         let bytes = Array(body.rest)
-        // If this method throws and the task skips the event, the task also skips the table's rows.
+        // Register the table as not decoded first. If this method throws and the task skips the table map event, the
+        // task then also skips the table's rows.
         maps[id] = (bytes, nil)
         let name = try TableMap.readName(from: &body)
         guard try settings.decodes(name) else { return }

@@ -2,14 +2,14 @@ internal import ConnectCapture
 
 /// An interpreter of the statements that create, alter, rename and drop tables (decision 0276).
 ///
-/// The server has already accepted each statement, so the interpreter reads only what affects columns and keys. If it
-/// does not understand a statement, the table's definition becomes unknown.
+/// The server has already accepted each statement, so the interpreter reads only what affects columns and keys. If the
+/// interpreter cannot parse a statement, the table's definition becomes unknown.
 struct DDLInterpreter {
     /// The state of the session in which a statement ran.
     struct Session {
         var database: String
         var mode: SQLTokens.Mode = []
-        /// The character set of a new database whose CREATE statement specifies none.
+        /// The character set of a new database whose CREATE statement does not specify a character set.
         var serverCharacterSet: String?
         /// True if the server stores the names of tables in lowercase, as with `lower_case_table_names=1`.
         var lowercasesNames = false

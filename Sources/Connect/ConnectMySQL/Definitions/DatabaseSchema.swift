@@ -36,8 +36,8 @@ struct StatementEffects: Equatable {
     var silentlyChanged: [TableName] = []
     /// True if the statement defines a foreign key with CASCADE or SET NULL.
     var addsCascadingKey = false
-    /// Set for a statement that changes rows but is logged as text. It lists each name in the statement that could be a
-    /// table.
+    /// The names in the statement that could refer to a table. The value is nil unless the statement changes rows but
+    /// is logged as text instead of as rows events.
     var statementTargets: [TableName]?
 }
 

@@ -94,7 +94,7 @@ struct SQLTokens {
 
     var isAtEnd: Bool { tokens.isEmpty }
 
-    /// The next token in uppercase if the token is a word, and otherwise an empty text.
+    /// The next token in uppercase if the token is a word, and otherwise an empty string.
     var keyword: String {
         if case .word(let text)? = tokens.first { text.uppercased() } else { "" }
     }
@@ -102,7 +102,7 @@ struct SQLTokens {
     @discardableResult
     mutating func next() -> Token? { tokens.popFirst() }
 
-    /// Moves past the given uppercase keywords, and returns true, if all of them are next.
+    /// If the next tokens are the given uppercase keywords, in order, this method consumes the tokens and returns true.
     @discardableResult
     mutating func accept(_ keywords: String...) -> Bool {
         var copy = self
@@ -114,7 +114,7 @@ struct SQLTokens {
         return true
     }
 
-    /// Moves past the next token, and returns true, if the token is one of the given uppercase keywords.
+    /// If the next token is one of the given uppercase keywords, this method consumes the token and returns true.
     @discardableResult
     mutating func accept(anyOf keywords: Set<String>) -> Bool {
         keywords.contains(keyword) && next() != nil
@@ -125,7 +125,7 @@ struct SQLTokens {
         tokens.first == .symbol(symbol) && next() != nil
     }
 
-    /// Moves past the first occurrence of a keyword outside parentheses. Returns false if there is none.
+    /// Moves past the first occurrence of a keyword outside parentheses. Returns false if the keyword does not occur.
     mutating func skip(past keyword: String) -> Bool {
         while !isAtEnd { if accept(keyword) { return true } else { skipItem() } }
         return false

@@ -1,4 +1,4 @@
-/// The parser of the columns, keys and options that CREATE TABLE and ALTER TABLE have in common.
+/// The methods that parse the columns, keys and options that CREATE TABLE and ALTER TABLE have in common.
 extension TableDefinition {
     /// The keywords that begin a key or a constraint instead of a column.
     static let constraintKeywords: Set<String> = [

@@ -9,8 +9,8 @@ struct BinlogPosition: Equatable {
     struct PartialTransaction: Equatable {
         /// The transaction's GTID, or its file and position if the server assigns no GTIDs.
         var id: String
-        /// The number of row changes of each table that the task has returned. These numbers do not depend on the table
-        /// filters, or on how a server divides the rows into events.
+        /// The number of row changes that the task has returned, for each table. These numbers do not depend on the
+        /// table filters, or on how a server divides the rows into events.
         var rows: [String: Int64] = [:]
     }
 
@@ -18,7 +18,7 @@ struct BinlogPosition: Equatable {
     struct DebeziumProgress: Equatable {
         var begin: BinlogCoordinates
         var events: Int64
-        /// The number of rows that Debezium has returned from the next event, after `events` complete events.
+        /// The number of rows that Debezium has returned from the event that follows the `events` complete events.
         var rows: Int64
     }
 
@@ -32,7 +32,8 @@ struct BinlogPosition: Equatable {
     var serverID: Int64 = 0
     /// The server to which `coordinates` refer, or nil if Debezium or a user wrote the offset.
     var serverIdentity: String?
-    /// The creation time of the binlog file, or 0 if it is unknown. A reset server reuses the names of its files.
+    /// The creation time of the binlog file, or 0 if the time is unknown. The time identifies the file, because a
+    /// server reuses file names after a reset of its binlog.
     var fileCreated: Int64 = 0
     /// The ID of the latest schema history record that applies at this position, or nil if Debezium or a user wrote the
     /// offset.
@@ -41,8 +42,8 @@ struct BinlogPosition: Equatable {
     var snapshots: [SnapshotRequest] = []
     var scope = CaptureScope()
     var lossWarnings = LossWarnings()
-    /// The progress within a transaction, if Debezium wrote the offset. It applies only to the first transaction, and
-    /// is not stored again.
+    /// The progress within a transaction, if Debezium wrote the offset. The progress applies only to the first
+    /// transaction, and is not stored again.
     var debeziumProgress: DebeziumProgress?
 
     init() {}
@@ -84,7 +85,8 @@ struct BinlogPosition: Equatable {
         }
     }
 
-    /// The members that Debezium reads. Without `event` and `row`, Debezium repeats a partly returned transaction.
+    /// The members of the offset that Debezium reads. This offset omits `event` and `row`, so Debezium would repeat a
+    /// partly returned transaction from its start.
     var debeziumOffset: SourceOffset {
         var offset: SourceOffset = ["ts_sec": .int64(time)]
         offset["file"] = coordinates.map { .string($0.file) }

@@ -3,11 +3,15 @@ internal import ConnectCapture
 internal import ConnectDatabase
 internal import TextFormats
 
-/// The table filters with which an offset was written, and the tables that a change of these filters, a grant or a
-/// rename has added. The earlier rows of an added table have no events until a snapshot reads the table.
+/// The state with which the task detects captured tables that may have rows without change events. The state is stored
+/// in the source offset.
 ///
-/// An added table may have no earlier rows. The loss is confirmed only if the table has more rows than the stream has
-/// inserted since the table was added.
+/// A table is *added* if it becomes captured after the initial snapshot, because the table filters have changed, the
+/// user has received a privilege, or the table was renamed. The existing rows of an added table have no events until a
+/// snapshot reads the table.
+///
+/// An added table may have been empty when it was added. The loss of rows is therefore *confirmed* only if the table
+/// has more rows than the stream has delivered inserts for it since the table was added.
 struct CaptureScope: Equatable {
     /// The kind of the warning about the added tables whose loss is confirmed.
     static let warningKind = "tablesAdded"
@@ -31,15 +35,18 @@ struct CaptureScope: Equatable {
     private(set) var confirmedTables: [String] = []
     /// For each added table, an upper bound on the number of rows that have events, up to `countedRowsMax`.
     private var insertedRows: [String: Int64] = [:]
-    /// The lists before their last change. The rows of the tables that these lists select may have events.
+    /// The include and exclude lists before their last change. The tables that these lists select may already have
+    /// events.
     private var formerLists: [[String]] = []
-    /// The latest captured tables that were dropped or renamed. A copy of such a table may take the table's name.
+    /// The most recent captured tables that were dropped or renamed. A copy of such a table may later take the table's
+    /// name.
     private var formerTables: [String] = []
-    /// The tables that have had a cascading foreign key at or since the last check of the catalog.
+    /// The tables that had a cascading foreign key at the last check of the catalog, or have received such a key since.
     var cascadingTables: [String] = [] {
         didSet { cascadingTables = Array(cascadingTables.prefix(Self.listedTablesMax)) }
     }
-    /// A digest of the user's privileges, which determine the tables that a snapshot can see, or nil if it is unknown.
+    /// A digest of the user's privileges, which determine the tables that a snapshot can see, or nil if the privileges
+    /// are unknown.
     var grants: String?
     /// True if the schema history began with all tables that the first snapshot could see.
     var hasCompleteHistory = false
@@ -100,7 +107,9 @@ struct CaptureScope: Equatable {
             .blocking, signal: JSONValue(fields: ["data-collections": patterns.jsonValue]))
     }
 
-    /// Adopts the current filters, which select the tables `captured`.
+    /// Records the current table filters, and marks the tables that only the new filters select as added.
+    ///
+    /// - Parameter captured: The tables that the current filters select.
     mutating func update(to settings: MySQLSettings, captured: [TableName]) throws {
         let keys = [
             MySQLKeys.databasesIncluded, MySQLKeys.databasesExcluded, CaptureKeys.tablesIncluded,
@@ -133,14 +142,15 @@ struct CaptureScope: Equatable {
         }
     }
 
-    /// Records that `count` further rows of a table may have events. This method ignores a table that was not added.
+    /// Records that `count` more rows of a table may have events. This method has no effect unless the table is in
+    /// `addedTables`.
     mutating func recordInserts(_ count: Int64, into name: String) {
         guard addedTables.contains(name) else { return }
         insertedRows[name] = min(insertedRows[name, default: 0] + count, Self.countedRowsMax)
     }
 
-    /// Confirms the loss in each added table that has more rows than the stream has inserted. The stream must have
-    /// passed the binlog position at which the rows were counted.
+    /// Confirms the loss of rows in each added table that has more rows than the stream has delivered inserts for it.
+    /// The stream must have passed the binlog position at which the rows were counted.
     mutating func confirmLosses(rowCounts: [String: Int64]) {
         confirmedTables = addedTables.filter {
             confirmedTables.contains($0) || rowCounts[$0, default: 0] > insertedRows[$0, default: 0]

@@ -4,12 +4,13 @@ internal import ConnectDatabase
 internal import SQLClient
 internal import TextFormats
 
-/// The definitions of the tables at the task's position, which are stored in a topic in Debezium's format.
+/// The definitions of the tables at the task's position. The history of the definitions is stored in a topic, in
+/// Debezium's format.
 ///
-/// Each record that this connector writes has a random ID and the ID of its predecessor, and each offset names its
-/// latest record. Recovery follows this chain instead of comparing binlog positions. It therefore ignores the records
-/// of a task that crashed before it stored its offset (decision 0276). Only a takeover from Debezium compares
-/// positions.
+/// Each record that this connector writes has a random ID and the ID of the previous record, and each source offset
+/// contains the ID of the latest record. Recovery follows this chain of IDs instead of comparing binlog positions.
+/// Recovery therefore ignores the records of a task that crashed before it stored its offset (decision 0276). Binlog
+/// positions are compared only if Debezium or a user wrote the offset.
 final class SchemaHistory {
     /// A statement and its effects, which become one record.
     struct Entry {
@@ -172,7 +173,7 @@ final class SchemaHistory {
         do {
             schema.apply(try DDLInterpreter.effects(of: statement, on: schema, session: session))
         } catch {
-            // The statement may have changed any table, so all definitions become unknown.
+            // The statement cannot be interpreted and may have changed any table, so all definitions become unknown.
             schema.tables = [:]
         }
     }
@@ -184,7 +185,8 @@ final class SchemaHistory {
             guard let earlier = try recordedGTIDs?.filter(settings.gtidSources.accepts) else {
                 return true
             }
-            // The GTIDs of a streamed statement's record do not include the statement's own transaction.
+            // The record of a streamed statement has the GTIDs from before the statement's own transaction. That record
+            // therefore applies only if the position has additional GTIDs.
             let isSnapshot = recorded["snapshot"].map { $0 != .bool(false) } ?? false
             return gtids.contains(earlier) && (isSnapshot || !earlier.contains(gtids))
         }

@@ -1,10 +1,10 @@
 internal import ConnectAPI
 internal import ConnectDatabase
 
-/// A summary of the binlog files and GTIDs that a server has. The connector uses it to decide whether the server can
-/// continue at a position without a gap (decision 0277).
+/// A summary of the binlog files and GTIDs that a server has. The connector uses the summary to decide whether
+/// streaming can resume at a position without missing any changes (decision 0277).
 struct BinlogInventory {
-    /// The reason why a server cannot continue at a position.
+    /// The reason why streaming cannot resume at a position on this server.
     struct Gap: Equatable {
         var cause: String
         /// True if the server may be a replica that will receive the missing transactions.
@@ -12,17 +12,17 @@ struct BinlogInventory {
     }
 
     var serverIdentity: String
-    /// The end of each file, from the oldest file to the newest.
+    /// The end position of each binlog file, from the oldest file to the newest file.
     var files: [BinlogCoordinates]
-    /// All transactions of the server, or nil if the server assigns no GTIDs.
+    /// The GTIDs of all transactions that the server has executed, or nil if the server does not assign GTIDs.
     var executed: GTIDSet?
-    /// The transactions that the server has applied but that are not in its files.
+    /// The transactions that the server has executed but that are not in its binlog files.
     var purged = GTIDSet()
     var isMariaDB = false
 
-    /// Returns the reason why the stream would lack changes, or nil if the server can continue at `position`.
+    /// Returns the reason why the stream would lack changes, or nil if streaming can resume at `position`.
     ///
-    /// - Parameter creationTime: Returns the time at which the server created one of its files.
+    /// - Parameter creationTime: Returns the time at which the server created a binlog file.
     func gap(
         at position: BinlogPosition, sources: NameFilter, creationTime: (String) throws -> Int64
     ) throws -> Gap? {
@@ -38,7 +38,8 @@ struct BinlogInventory {
         var isFileIntact = false
         if !usesGTIDs || hasCoordinates(of: position) {
             let file = files.first { $0.file == coordinates.file }
-            // After a reset, the server's purged transactions do not include the transactions of the missing file.
+            // A missing file was either purged or removed by a reset of the binlog. After a reset, the server's purged
+            // GTIDs do not include the transactions of the missing file.
             let mayBePurged =
                 try !usesGTIDs || position.fileCreated == 0
                 || purged.contains((position.gtids ?? GTIDSet()).filter(sources.accepts))
@@ -65,7 +66,8 @@ struct BinlogInventory {
             delivered.formUnion(gtid)
         }
         delivered = try delivered.filter(sources.accepts)
-        // A server sends a transaction shortly before it counts the transaction as executed.
+        // Skip this check if the binlog file is intact, because a server sends a transaction shortly before it counts
+        // the transaction as executed.
         guard isFileIntact || executed.contains(delivered, comparesServers: true) else {
             return Gap(
                 cause:
@@ -74,7 +76,8 @@ struct BinlogInventory {
                     + "server has \(executed)",
                 mayClose: true)
         }
-        // MariaDB's purged transactions all precede an intact file, even if their sequence numbers are higher.
+        // In MariaDB, all purged transactions precede an intact binlog file, even if their sequence numbers are higher
+        // than the connector's position.
         if isMariaDB, isFileIntact { return nil }
         guard try !gtids.contains(purged.filter(sources.accepts)) else { return nil }
         return Gap(
@@ -90,15 +93,16 @@ struct BinlogInventory {
         var result = position
         result.serverIdentity = serverIdentity
         if executed == nil { result.gtids = nil }
-        // The server rejects a request that lacks purged transactions, even if the connector ignores them.
+        // Add the purged transactions of the ignored GTID sources. The server rejects a dump request whose GTID set
+        // lacks any purged transaction.
         result.gtids?.formUnion(try purged.filter { try !sources.accepts($0) })
         if result.gtids != nil, !hasCoordinates(of: position), let oldest = files.first {
             (result.coordinates, result.fileCreated) = (BinlogCoordinates(file: oldest.file), 0)
         } else if let end = position.coordinates, end.position > UInt32.max,
             let next = files.first(where: { $0.sequence > end.sequence })
         {
-            // A dump cannot start beyond 4 GiB. Only the last transaction of a file can end beyond that, so the next
-            // file follows.
+            // A dump cannot start at a position beyond 4 GiB. Only the last transaction of a file can end beyond that
+            // position, so the stream can continue at the start of the next file.
             (result.coordinates, result.fileCreated) = (BinlogCoordinates(file: next.file), 0)
         }
         return result

@@ -2,7 +2,7 @@ internal import ConnectAPI
 internal import ConnectDatabase
 internal import SQLClient
 
-/// The connections on which a server sends its binlog.
+/// The methods that open binlog dumps, which are the connections on which a server sends its binlog.
 extension MySQLCatalog {
     /// The time after which an idle server sends a heartbeat, in nanoseconds.
     private static let heartbeatNanoseconds: Int64 = 250_000_000
@@ -11,10 +11,11 @@ extension MySQLCatalog {
     private static let dumpCommand: UInt8 = 0x12
     private static let gtidDumpCommand: UInt8 = 0x1E
 
-    /// Opens the endless stream that starts after `gtids`, or at `coordinates` if `gtids` is nil or empty.
+    /// Opens the continuous binlog stream. The stream starts after `gtids`, or at `coordinates` if `gtids` is nil or
+    /// empty.
     ///
-    /// MariaDB cannot find a GTID once a session has written lower sequence numbers. On MariaDB, the stream therefore
-    /// starts at `coordinates` whenever the server reports exactly `gtids` for these coordinates.
+    /// MariaDB cannot find a GTID once a session has written GTIDs with lower sequence numbers. On MariaDB, the stream
+    /// therefore starts at `coordinates` whenever the server reports exactly `gtids` for these coordinates.
     func openStream(at coordinates: BinlogCoordinates, after gtids: GTIDSet?) throws -> BinlogReader
     {
         var start = gtids?.isEmpty == false ? gtids : nil
@@ -22,13 +23,14 @@ extension MySQLCatalog {
         return try openDump(at: coordinates, after: start, serverID: settings.serverID)
     }
 
-    /// Opens a dump that ends at the current end of the binlog. Its `next` method may return nil before that end.
+    /// Opens a dump that ends at the current end of the binlog. The reader's `next` method may return nil before that
+    /// end, so the caller must check `hasEnded`.
     func openScan(at coordinates: BinlogCoordinates) throws -> BinlogReader {
         // Server ID 0 does not register a replica, so the server does not disconnect the connector's main stream.
         try openDump(at: coordinates, after: nil, serverID: 0)
     }
 
-    /// Passes the events from `start` on to `body`, until `body` returns false or the binlog ends.
+    /// Passes each event to `body`, beginning at `start`, until `body` returns false or the binlog ends.
     func scan(from start: BinlogCoordinates, _ body: (BinlogEvent, BinlogReader) throws -> Bool)
         throws
     {
@@ -112,7 +114,7 @@ extension MySQLCatalog {
         }
     }
 
-    /// Returns the error with a remedy, if the error is one with which a server rejects a dump.
+    /// Adds a remedy to the error if the server has rejected the dump request. Other errors are returned unchanged.
     static func explain(dumpError error: SQLError, user: String, needsOrderedGTIDs: Bool)
         -> any Error
     {

@@ -17,7 +17,8 @@ final class MySQLCatalog {
         /// The databases in the server's options `binlog_do_db` and `binlog_ignore_db`.
         var loggedDatabases: [String]
         var ignoredDatabases: [String]
-        /// MySQL's committed transactions, or nil in MariaDB and unless `gtid_mode` is ON.
+        /// The GTIDs of MySQL's committed transactions. The value is nil in MariaDB, and in MySQL unless `gtid_mode` is
+        /// ON.
         var gtids: GTIDSet?
     }
 
@@ -48,7 +49,8 @@ final class MySQLCatalog {
         let versionText = try connection.texts("SELECT VERSION()", count: 1).first?[0] ?? ""
         isMariaDB = versionText.lowercased().split(separator: "-").contains("mariadb")
         version = versionText.prefix { $0 != "-" }.split(separator: ".").compactMap { Int($0) }
-        // From version 10.10 on, MariaDB has the IDs of some collations only in this other table.
+        // From version 10.10 on, MariaDB lists the IDs of some collations only in
+        // COLLATION_CHARACTER_SET_APPLICABILITY.
         let collationTable =
             isMariaDB && !version.lexicographicallyPrecedes([10, 10])
             ? "COLLATION_CHARACTER_SET_APPLICABILITY" : "COLLATIONS"
@@ -70,7 +72,7 @@ final class MySQLCatalog {
         try refreshVariables()
     }
 
-    /// A text that distinguishes the server from the other servers of its replication topology.
+    /// A string that distinguishes the server from the other servers of its replication topology.
     var identity: String { variables["server_uuid"] ?? variables["server_id"] ?? "" }
     var lowercasesNames: Bool { variables["lower_case_table_names"] == "1" }
 
@@ -112,7 +114,8 @@ final class MySQLCatalog {
         try connection.executeScript(settings[CaptureKeys.initialStatements])
     }
 
-    /// Runs database calls, and adds the statement that grants `privileges` to a permission error.
+    /// Runs `body`. If a database call fails with a permission error, this method throws an error whose remedy is the
+    /// statement that grants `privileges`.
     func requiring<Result>(_ privileges: String, _ body: () throws -> Result) throws -> Result {
         do { return try body() } catch let error as SQLError where error.kind == .permission {
             throw MissingPrivilege(
@@ -125,7 +128,7 @@ final class MySQLCatalog {
         try requiring("SELECT ON \(table.sql)", body)
     }
 
-    /// Returns a text that changes whenever the user's privileges change. The text does not depend on the password.
+    /// Returns a hash that changes whenever the user's privileges change. The hash does not depend on the password.
     func grantsDigest() throws -> String {
         let rows: [[String]]
         do {
@@ -171,7 +174,7 @@ final class MySQLCatalog {
         .filter { try isIncluded($0.name) }.sorted { $0.name < $1.name }
     }
 
-    /// Returns the number of a table's rows up to `limit`, or 0 if the table does not exist.
+    /// Counts the rows of a table, but stops counting at `limit`. Returns 0 if the table does not exist.
     ///
     /// - Throws: `MissingPrivilege` if the user may not read the table.
     @discardableResult
@@ -247,9 +250,9 @@ final class MySQLCatalog {
             gtids: !isMariaDB && variables["gtid_mode"] == "ON" ? GTIDSet(row[4]) : nil)
     }
 
-    /// Returns an identifier for each MySQL transaction that may be in the binlog but is not yet visible. During that
-    /// time, a transaction's GTID is listed in `gtid_owned`. The server reports only a count of the transactions
-    /// without a GTID, so they share one identifier.
+    /// Returns an identifier for each MySQL transaction that may be in the binlog but is not yet visible to queries.
+    /// MySQL lists the GTID of such a transaction in `gtid_owned`. For transactions without a GTID, the server reports
+    /// only a count, so these transactions share one identifier.
     func unfinishedCommits() throws -> Set<String> {
         // The text has the form `uuid:number#thread:number#thread,uuid:number#thread`.
         let owned = try connection.texts("SELECT @@global.gtid_owned", count: 1).first?[0] ?? ""
@@ -261,7 +264,7 @@ final class MySQLCatalog {
         return names
     }
 
-    /// Returns the end of each binlog file, from the oldest file to the newest.
+    /// Returns the end position of each binlog file, from the oldest file to the newest file.
     func binlogFiles() throws -> [BinlogCoordinates] {
         try requiring("REPLICATION CLIENT, REPLICATION SLAVE ON *.*") {
             try connection.texts("SHOW BINARY LOGS", count: 2)
@@ -270,7 +273,8 @@ final class MySQLCatalog {
         }
     }
 
-    /// Returns the GTID position that MariaDB reports for a position in its binlog, or nil if it reports none.
+    /// Returns the GTID position that MariaDB reports for a position in its binlog, or nil if the server reports no
+    /// GTID position.
     func reportedGTIDs(at coordinates: BinlogCoordinates) throws -> GTIDSet? {
         try gtids("SELECT BINLOG_GTID_POS(\(coordinates.file), \(coordinates.position))")
     }
@@ -317,7 +321,7 @@ extension TableName {
 }
 
 extension MariaDBConnection {
-    /// Returns the rows of a small result that has at least `count` columns. NULL becomes an empty text.
+    /// Returns the rows of a small result that has at least `count` columns. NULL becomes an empty string.
     func texts(_ query: SQLStatement, count: Int) throws -> [[String]] {
         let rows = try rows(query).map { $0.map { $0.text ?? "" } }
         guard rows.allSatisfy({ $0.count >= count }) else { throw MySQLCatalog.unexpectedResult }

@@ -3,7 +3,8 @@ internal import ConnectCapture
 internal import ConnectDatabase
 internal import SQLClient
 
-/// The checks for settings and definitions with which a server changes rows without logging them.
+/// The checks that detect server settings and table definitions with which rows can change without complete binlog
+/// events.
 struct ServerCheck {
     private typealias Requirement = (name: String, accepts: (String) -> Bool, value: String)
 
@@ -145,7 +146,8 @@ struct ServerCheck {
                 || included.texts.contains(where: { $0.contains(where: "*+?[(|".contains) })
         else { return [] }
         return try catalog.databases().keys.filter { database in
-            // The server reveals that a table does not exist only to a user who may read the whole database.
+            // Query a table that does not exist. The server reports the table as missing only to a user who may read
+            // the whole database, and returns a permission error to other users.
             let probe = TableName(schema: database, table: "martlet privilege probe")
             do throws(SQLError) {
                 try catalog.connection.execute("SELECT 1 FROM \(sql: probe.sql) LIMIT 0")
@@ -157,14 +159,17 @@ struct ServerCheck {
         }
     }
 
-    /// Warns of the tables that have a cascading foreign key, and of the tables that have lost such a key.
+    /// Warns about the tables that have a cascading foreign key, and about the tables whose cascading foreign key was
+    /// dropped.
     ///
-    /// - Parameter earlier: The tables that have had such a key at or since the last check.
-    /// - Returns: The tables that have such a key now.
+    /// - Parameter earlier: The tables that had a cascading foreign key at the last check, or have received such a key
+    ///   since.
+    /// - Returns: The tables that have a cascading foreign key now.
     func checkForeignKeys(earlier: [String], captured: [TableName], warnings: TaskWarnings) throws
         -> [String]
     {
-        // MySQL 9.6 applies foreign keys above the storage engine, and therefore logs their changes.
+        // From version 9.6 on, MySQL enforces foreign keys in the SQL layer instead of the storage engine, and
+        // therefore writes cascaded changes to the binlog.
         guard catalog.isMariaDB || catalog.version.lexicographicallyPrecedes([9, 6]) else {
             return []
         }

@@ -1,7 +1,8 @@
 internal import ConnectCapture
 internal import SQLClient
 
-/// The information that the decoder needs from the server if the stream and the schema history lack it.
+/// The queries with which the decoder obtains information that neither the binlog stream nor the schema history
+/// contains.
 protocol ServerLookup: AnyObject {
     /// Returns a table's current definition, or nil if the table no longer exists.
     func currentDefinition(of table: TableName) throws -> TableDefinition?
@@ -46,9 +47,9 @@ struct StatementReader {
         }
     }
 
-    /// Marks a table's definition as unknown if it has a non-ASCII label in a column that does not use UTF-8. After SET
-    /// NAMES binary, the server reads such a label in the column's character set, whereas this reader has assumed
-    /// UTF-8.
+    /// Marks a table's definition as unknown if an ENUM or SET column that does not use UTF-8 has a non-ASCII label.
+    /// After SET NAMES binary, the server interprets such a label in the column's character set, whereas this reader
+    /// has decoded the label as UTF-8.
     private static func forgetTablesWithUnconvertedLabels(in effects: inout StatementEffects) {
         for (index, change) in effects.tables.enumerated() {
             for column in change.definition?.columns ?? []

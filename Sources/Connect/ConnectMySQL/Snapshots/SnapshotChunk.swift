@@ -1,11 +1,12 @@
 internal import ConnectAPI
 internal import ConnectCapture
 
-/// The rows of one chunk of an incremental snapshot. They are held until the stream has reached the binlog position at
-/// which they were read.
+/// The rows of one chunk of an incremental snapshot. The chunk holds the rows until the stream has reached the binlog
+/// position at which the rows were read.
 ///
-/// If the stream delivers a change of a row in the meantime, the chunk omits that row. The rows that remain have not
-/// changed since before the query, so no event is older than an earlier event of the same row (decision 0278).
+/// If the stream delivers a change of a row in the meantime, the chunk omits that row. The remaining rows have not
+/// changed since before the query, so a snapshot event never has an older value than a preceding event of the same row
+/// (decision 0278).
 final class SnapshotChunk {
     /// The limits of a chunk, which apply regardless of `incremental.snapshot.chunk.size`, because a chunk is held in
     /// memory.
@@ -25,7 +26,7 @@ final class SnapshotChunk {
     private var rows: [(identity: [Value], cells: [Value])] = []
     private var unchanged: Set<[Value]> = []
 
-    /// Reads at most `rowsMax` rows. The scan should allow one more row, which determines `next`.
+    /// Reads at most `rowsMax` rows. The scan's query should select one additional row, which becomes `next`.
     init(reading scan: TableScan, rowsMax: Int, request: SnapshotRequest) throws {
         (table, self.request) = (scan.table, request)
         while try scan.advance() {

@@ -4,8 +4,8 @@ internal import SQLClient
 
 /// A reader of the remaining rows of a snapshot, within one transaction.
 ///
-/// The reader reads one row ahead, so that it can mark a table's last row and report the key at which a restart
-/// resumes.
+/// The reader reads one row ahead, so that it can mark the last row of a table, and can report the key at which the
+/// snapshot would resume after a restart.
 final class SnapshotReader {
     /// The error number for a table that DDL has rebuilt since the transaction began.
     private static let definitionChangedError = 1412
@@ -28,7 +28,8 @@ final class SnapshotReader {
     /// The cached `source` field of the events, which is the same for most rows.
     private var block: (marker: SnapshotMarker, value: Value)?
 
-    /// Locks the definitions of the tables, so that DDL cannot change the tables before the reader reaches them.
+    /// Creates a reader, and acquires the metadata locks of the tables, so that DDL cannot change a table before the
+    /// reader reaches it.
     ///
     /// - Parameter list: The tables to read, in the order of their names.
     init(

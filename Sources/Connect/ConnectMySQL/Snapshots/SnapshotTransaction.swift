@@ -11,7 +11,8 @@ final class SnapshotTransaction {
 
     let connection: MariaDBConnection
     let coordinates: BinlogCoordinates
-    /// MySQL's transactions up to `coordinates`, or nil in MariaDB and without GTIDs.
+    /// The GTIDs of MySQL's transactions up to `coordinates`. The value is nil in MariaDB, and if the server does not
+    /// assign GTIDs.
     let gtids: GTIDSet?
     /// The connection that blocks writes until the snapshot ends, with `snapshot.locking.mode=extended`.
     private let lock: MariaDBConnection?
@@ -40,7 +41,8 @@ final class SnapshotTransaction {
         self.lock = mode == .extended ? lock : nil
     }
 
-    /// Waits until the transactions that are in MySQL's binlog are visible. Returns false after the lock timeout.
+    /// Waits until all transactions that are in MySQL's binlog are visible to queries. Returns false if
+    /// `snapshot.lock.timeout.ms` expires first.
     private static func waitForCommits(_ catalog: MySQLCatalog, context: any PluginContext) throws
         -> Bool
     {

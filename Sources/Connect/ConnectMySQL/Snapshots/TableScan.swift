@@ -55,12 +55,13 @@ final class TableScan {
         let names = columns.map { SQLProduct.mariaDB.quoted($0.name) }
         var list = columns.indices.map { index -> String in
             guard table.converters[index] != nil, isProvided[index] else { return "NULL" }
-            // The server rounds the text of a FLOAT to six digits, unless an expression makes the value a DOUBLE.
+            // Select a FLOAT as a DOUBLE expression, because the server otherwise rounds the value to six digits.
             return columns[index].kind == .float || columns[index].kind == .double
                 ? "\(names[index]) * 1e0" : names[index]
         }
         for index in exactIndexes {
-            // The server sorts an ENUM by the indexes of its labels, but compares it with a text alphabetically.
+            // Select the index of an ENUM value. The server sorts an ENUM by the indexes of its labels, but would
+            // compare the ENUM with a string alphabetically.
             list.append(
                 columns[index].kind == .enumeration ? "\(names[index]) + 0" : "HEX(\(names[index]))"
             )
@@ -70,7 +71,8 @@ final class TableScan {
                 ["(\($0)\n)"]
             } ?? []
         let key = keyIndexes.map { names[$0] }
-        // If the key has changed since the cursor was stored, the row order differs, so the table is read again.
+        // Resume at the cursor only if the table's key is unchanged. With another key, the row order differs, so the
+        // table is read again from its start.
         if let cursor = request.cursor, cursor.table == table.name, cursor.keyColumns == keyColumns,
             cursor.key.count == key.count, !key.isEmpty
         {
@@ -86,8 +88,8 @@ final class TableScan {
         guard result.count == list.count else { throw MySQLCatalog.unexpectedResult }
     }
 
-    /// Returns a SQL condition that a key is at least `start`. It avoids row constructors, because the servers use no
-    /// index to compare them.
+    /// Returns a SQL condition that is true if the key is greater than or equal to `start`. The condition avoids row
+    /// constructors, because the servers do not use an index to compare row constructors.
     static func condition(_ key: [String], isAtLeast start: [String]) -> String {
         zip(key, start).reversed().reduce("") { rest, column in
             rest.isEmpty
@@ -99,7 +101,7 @@ final class TableScan {
     /// The size of the current row in bytes.
     var rowSize: Int { current.bytes.count + current.ranges.count }
 
-    /// The cursor at which a new query begins with the current row. Its key consists of SQL literals.
+    /// The cursor at which a new query would begin with the current row. The cursor's key consists of SQL literals.
     var cursor: SnapshotRequest.Cursor {
         SnapshotRequest.Cursor(
             table: table.name, key: keyIndexes.map(literal(at:)), keyColumns: keyColumns)
@@ -162,7 +164,8 @@ final class SnapshotTables {
 
     /// Returns the tables that a snapshot reads, in the order of their names.
     ///
-    /// - Throws: `MissingPrivilege` if the user can no longer see an unread table that the schema history has.
+    /// - Throws: `MissingPrivilege` if a table is in the schema history and has not been read yet, but is no longer
+    ///   visible to the user.
     func list(for request: SnapshotRequest) throws -> [MySQLCatalog.Table] {
         let filter = try request.tables(catalog.settings.common)
         func isRead(_ name: TableName) throws -> Bool {
@@ -171,7 +174,8 @@ final class SnapshotTables {
         let visible = try catalog.tables(where: isRead)
         for name in Set(history.schema.tables.keys).subtracting(visible.map(\.name)).sorted()
         where try name >= request.cursor?.table ?? name && isRead(name) {
-            // The catalog omits both a dropped table and a hidden table, but only a hidden table makes the query fail.
+            // The catalog omits both dropped tables and tables that the user may not see. This query fails only for a
+            // table that the user may not see.
             try catalog.countRows(of: name, upTo: 1)
         }
         return visible

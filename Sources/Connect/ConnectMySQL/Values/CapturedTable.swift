@@ -117,7 +117,8 @@ final class CapturedTable {
         return EventRow(key: key, values: values)
     }
 
-    /// Returns the values that identify a row. Texts become bytes, because Swift treats some distinct texts as equal.
+    /// Returns the values that identify a row. Strings are converted to bytes, because Swift treats canonically
+    /// equivalent strings as equal even if their bytes differ.
     func identity(of cells: [Value]) -> [Value] {
         orderingIndexes.map { index in
             cells[index].string.map { .bytes(Array($0.utf8)) } ?? cells[index]

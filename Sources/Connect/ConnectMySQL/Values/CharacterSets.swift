@@ -31,9 +31,9 @@ final class CharacterSets {
 
 /// A decoder of the text of one character set.
 ///
-/// The decoder implements only the Unicode encodings. For other character sets, it has the server convert each
-/// character at its first occurrence, and caches the result. Streamed text therefore always equals the text that a
-/// snapshot reads.
+/// The decoder implements only the Unicode encodings. For other character sets, the decoder queries the server the
+/// first time that it encounters a character, and caches the server's conversion. Streamed text therefore always equals
+/// the text that a snapshot reads.
 final class TextDecoder {
     private enum Encoding {
         case utf8

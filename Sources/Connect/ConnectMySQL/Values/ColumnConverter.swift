@@ -116,7 +116,7 @@ final class ColumnConverter {
                     year: date / 10_000, month: date / 100 % 100, day: date % 100,
                     microseconds: Self.microseconds(ofDigits: time)))
         case .enumeration:
-            // The index 0 is the empty text that the server stores for an invalid value.
+            // The index 0 represents the empty string that the server stores for an invalid value.
             let index = try row.littleEndian(size)
             return index == 0
                 ? .string("") : index <= labels.count ? .string(labels[Int(index) - 1]) : nil
@@ -284,7 +284,8 @@ final class ColumnConverter {
         (digits / 10_000 * 3_600 + digits / 100 % 100 * 60 + digits % 100) * 1_000_000
     }
 
-    /// Formats an address as MariaDB does: the first of the longest runs of zero groups becomes `::`.
+    /// Formats an IPv6 address as MariaDB does. The longest run of zero groups becomes `::`. If several runs have that
+    /// length, the first run is replaced.
     private static func text(ofIPv6 bytes: [UInt8]) -> String {
         let groups = (0..<8).map { Int(bytes[2 * $0]) << 8 | Int(bytes[2 * $0 + 1]) }
         let runs = groups.indices.map { start in

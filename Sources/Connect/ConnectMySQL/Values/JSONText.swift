@@ -9,7 +9,8 @@ internal import TextFormats
 struct JSONText {
     /// MySQL's limit for the nesting of a document, with a margin.
     private static let depthMax = 128
-    /// The maximum ratio of the text's size to the binary size. Only overlapping offsets can exceed this ratio.
+    /// The maximum ratio of the text's size to the binary size. Only a malformed value with overlapping offsets can
+    /// exceed this ratio.
     private static let expansionMax = 16
 
     private var text: [UInt8] = []
@@ -88,7 +89,8 @@ struct JSONText {
         }
     }
 
-    /// Appends an object or an array. Its header has the offsets of its keys, and the type and offset of each value.
+    /// Appends an object or an array. The container's header has the offsets of the keys, and the type and offset of
+    /// each value.
     private mutating func appendContainer(
         at start: BinlogCursor, isObject: Bool, offsetSize: Int, depth: Int
     )
@@ -122,7 +124,7 @@ struct JSONText {
         text.append(UInt8(ascii: isObject ? "}" : "]"))
     }
 
-    /// Appends a value of a SQL type for which JSON has no type.
+    /// Appends an opaque value, which is a value of a SQL type that has no JSON equivalent.
     private mutating func appendOpaque(ofType type: Int, _ contents: BinlogCursor)
         throws(UndecodableEvent)
     {

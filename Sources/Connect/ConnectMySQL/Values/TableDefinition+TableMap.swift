@@ -1,5 +1,5 @@
-/// The comparison of a table's definition with the table map in the binlog, which is always correct but often
-/// incomplete.
+/// The methods that compare a table's definition with a table map in the binlog. A table map is always correct, but is
+/// often incomplete.
 extension TableDefinition {
     /// Returns this definition with the nullability and the character sets of `map`, or nil if `map` contradicts the
     /// definition.
@@ -27,7 +27,7 @@ extension TableDefinition {
     private var hashColumnsMax: Int {
         let longKeys = uniqueKeys.count { key in
             let columns = key.columns.compactMap { self[$0] }
-            // An index of InnoDB holds 3,072 bytes, which is 768 characters of utf8mb4.
+            // An InnoDB index key holds at most 3,072 bytes, which is 768 characters of utf8mb4.
             return columns.contains { [.text, .blob, .json].contains($0.kind) }
                 || columns.reduce(0) { $0 + ($1.length ?? 0) } > 768
         }
@@ -36,8 +36,8 @@ extension TableDefinition {
 
     /// Creates a definition from a table map that has the names of the columns.
     ///
-    /// - Parameter known: Earlier or later definitions of the table. They provide what a table map lacks, such as
-    ///   defaults, for the columns that have not changed.
+    /// - Parameter known: Earlier or later definitions of the table. For the columns that have not changed, these
+    ///   definitions provide the properties that a table map lacks, such as default values.
     init(_ map: TableMap, known: [TableDefinition], characterSets: CharacterSets) throws {
         self.init(characterSet: known.first?.characterSet)
         for mapped in map.columns where mapped.name?.hasPrefix("DB_ROW_HASH_") != true {
@@ -105,7 +105,8 @@ extension ColumnDefinition {
         case .time(let stored): kind == .time && digits == stored
         case .datetime(let stored): kind == .datetime && digits == stored
         case .timestamp(let stored): kind == .timestamp && digits == stored
-        // With a fraction, these types have the format of MariaDB 5.3, whose size the table map does not reveal.
+        // With fractional seconds, these types use the format of MariaDB 5.3, and the table map does not contain the
+        // size of that format. Such columns therefore never match.
         case .oldTime: kind == .time && digits == 0
         case .oldDatetime: kind == .datetime && digits == 0
         case .oldTimestamp: kind == .timestamp && digits == 0
