@@ -88,6 +88,25 @@ class Contents(OneBroker):
         for group in groups:
             self.assertIn(config, self.admin("configs", "--describe", *group, cluster=target))
 
+    def test_the_quotas_of_named_default_and_combined_entities_are_restored(self):
+        user, client = ["--entity-type=users", "--entity-name=ada"], ["--entity-type=clients", "--entity-name=c"]
+        quotas = {
+            "producer_byte_rate=111111": user,
+            "consumer_byte_rate=222222": ["--entity-type=clients", "--entity-default"],
+            "request_percentage=33": user + client,
+            "connection_creation_rate=44": ["--entity-type=ips", "--entity-name=192.0.2.1"],
+        }
+
+        def describe(cluster):
+            return [self.admin("configs", "--describe", *entity, cluster=cluster) for entity in quotas.values()]
+
+        for quota, entity in quotas.items():
+            self.admin("configs", "--alter", *entity, f"--add-config={quota}")
+        self.until("the quotas", lambda: all(quota in text for quota, text in zip(quotas, describe(self.source))))
+        expected = describe(self.source)
+        self.back_up(self.source)
+        self.assertEqual(describe(self.replace_source()), expected)
+
     def test_the_registry_serves_the_schemas_of_the_restore_point(self):
         schemas = [record_schema(name, "id") for name in ("Order", "Mistake", "Invoice")]
         with Registry(self.source) as registry:
@@ -168,6 +187,24 @@ class Contents(OneBroker):
         restored = types.SimpleNamespace(bootstrap=f"127.0.0.1:{broker.port}")
         self.assertEqual(read(restored, "orders"), read(self.source, "orders"))
         self.assertIn("ada", self.admin("configs", "--describe", "--entity-type=users", cluster=restored))
+
+    def test_the_brokers_flag_places_the_replicas_on_brokers_that_are_not_voters(self):
+        self.back_up(self.source)
+        target = self.cluster(3)
+        controller, *brokers = target.nodes.values()
+        quorum = {"controller_quorum_voters": controller.properties["controller.quorum.voters"].split(",")[0]}
+        for node in target.nodes.values():
+            role, index = ("controller", 1) if node is controller else ("broker", 0)
+            node.write_config(**quorum, process_roles=role, listeners=node.properties["listeners"].split(",")[index])
+        self.restore(target, "--brokers", "2,3", "--replication-factor", "2")
+        for broker in brokers:
+            logs = pathlib.Path(broker.properties["log.dirs"]).glob("orders-0/*.log")
+            self.assertGreater(sum(log.stat().st_size for log in logs), 0)
+        self.start_restored(target)
+        restored = types.SimpleNamespace(bootstrap=f"127.0.0.1:{brokers[0].port}")
+        self.assertEqual(read(restored, "orders"), read(self.source, "orders"))
+        partitions = AdminClient(client_settings(restored)).list_topics("orders", LIMIT).topics["orders"].partitions
+        self.assertEqual(sorted(partition.replicas for partition in partitions.values()), [[2, 3], [3, 2]])
 
     def test_nodes_that_are_restored_to_different_points_get_different_cluster_ids(self):
         times = []
