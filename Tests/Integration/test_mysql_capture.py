@@ -1,5 +1,6 @@
 """Tests that change data capture from MySQL and MariaDB loses nothing under concurrent writes, DDL and crashes."""
 
+import itertools
 import json
 import math
 import signal
@@ -265,6 +266,32 @@ class Streaming:
         (row,) = self.sql(f"UPDATE items SET version = version + 1; SELECT {columns} FROM items")
         return [(name, value.replace("NULL", "None")) for name, value in zip(names, row)]
 
+    def test_the_transactions_of_a_filtered_gtid_source_have_no_events_before_or_after_a_restart(self):
+        # This test has a separate server, because the GTIDs of the second source would affect the other tests.
+        self.server = self.start_server(1)
+        numbers = itertools.count(1)
+        filters = {
+            "excluded": ({"gtid_source_excludes": self.SECOND_GTID_SOURCE}, [2, 4]),
+            "included": ({"gtid_source_includes": self.first_gtid_source()}, [2, 4]),
+            "unfiltered": (
+                {"gtid_source_excludes": self.SECOND_GTID_SOURCE, "gtid_source_filter_dml_events": "false"},
+                [1, 2, 3, 4],
+            ),
+        }
+        for name, (settings, expected) in filters.items():
+            self.prepare(name, **settings)
+            self.start_streaming()
+            self.sql(self.use_second_gtid_source(next(numbers)) + insert([1]))
+            self.sql(insert([2]))
+            self.wait_until_committed()
+            self.stop_connector()
+            self.sql(self.use_second_gtid_source(next(numbers)) + insert([3]))
+            self.sql(insert([4]))
+            self.resume_connector()
+            self.wait(lambda: ("c", 4) in self.changes(), "the last row")
+            self.assertEqual(self.changes(), [("c", key) for key in expected], name)
+            self.stop_connector()
+
     def test_an_xa_transaction_has_events_only_when_it_commits_even_if_the_connector_restarts_meanwhile(self):
         def prepare_transaction(key):
             self.sql(f"XA START 'x{key}'; {insert([key])} XA END 'x{key}'; XA PREPARE 'x{key}'")
@@ -433,6 +460,7 @@ def sink_config(server, topic):
 @needs_mysql
 class WithMySQL(Snapshots, Streaming, BinlogTestCase):
     kind, SNAPSHOT_PRIVILEGES = MySQL, "SELECT, LOCK TABLES"
+    SECOND_GTID_SOURCE = "02020202-0202-0202-0202-020202020202"
     OWN_SCHEMA_CHANGES = [
         # The server stores the index's expression in a hidden column.
         "CREATE INDEX doubled ON items ((version * 2))",
@@ -443,6 +471,12 @@ class WithMySQL(Snapshots, Streaming, BinlogTestCase):
 
     def enable_compression(self):
         self.set_global("binlog_transaction_compression", "ON")
+
+    def first_gtid_source(self):
+        return self.server.sql("SELECT @@server_uuid")[0][0]
+
+    def use_second_gtid_source(self, number):
+        return f"SET gtid_next = '{self.SECOND_GTID_SOURCE}:{number}';"
 
     def test_a_connector_resumes_after_a_transaction_with_a_tagged_gtid(self):
         self.server = self.start_server(1)
@@ -460,6 +494,7 @@ class WithMySQL(Snapshots, Streaming, BinlogTestCase):
 
 class WithMariaDB(Snapshots, Streaming, BinlogTestCase):
     kind, SNAPSHOT_PRIVILEGES = MariaDB, "SELECT"
+    SECOND_GTID_SOURCE = "7"
     OWN_SCHEMA_CHANGES = [
         # The server stores the hash of a long unique key in a hidden column.
         "ALTER TABLE items ADD m text DEFAULT 'm', ADD UNIQUE (m)",
@@ -471,6 +506,12 @@ class WithMariaDB(Snapshots, Streaming, BinlogTestCase):
 
     def enable_compression(self):
         self.set_global("log_bin_compress", "ON")
+
+    def first_gtid_source(self):
+        return "0"
+
+    def use_second_gtid_source(self, number):
+        return f"SET gtid_domain_id = {self.SECOND_GTID_SOURCE}, gtid_seq_no = {number};"
 
     def test_a_connector_resumes_after_transactions_in_several_gtid_domains(self):
         self.prepare("domains")
