@@ -1,6 +1,7 @@
 import Bytes
 import Model
 import Records
+import TestSupport
 import Testing
 
 @testable import TieredStorage
