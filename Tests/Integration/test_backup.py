@@ -44,7 +44,8 @@ class Contents(OneBroker):
         )
         self.admin("acls", "--add", "--allow-principal=User:ada", "--operation=Read", "--topic=secret")
         defaults = ["--entity-type=brokers", "--entity-default"]
-        self.admin("configs", "--alter", *defaults, "--add-config=log.roll.ms=7654321")
+        topic_defaults = ["log.roll.ms=7654321", "compression.zstd.level=7", "min.insync.replicas=1"]
+        self.admin("configs", "--alter", *defaults, "--add-config=" + ",".join(topic_defaults))
         unfinished = Producer(client_settings(self.source, transactional_id="unfinished"))
         unfinished.init_transactions(LIMIT)
         unfinished.begin_transaction()
@@ -68,7 +69,9 @@ class Contents(OneBroker):
         self.assertEqual(committed(target, "billing"), [7, 0])
         self.assertIn("cleanup.policy=compact", self.admin("topics", "--describe", "--topic=prices", cluster=target))
         self.assertIn("12345", self.admin("configs", "--describe", "--entity-type=clients", cluster=target))
-        self.assertIn("log.roll.ms=7654321", self.admin("configs", "--describe", *defaults, cluster=target))
+        restored_defaults = self.admin("configs", "--describe", *defaults, cluster=target)
+        for config in topic_defaults:
+            self.assertIn(config, restored_defaults)
         self.assertIn("User:ada", self.admin("acls", "--list", cluster=target))
         self.until(
             "all replicas",

@@ -11,6 +11,11 @@ extension SourceCluster {
     private static let resourcesPerRequest = 500
     /// The maximum number of groups whose offsets are fetched concurrently.
     private static let concurrentGroupsMax = 32
+    /// The prefixes of the cluster-wide configs that are defaults for topic configs.
+    private static let topicDefaultPrefixes = [
+        "log.", "compression.", "message.max.bytes", "min.insync.replicas",
+        "unclean.leader.election.enable",
+    ]
 
     /// The settings that have been read so far.
     private final class Reading {
@@ -148,7 +153,7 @@ extension SourceCluster {
             } else {
                 // Keep only the cluster-wide configs that are defaults for topic logs. Most other cluster-wide configs
                 // describe listeners and threads, which are specific to the machines of the source cluster.
-                isKept = config.name.hasPrefix("log.") || config.name == "message.max.bytes"
+                isKept = Self.topicDefaultPrefixes.contains(where: config.name.hasPrefix)
             }
             guard isKept else { continue }
             reading.records.append(
