@@ -22,8 +22,7 @@ let sources: KeyValuePairs<String, [Target]> = [
         cModule("CSQL"),
         // libprotobuf is linked statically, because a C++ library cannot be loaded on first use (decision 0130).
         cModule("CProtobuf", links: ":libprotobuf.a"),
-        cModule("CRE2", links: "re2"),
-        cModule("CRocksDB", links: "rocksdb"),
+        cModule("CRE2", links: "re2"), cModule("CRocksDB", links: "rocksdb"),
         cModule("CTLS", links: "ssl", "crypto"),
         systemLibrary("CZlib", pkgConfig: "zlib", debianPackage: "zlib1g-dev"),
         systemLibrary("CLZ4", pkgConfig: "liblz4", debianPackage: "liblz4-dev"),
@@ -178,8 +177,7 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("Diagnostics", uses: "ClientRuntime", "Platform", for: .size),
         module(
             "WebConsole", uses: "Balancing", "ClientSetup", "Configuration", "Diagnostics",
-            "HTTPServer",
-            "RegistryClient"
+            "HTTPServer", "RegistryClient"
         ).embeddingAssets(),
     ],
     "Sources/Tools": [
@@ -335,9 +333,7 @@ let libraryNames = [
 
 // A broker runs almost none of this code. Keeping it apart from the broker's code saves memory (decision 0131).
 let foldersLinkedLast = ["Client", "Streams", "Schemas", "Connect", "Backup", "Console", "Tools"]
-    .map {
-        "Sources/\($0)"
-    }
+    .map { "Sources/\($0)" }
 
 // Only MartletStreamsDSL and MartletStreamsTesting avoid Linux-only code. They use `Span`, which needs macOS 26.
 let package = Package(
@@ -366,7 +362,9 @@ func targets(in tables: KeyValuePairs<String, [Target]>...) -> [Target] {
 
 /// Returns a Swift module that has a documentation page `<name>.md`.
 func module(_ name: String, uses: Target.Dependency..., for goal: Optimization = .speed) -> Target {
-    .target(name: name, dependencies: uses, exclude: ["\(name).md"], swiftSettings: settings(goal))
+    let mutated = Context.environment["MARTLET_MUTATED_MODULES"]?.split(separator: ",") ?? []
+    let options = settings(mutated.contains(name[...]) ? .mutation : goal)
+    return .target(name: name, dependencies: uses, exclude: ["\(name).md"], swiftSettings: options)
 }
 
 /// Returns a Swift module that only tests import.
@@ -430,9 +428,8 @@ func isQuickProfile() -> Bool { Context.environment["MARTLET_PROFILE"] == "quick
 /// instead of one for each file, and does not verify its own intermediate code.
 func profileFlags() -> [String] {
     guard isQuickProfile() else { return [] }
-    return ["-enable-single-module-llvm-emission", "-disable-llvm-verify"].flatMap {
-        ["-Xfrontend", $0]
-    }
+    return ["-enable-single-module-llvm-emission", "-disable-llvm-verify"]
+        .flatMap { ["-Xfrontend", $0] }
 }
 
 /// How the release configuration compiles a module. Decision 0168 has the measurements.
@@ -445,6 +442,8 @@ enum Optimization {
     case size
     /// For code generators and test programs. No profile optimizes this code.
     case buildTime
+    /// For the modules that `Tests/Mutants/mutants.py` replaces. No other module inlines their code (decision 0299).
+    case mutation
 
     var flags: [String] {
         switch (self, isQuickProfile()) {
@@ -452,6 +451,7 @@ enum Optimization {
         case (.size, false): ["-Osize", "-disable-cmo", "-no-emit-module-separately-wmo"]
         case (.speed, true), (.size, true), (.buildTime, _):
             ["-Onone", "-assert-config", "Release", "-no-emit-module-separately-wmo"]
+        case (.mutation, _): ["-disable-cmo"]
         }
     }
 }

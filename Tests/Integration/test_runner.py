@@ -13,13 +13,16 @@ import sys
 import tempfile
 import time
 import unittest
+import unittest.mock
 
 from cluster import ROOT
 
 sys.path.append(os.path.join(ROOT, "Tests", "Runner"))
+sys.path.append(os.path.join(ROOT, "Tests", "Mutants"))
 
 import build_progress
 import jobs
+import mutants
 import priorities
 import release_check
 import scheduler
@@ -234,6 +237,46 @@ class ReleaseCheck(unittest.TestCase):
 
     def test_no_part_runs_after_the_build_has_failed(self):
         self.assertEqual(self.check([self.part("build", status=1), self.part("good")])[1], ["build"])
+
+
+class MutantBuilds(unittest.TestCase):
+    SOURCE = """
+        public struct Counter { var count = 1 }
+        public func limit() -> Int { 2 }
+        @inlinable public func step() -> Int { 3 }
+        """
+
+    def setUp(self):
+        work = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.tree, self.patched = work / "tree", work / "patched"
+        self.enterContext(unittest.mock.patch.multiple(mutants, TREE=self.tree, PATCHED=self.patched))
+        self.tree.mkdir()
+        self.patched.mkdir()
+        (self.tree / "Counter.swift").write_text(self.SOURCE)
+        (self.tree / "sources").write_text(str(self.tree / "Counter.swift"))
+        self.command = [
+            *("swiftc", "-module-name", "Counting", "-parse-as-library", "-whole-module-optimization", "-O"),
+            *("-disable-cmo", "-emit-module", "-emit-module-path", str(self.tree / "Counting.swiftmodule")),
+            *("-c", f"@{self.tree / 'sources'}"),
+        ]
+        subprocess.run(self.command, cwd=self.tree, check=True)
+
+    def compile(self, old, new):
+        (self.patched / "Counter.swift").write_text(self.SOURCE.replace(old, new))
+        return mutants.Builder([]).compile(self.command)
+
+    def test_a_changed_function_body_is_compiled_without_changing_the_base_build(self):
+        before = {path: path.stat().st_mtime_ns for path in self.tree.iterdir()}
+        self.assertNotEqual(self.compile("{ 2 }", "{ 4 }").read_bytes(), self.compile("{ 2 }", "{ 5 }").read_bytes())
+        self.assertEqual({path: path.stat().st_mtime_ns for path in self.tree.iterdir()}, before)
+
+    def test_a_patch_that_adds_a_private_stored_property_is_rejected(self):
+        with self.assertRaisesRegex(mutants.Failure, "changes a declaration or inlinable code of Counting"):
+            self.compile("var count = 1", "var count = 1; private var extra = 0")
+
+    def test_a_patch_that_changes_an_inlinable_function_is_rejected(self):
+        with self.assertRaisesRegex(mutants.Failure, "changes a declaration or inlinable code of Counting"):
+            self.compile("{ 3 }", "{ 4 }")
 
 
 if __name__ == "__main__":

@@ -1,15 +1,16 @@
 #!/usr/bin/env python3
 """Mutation testing for the simulator: mutants.py [MUTANT...] [options]
 
-Each NN-name.patch in this directory introduces one bug into Martlet. The script applies it to a copy of the source
-tree, builds the `simulate` executable in release mode, and runs seeds from 1 upward until one catches the mutant
-through an invariant violation or a crash. Mutants run with the clusters, workload and faults of `make simulate`.
-Finally, the unmodified tree runs all the seeds that were needed, and must pass.
+Each NN-name.patch in this directory introduces one bug into Martlet. The script builds the `simulate` executable once,
+in release mode, from a copy of the source tree. For each mutant, it recompiles only the patched modules, links them
+with the other modules of that base build, and runs seeds from 1 upward until a seed catches the mutant through an
+invariant violation or a crash. Mutants run with the clusters, workload and faults of `make simulate`. Finally, the
+unmodified tree runs all the seeds that were needed, and must pass.
 
 MUTANT is a substring of a patch name. By default, all mutants run. Results are cached in .build/mutants/found.json,
 keyed by the sources and the patch, so the next run resumes one that was interrupted or reached its `--minutes` limit.
-The exit code is 1 if a mutant survives or is not finished, if a patch does not apply or build, or if the unmodified
-tree fails.
+The exit code is 1 if a mutant survives or is not finished, if a patch does not apply or build, if a patch changes a
+declaration or inlinable code, or if the unmodified tree fails.
 """
 
 import argparse
@@ -31,11 +32,31 @@ HERE = Path(__file__).resolve().parent
 TOP = HERE.parent.parent
 WORK = TOP / ".build" / "mutants"
 TREE = WORK / "tree"
+BUILD = WORK / "build"
+# The patched sources and the objects of the mutant that is being built.
+PATCHED = WORK / "patched"
 FOUND = WORK / "found.json"
 # The interval at which a mutant's progress is printed and saved.
 REPORT_SECONDS = 20
-# A mutant changes only one or two files. Compile incrementally instead of rebuilding their module and its dependents.
-FILE_BY_FILE = ["-Xswiftc", "-no-whole-module-optimization", "-Xswiftc", "-incremental"]
+# Line tables are enough for the backtraces that `trap` reads.
+BASE_FLAGS = ["-c", "release", "--static-swift-stdlib", "-Xswiftc", "-use-ld=lld", "-Xswiftc", "-gline-tables-only"]
+# Optimizing a patched module takes longer than it saves in the seeds. `assert` stays disabled, as in the base build.
+MUTANT_FLAGS = ["-Onone", "-assert-config", "Release"]
+# The base build emits the .swiftmodule file of a mutated module with these flags.
+INTERFACE_FLAGS = ["-emit-module", "-Xfrontend", "-experimental-skip-non-inlinable-function-bodies-without-types"]
+# The options of SwiftPM's compile commands that select the input and output files, each with its number of values.
+FILE_OPTIONS = {
+    "-c": 1,
+    "-emit-dependencies": 0,
+    "-emit-module": 0,
+    "-emit-module-path": 1,
+    "-emit-objc-header": 0,
+    "-emit-objc-header-path": 1,
+    "-num-threads": 1,
+    "-output-file-map": 1,
+    "-parseable-output": 0,
+    "-serialize-diagnostics": 0,
+}
 
 
 class Failure(Exception):
@@ -63,12 +84,18 @@ class Mutant:
     def is_done(self, last):
         return self.seed is not None or self.passed >= last
 
-    def apply(self, *options):
+    @property
+    def modules(self):
+        """The folders of the modules that the patch changes, such as `Sources/Server/Replicas`."""
+        text = self.patch.read_text() if self.patch else ""
+        return sorted({Path(path) for path in re.findall(r"^\+\+\+ b/(Sources/\w+/\w+)/", text, re.MULTILINE)})
+
+    def apply(self):
         # Require only one line of context, so that the patch survives unrelated changes to the file.
-        command = ["git", "apply", "-C1", *options, str(self.patch)]
+        command = ["git", "apply", "-C1", str(self.patch)]
         # Keep git from treating the copy as part of the enclosing repository.
         environment = dict(os.environ, GIT_CEILING_DIRECTORIES=str(WORK))
-        done = subprocess.run(command, cwd=TREE, capture_output=True, text=True, env=environment)
+        done = subprocess.run(command, cwd=PATCHED, capture_output=True, text=True, env=environment)
         if done.returncode != 0:
             raise Failure("the patch does not apply:\n" + done.stderr.strip())
 
@@ -109,35 +136,100 @@ def copy_tree():
             target.write_bytes(content)
 
 
-def build(mutant, prefix):
-    command = [
-        *prefix,
-        "swift",
-        "build",
-        "-c",
-        "release",
-        "--static-swift-stdlib",
-        "--product",
-        "simulate",
-        "--package-path",
-        str(TREE),
-        "--scratch-path",
-        str(WORK / "build"),
-        *FILE_BY_FILE,
-    ]
-    if mutant.patch:
-        mutant.apply()
-    try:
-        done = subprocess.run(command, capture_output=True, text=True)
-    finally:
+class Builder:
+    """Builds the unmodified tree with SwiftPM, and builds each mutant from that base build.
+
+    A mutant's build only reads the base build and its sources, so no mutant's code can reach a later binary.
+    """
+
+    def __init__(self, prefix):
+        self.prefix = prefix
+        modules = {folder.name for patch in HERE.glob("*.patch") for folder in Mutant(patch).modules}
+        # Package.swift disables cross-module optimization for these modules.
+        self.environment = dict(os.environ, MARTLET_MUTATED_MODULES=",".join(sorted(modules)))
+        self.commands = None
+
+    def run(self, *command):
+        done = subprocess.run([*self.prefix, *command], capture_output=True, text=True, env=self.environment)
+        if done.returncode != 0:
+            errors = [line for line in done.stdout.splitlines() + done.stderr.splitlines() if "error:" in line]
+            raise Failure("it does not build:\n" + "\n".join(errors[:10] or done.stderr.splitlines()[-10:]))
+
+    def build_base(self):
+        """Updates the base build, and reads its compile and link commands from SwiftPM's build manifest."""
+        paths = ["--package-path", TREE, "--scratch-path", BUILD]
+        self.run("swift", "build", "--product", "simulate", *paths, *BASE_FLAGS)
+        manifest = (BUILD / "release.yaml").read_text()
+        self.commands = [json.loads(line) for line in re.findall(r"^ +args: (.*)$", manifest, re.MULTILINE)]
+
+    def base_command(self, option, pattern):
+        """Returns the command of the base build in which the value of `option` matches a regular expression."""
+        for command in self.commands:
+            if option in command and re.fullmatch(pattern, value_of(option, command)):
+                return list(command)
+        raise Failure(f"SwiftPM's build manifest has no command with {option} {pattern}")
+
+    def build(self, mutant):
+        if self.commands is None:
+            self.build_base()
+        shutil.rmtree(PATCHED, ignore_errors=True)
+        for folder in mutant.modules:
+            shutil.copytree(TREE / folder, PATCHED / folder)
         if mutant.patch:
-            mutant.apply("--reverse")
-    if done.returncode != 0:
-        errors = [line for line in done.stdout.splitlines() + done.stderr.splitlines() if "error:" in line]
-        raise Failure("it does not build:\n" + "\n".join(errors[:10] or done.stderr.splitlines()[-10:]))
-    mutant.binary.parent.mkdir(parents=True, exist_ok=True)
-    mutant.binary.unlink(missing_ok=True)
-    shutil.copy2(WORK / "build" / "release" / "simulate", mutant.binary)
+            mutant.apply()
+        link = self.base_command("-o", ".*/release/simulate")
+        response_file = next(argument for argument in link if argument.startswith("@"))
+        objects = read_response_file(response_file)
+        for folder in mutant.modules:
+            # Package.swift adds a prefix to the names of internal modules.
+            command = self.base_command("-module-name", f"(_Martlet_?)?{folder.name}")
+            base_objects = Path(value_of("-output-file-map", command)).parent
+            objects = [path for path in objects if Path(path).parent != base_objects]
+            objects.append(self.compile(command))
+        mutant.binary.parent.mkdir(exist_ok=True)
+        link[link.index("-o") + 1] = mutant.binary
+        position = link.index(response_file)
+        self.run(*link[:position], *objects, *link[position + 1 :])
+
+    def compile(self, base_command):
+        """Compiles the patched sources of a module, and returns the path of the object file.
+
+        The other modules were compiled against the module's .swiftmodule file in the base build. Their objects are
+        valid for the mutant only if the patched sources produce the same file, so any difference is a `Failure`.
+        """
+        sources = [path.replace(str(TREE), str(PATCHED)) for path in read_response_file(value_of("-c", base_command))]
+        command = [*without_inputs_and_outputs(base_command), *sources]
+        base_interface = Path(value_of("-emit-module-path", base_command))
+        interface = PATCHED / base_interface.name
+        self.run(*command, *INTERFACE_FLAGS, "-emit-module-path", interface)
+        if interface.read_bytes() != base_interface.read_bytes():
+            raise Failure(
+                f"the patch changes a declaration or inlinable code of {interface.stem}.\n"
+                "The modules that import it are not recompiled. Change only the bodies of non-inlinable functions."
+            )
+        self.run(*command, *MUTANT_FLAGS, "-c", "-o", interface.with_suffix(".o"))
+        return interface.with_suffix(".o")
+
+
+def read_response_file(argument):
+    """Returns the arguments in the file that a compiler argument of the form `@path` names."""
+    return shlex.split(Path(argument.removeprefix("@")).read_text())
+
+
+def value_of(option, command):
+    return command[command.index(option) + 1]
+
+
+def without_inputs_and_outputs(command):
+    """Returns a compile command without its source files and without the options that write to the base build."""
+    kept, remaining = [], list(command)
+    while remaining:
+        argument = remaining.pop(0)
+        if argument in FILE_OPTIONS:
+            del remaining[: FILE_OPTIONS[argument]]
+        else:
+            kept.append(argument)
+    return kept
 
 
 class ResultCache:
@@ -272,7 +364,7 @@ def print_result(mutant, last):
         log(f"{mutant.name}: passes 1-{last} ({mutant.seconds:.0f} s)")
 
 
-def run_all(mutants, last, order, prefix, notes, clock):
+def run_all(mutants, last, order, builder, notes, clock):
     """Builds and runs all mutants. With two jobs, the next mutant is built while the previous one runs."""
     built = queue.Queue(maxsize=2)
 
@@ -280,7 +372,7 @@ def run_all(mutants, last, order, prefix, notes, clock):
         while (mutant := built.get()) is not None:
             try:
                 if not mutant.failure and not clock.is_over:
-                    run_seeds(mutant, last, prefix, notes, clock)
+                    run_seeds(mutant, last, builder.prefix, notes, clock)
                     clock.done += 1
             except TimeLimitReached:
                 pass
@@ -298,7 +390,7 @@ def run_all(mutants, last, order, prefix, notes, clock):
             if clock.is_over:
                 break
             try:
-                build(mutant, prefix)
+                builder.build(mutant)
             except Failure as failure:
                 mutant.failure = str(failure)
             built.put(mutant)
@@ -309,15 +401,15 @@ def run_all(mutants, last, order, prefix, notes, clock):
         thread.join()
 
 
-def check_tree(mutants, last, prefix, notes, clock):
+def check_tree(mutants, last, builder, notes, clock):
     """Returns whether the unmodified tree passes all the seeds that the mutants needed."""
     kinds = sorted({tuple(mutant.kind) for mutant in mutants})
     return all(
-        [check_tree_with([m for m in mutants if tuple(m.kind) == kind], last, prefix, notes, clock) for kind in kinds]
+        [check_tree_with([m for m in mutants if tuple(m.kind) == kind], last, builder, notes, clock) for kind in kinds]
     )
 
 
-def check_tree_with(mutants, last, prefix, notes, clock):
+def check_tree_with(mutants, last, builder, notes, clock):
     """Checks the unchanged tree with the seeds of mutants that all use the same kind of seed."""
     needed = max(mutant.seed or last for mutant in mutants)
     tree = Mutant(None)
@@ -326,8 +418,8 @@ def check_tree_with(mutants, last, prefix, notes, clock):
     notes.restore(tree)
     try:
         if not tree.is_done(needed):
-            build(tree, prefix)
-            run_seeds(tree, needed, prefix, notes, clock)
+            builder.build(tree)
+            run_seeds(tree, needed, builder.prefix, notes, clock)
     except Failure as failure:
         tree.failure = str(failure)
     except TimeLimitReached:
@@ -371,7 +463,7 @@ def main():
         for mutant in mutants:
             log(f"{mutant.name}\n{mutant.patch.read_text().split('--- ')[0]}")
         return 0
-    prefix = shlex.split(order.prefix)
+    builder = Builder(shlex.split(order.prefix))
     TREE.mkdir(parents=True, exist_ok=True)
     copy_tree()
     notes = ResultCache(order.again)
@@ -381,10 +473,10 @@ def main():
     if len(missing) < len(mutants):
         log(f"{len(mutants) - len(missing)} of {len(mutants)} results are cached from earlier runs")
     clock = Clock(order.minutes, len(missing))
-    run_all(missing, order.seeds, order, prefix, notes, clock)
+    run_all(missing, order.seeds, order, builder, notes, clock)
     is_good = all(mutant.seed is not None for mutant in mutants)
     if not order.without_tree and not clock.is_over:
-        is_good = check_tree(mutants, order.seeds, prefix, notes, clock) and is_good
+        is_good = check_tree(mutants, order.seeds, builder, notes, clock) and is_good
     log("")
     log(table(mutants))
     log("")
