@@ -155,8 +155,8 @@ public final class RemoteStorageManager: Sendable {
 
     /// Reads a byte range of the original segment file with one request. `range` is clamped to the size of the segment.
     ///
-    /// The result has one piece for each chunk that overlaps the range. An unencrypted chunk has no checksum, so the
-    /// caller must verify the CRCs of the record batches.
+    /// The result has one piece for each compressed or encrypted chunk that overlaps the range, and otherwise a single
+    /// piece. An unencrypted chunk has no checksum, so the caller must verify the CRCs of the record batches.
     public func readRange(
         _ range: Range<Int>, of manifest: SegmentManifest,
         completion: @escaping Completion<[SharedBytes]>

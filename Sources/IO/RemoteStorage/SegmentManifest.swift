@@ -42,21 +42,18 @@ public struct SegmentManifest: Sendable {
         return document.chunks.storedRange(of: document.chunks.chunks(covering: range))
     }
 
-    /// Returns the segment's bytes in `range`, in one piece for each chunk.
+    /// Returns the segment's bytes in `range`, in one piece for each chunk that had to be decoded.
     ///
     /// - Parameter stored: All bytes in `storedRange(for: range)`.
     func decode(_ range: Range<Int>, from stored: SharedBytes) throws(MalformedData)
         -> [SharedBytes]
     {
+        guard isTransformed else { return [stored] }
         let index = document.chunks
         let storedStart = storedRange(for: range).lowerBound
         return try index.chunks(covering: range).map { chunk throws(MalformedData) in
             let whole = index.segmentRange(of: chunk)
             let wanted = whole.clamped(to: range)
-            guard isTransformed else {
-                return stored[
-                    wanted.lowerBound - range.lowerBound..<wanted.upperBound - range.lowerBound]
-            }
             let place = index.storedRange(of: chunk..<chunk + 1)
             let bytes = try decodeChunk(
                 stored[Int(place.lowerBound - storedStart)..<Int(place.upperBound - storedStart)],
