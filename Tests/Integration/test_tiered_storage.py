@@ -2,6 +2,7 @@
 
 import json
 import os
+import struct
 import time
 
 from confluent_kafka import Consumer, TopicPartition
@@ -287,6 +288,41 @@ class DamagedObjects(OneBrokerTestCase):
 
     def test_a_corrupt_manifest_fails_reads_retriably_until_it_is_restored(self):
         self.check_damage("manifest", "rsm-manifest", lambda content: content[:40], "corrupt")
+
+    def test_a_corrupt_time_index_does_not_change_the_offset_of_a_timestamp(self):
+        self.cluster.create_topic("times", **TIERED_TOPIC)
+        base = int(time.time() * 1000) - HOUR_MS
+        self.cluster.fill("times", range(30), timestamp=lambda number: base + number)
+        self.cluster.wait_until_tiered("times")
+        with open(objects_in(self.bucket, "times", "indexes")[0], "r+b") as file:
+            file.seek(file.read().index(struct.pack(">qi", base + 5, 5)))
+            file.write(struct.pack(">qi", base + 5, 20))
+        self.assertEqual(self.cluster.offset("times", base + 6), 6)
+
+
+class SmallCache(TieredTestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = TieredCluster(1, f"file://{cls.new_bucket()}", remote_log_reader_cache_bytes=1 << 20)
+        cls.addClassCleanup(cls.cluster.stop)
+        cls.cluster.start(TIMEOUT)
+
+    def test_read_committed_finds_the_end_of_a_transaction_whose_indexes_exceed_the_cache(self):
+        self.cluster.create_topic("long", segment_ms=1)
+        long, short = (new_producer(self.cluster.client, **{"transactional.id": name}) for name in ("long", "short"))
+        for producer in long, short:
+            producer.init_transactions(TIMEOUT)
+        long.begin_transaction()
+        send(long, "long", [0])
+        # The manifest and the transaction index of each segment occupy 16 KiB of the cache.
+        for _ in range(80):
+            short.begin_transaction()
+            send(short, "long", [1])
+            short.abort_transaction(TIMEOUT)
+        long.commit_transaction(TIMEOUT)
+        self.cluster.alter_topic("long", "remote.storage.enable=true,local.retention.ms=1")
+        self.cluster.wait_until_tiered("long")
+        self.assertEqual(read_numbers(self.cluster.client, "long"), {0: 0})
 
 
 class SharedBucket(OneBrokerTestCase):

@@ -75,10 +75,17 @@ final class RemoteReadCache: Sendable {
 
         mutating func remove(_ key: Key) { bytes -= entries.removeValue(forKey: key)?.size ?? 0 }
 
+        /// Sets the time until which an entry cannot be evicted, if the entry has been downloaded successfully.
+        mutating func protect(_ key: Key, until time: Instant) {
+            if case .success? = entries[key]?.result { entries[key]?.protectedUntil = time }
+        }
+
         /// Evicts unprotected entries, least recently used first, until at most `target` bytes are in use or no
         /// unprotected entry remains.
-        mutating func evict(downTo target: Int, now: Instant) {
-            let candidates = entries.filter { $0.value.protectedUntil <= now }
+        mutating func evict(downTo target: Int, except kept: [Key] = [], now: Instant) {
+            let candidates = entries.filter {
+                $0.value.protectedUntil <= now && !kept.contains($0.key)
+            }
             for (key, _) in candidates.sorted(by: { $0.value.lastUse < $1.value.lastUse })
             where bytes > target {
                 remove(key)
@@ -150,6 +157,27 @@ final class RemoteReadCache: Sendable {
         }
     }
 
+    /// Evicts other entries until the missing entries among `needed` fit into the cache, and protects the entries that
+    /// are present. Returns false if the missing entries do not fit together.
+    ///
+    /// A reader calls this method before it downloads a batch that spans several entries. Many readers could otherwise
+    /// each fill the cache with a part of a batch, so that no reader could complete its batch.
+    func makeRoom(for needed: [(key: Key, size: Int)], now: Instant) -> Bool {
+        state.withLock { state in
+            defer { gauge.set(Int64(state.bytes)) }
+            let missingBytes = needed.filter { state.entries[$0.key] == nil }
+                .reduce(0) { $0 + max($1.size, Self.entryBytesMin) }
+            guard missingBytes > 0 else { return true }
+            if state.bytes + missingBytes > bytesMax {
+                state.evict(downTo: bytesMax - missingBytes, except: needed.map(\.key), now: now)
+            }
+            guard state.bytes + missingBytes <= bytesMax || state.entries.count < Self.entriesMin
+            else { return false }
+            for (key, _) in needed { state.protect(key, until: now + Self.protectionTime) }
+            return true
+        }
+    }
+
     private func reserve(_ size: Int, isReadAhead: Bool, in state: inout State, now: Instant)
         -> Bool
     {
@@ -190,11 +218,7 @@ final class RemoteReadCache: Sendable {
 
     /// Allows the eviction of an entry that its reader no longer needs.
     func release(_ key: Key) {
-        state.withLock { state in
-            if case .success? = state.entries[key]?.result {
-                state.entries[key]?.protectedUntil = .zero
-            }
-        }
+        state.withLock { $0.protect(key, until: .zero) }
     }
 
     /// Replaces the cached entries of a corrupt segment with `failure`. Readers receive the failure for `failureTime`,

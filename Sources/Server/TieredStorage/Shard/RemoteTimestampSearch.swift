@@ -19,6 +19,8 @@ final class RemoteTimestampSearch {
     private let tiered: TieredPartition
     /// The offset at which the search continues. No record below this offset matches the target.
     private var offset: Offset
+    /// The segment whose time index the search has already used.
+    private var indexedSegment: UUID?
     private var completion: ((RemoteSearchResult) -> Void)?
     private var timer: TimerID?
     private var context: ShardContext { tiered.context }
@@ -69,21 +71,42 @@ final class RemoteTimestampSearch {
                 offset = end
                 continue
             }
-            offset = min(max(offset, try tiered.cached(part.segment).offset(before: target)), end)
-            guard offset < min(end, remote.localOffsets.lowerBound) else { continue }
-            let records = try tiered.records(
-                for: RemoteReadRequest(offset..<end, maxBytes: Self.stepBytes))
-            var batches = RecordBatchSequence(SharedBytes(joining: records.pieces))
-            do throws(RecordBatchError) {
-                while let batch = try batches.next() {
-                    if batch.maxTimestamp >= target { return batch }
-                }
-            } catch {
-                throw .failed(RemoteLogFailure(.corrupt, "\(error)"))
+            if indexedSegment != part.segment.id {
+                try skipOlderRecords(in: part, below: min(end, remote.localOffsets.lowerBound))
+                indexedSegment = part.segment.id
             }
-            offset = records.pieces.isEmpty ? end : records.end
+            let batches = try batches(in: offset..<end, maxBytes: Self.stepBytes)
+            if let batch = batches.first(where: { $0.maxTimestamp >= target }) { return batch }
+            offset = batches.last?.nextOffset ?? end
         }
         return nil
+    }
+
+    /// Advances `offset` to the last entry of the time index that precedes the target. The index has no checksum, so
+    /// the search ignores an entry whose timestamp differs from the timestamp of the batch that the entry refers to.
+    private func skipOlderRecords(in part: RemoteLog.Part, below end: Offset)
+        throws(ReadInterruption)
+    {
+        guard let entry = try tiered.cached(part.segment).timeIndexEntry(before: target),
+            entry.offset > offset, entry.offset < end,
+            let batch = try batches(in: entry.offset..<part.offsets.upperBound, maxBytes: 1).first,
+            batch.maxTimestamp == entry.timestamp
+        else { return }
+        offset = entry.offset
+    }
+
+    private func batches(in offsets: Range<Offset>, maxBytes: Int) throws(ReadInterruption)
+        -> [RecordBatchView]
+    {
+        let records = try tiered.records(for: RemoteReadRequest(offsets, maxBytes: maxBytes))
+        var sequence = RecordBatchSequence(SharedBytes(joining: records.pieces))
+        var batches: [RecordBatchView] = []
+        do throws(RecordBatchError) {
+            while let batch = try sequence.next() { batches.append(batch) }
+        } catch {
+            throw .failed(RemoteLogFailure(.corrupt, "\(error)"))
+        }
+        return batches
     }
 
     /// Searches a batch on the log directory's background thread, because decompressing a large batch would stall the

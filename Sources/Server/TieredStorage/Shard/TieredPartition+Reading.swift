@@ -9,6 +9,13 @@ internal import Replicas
 internal import ServerCore
 internal import Telemetry
 
+/// The progress of a search for the aborted transactions that overlap a read.
+struct AbortedTransactionSearch {
+    /// The offset at which the search for abort markers continues.
+    var offset: Offset
+    var found: [AbortedTransaction] = []
+}
+
 /// The methods that read records from tiered storage.
 ///
 /// A read never waits, and uses only cached data. If data is missing from the cache, the read starts a download and
@@ -18,6 +25,8 @@ extension TieredPartition {
     private static let quotaSetting = "remote.log.manager.fetch.max.bytes.per.second"
     /// The maximum number of read positions that the partition remembers.
     private static let cursorsMax = 1_024
+    /// The maximum number of interrupted searches for aborted transactions that the partition remembers.
+    private static let abortSearchesMax = 64
     /// The maximum number of segments that read-ahead covers.
     private static let readAheadSegmentsMax = 16
 
@@ -227,14 +236,31 @@ extension TieredPartition {
         }
     }
 
-    /// Returns the aborted transactions that overlap `offsets`. The abort marker of such a transaction may be in any
-    /// later segment, remote or local. The search stops at the first marker whose last stable offset is at or above the
-    /// end of `offsets` (KAFKA-17801).
+    /// Returns the aborted transactions that overlap `offsets`. An interrupted search continues where it stopped,
+    /// because the indexes of all later segments may not fit into the cache together.
     private func abortedTransactions(in offsets: Range<Offset>, _ remote: RemoteLog)
         throws(ReadInterruption) -> [AbortedTransaction]
     {
-        var found: [AbortedTransaction] = []
-        var offset = offsets.lowerBound
+        var search =
+            abortSearches.removeValue(forKey: offsets)
+            ?? AbortedTransactionSearch(offset: offsets.lowerBound)
+        do throws(ReadInterruption) {
+            return try continueSearch(
+                for: offsets, remote, at: &search.offset, found: &search.found)
+        } catch {
+            if abortSearches.count >= Self.abortSearchesMax { abortSearches = [:] }
+            abortSearches[offsets] = search
+            throw error
+        }
+    }
+
+    /// Continues the search for the aborted transactions that overlap `offsets`, and returns all of them. The abort
+    /// marker of such a transaction may be in any later segment, remote or local. The search stops at the first marker
+    /// whose last stable offset is at or above the end of `offsets` (KAFKA-17801).
+    private func continueSearch(
+        for offsets: Range<Offset>, _ remote: RemoteLog, at offset: inout Offset,
+        found: inout [AbortedTransaction]
+    ) throws(ReadInterruption) -> [AbortedTransaction] {
         while offset < remote.localOffsets.lowerBound {
             let part = try part(at: offset, in: remote)
             for transaction in try cached(part.segment).abortedTransactions()

@@ -57,6 +57,8 @@ final class TieredPartition {
     var wakeTime = Instant.distantFuture
     /// The positions at which recent reads stopped, keyed by the offset that each reader will request next.
     var cursors: [Offset: SegmentCursor] = [:]
+    /// The searches for aborted transactions that a download has interrupted, keyed by the offsets of their reads.
+    var abortSearches: [Range<Offset>: AbortedTransactionSearch] = [:]
     /// The searches by timestamp that wait for a download.
     var waitingSearches: [() -> Void] = []
     private(set) lazy var waiter = makeWaiter()

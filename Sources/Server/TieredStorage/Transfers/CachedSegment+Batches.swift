@@ -56,15 +56,22 @@ extension CachedSegment {
         return cursor
     }
 
-    /// Returns an offset below which all records of the segment are older than `target`.
-    func offset(before target: Timestamp) throws(ReadInterruption) -> Offset {
+    /// Returns the last entry of the time index whose timestamp is below `target`, or nil if there is no such entry
+    /// within the segment's offsets. Unless the entry is corrupt, no record up to its offset has a larger timestamp.
+    func timeIndexEntry(before target: Timestamp) throws(ReadInterruption)
+        -> (timestamp: Timestamp, offset: Offset)?
+    {
         let index = try index(.timestamp)
         let entry = Self.lastEntry(in: index, size: Self.timeEntrySize) {
             index.integer(at: $0, as: Int64.self) < target.rawValue
         }
-        let relative = entry.map { Int64(index.integer(at: $0 + 8, as: Int32.self)) } ?? 0
-        return metadata.startOffset
-            + min(max(relative, 0), metadata.endOffset - metadata.startOffset)
+        guard let entry else { return nil }
+        let relative = Int64(index.integer(at: entry + 8, as: Int32.self))
+        guard relative >= 0, relative <= metadata.endOffset - metadata.startOffset else {
+            return nil
+        }
+        let timestamp = Timestamp(index.integer(at: entry, as: Int64.self))
+        return timestamp < target ? (timestamp, metadata.startOffset + relative) : nil
     }
 
     /// Returns the byte position of the last index entry for which the monotonic predicate `isBefore` is true.

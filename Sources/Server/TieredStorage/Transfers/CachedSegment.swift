@@ -168,9 +168,30 @@ struct CachedSegment {
                 "a batch claims \(positions.count) bytes, which is too large for "
                     + "remote.log.reader.cache.bytes", at: positions.prefix(1))
         }
+        let missing = missingSources(of: positions, manifest)
+        let needed = missing.map { (key: key(.records($0.entry)), size: $0.entry.count) }
+        guard needed.count < 2 || service.readCache.makeRoom(for: needed, now: loop.now) else {
+            throw .throttled(until: loop.now + Self.fullCacheBackoff)
+        }
         var interruption: ReadInterruption?
-        var next = positions.lowerBound
         // All missing blocks are requested before the first interruption is thrown.
+        for (positions, entry) in missing {
+            do throws(ReadInterruption) {
+                let downloaded = try records(at: entry, manifest)
+                sources.append(Source(positions: positions, records: downloaded))
+            } catch {
+                interruption = interruption ?? error
+            }
+        }
+        if let interruption { throw interruption }
+    }
+
+    /// Returns the ranges that `sources` lacks to cover `positions`, each with the range of its cache entry.
+    private func missingSources(of positions: Range<Int>, _ manifest: SegmentManifest)
+        -> [(positions: Range<Int>, entry: Range<Int>)]
+    {
+        var missing: [(positions: Range<Int>, entry: Range<Int>)] = []
+        var next = positions.lowerBound
         while next < positions.upperBound {
             if let known = source(at: next) {
                 next = known.positions.upperBound
@@ -181,14 +202,9 @@ struct CachedSegment {
             for later in sources where later.positions.lowerBound > start {
                 next = min(next, later.positions.lowerBound)
             }
-            do throws(ReadInterruption) {
-                let downloaded = try records(at: entry, manifest)
-                sources.append(Source(positions: start..<next, records: downloaded))
-            } catch {
-                interruption = interruption ?? error
-            }
+            missing.append((start..<next, entry))
         }
-        if let interruption { throw interruption }
+        return missing
     }
 
     /// Returns the bytes at `positions`, which must be a non-empty range within the segment.
