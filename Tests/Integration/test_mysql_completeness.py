@@ -487,6 +487,29 @@ class BadInput:
         self.sql(insert([2]))
         self.assert_changes([("c", 2)])
 
+    def test_the_task_fails_again_if_the_filters_exclude_and_then_include_a_table_that_lacks_rows(self):
+        self.prepare("reverted", ITEMS + SIGNALS, 1, table_include_list="reverted.signals")
+        self.start_streaming()
+        self.reconfigure(table_include_list="reverted.signals,reverted.items")
+        self.assert_fails("have no events: reverted.items. ")
+        self.reconfigure()
+        self.wait_for_recovery()
+        self.sql(insert([2]))
+        self.wait_until_committed()
+        self.reconfigure(table_include_list="reverted.signals,reverted.items")
+        self.assert_fails("have no events: reverted.items. ")
+
+    def test_a_captured_table_that_is_renamed_through_temporary_names_does_not_fail_the_task(self):
+        self.prepare("detour", rows=1, table_include_list="detour.items,detour.first,detour.second")
+        self.start_streaming()
+        self.sql("""RENAME TABLE items TO tmp, tmp TO first; RENAME TABLE first TO test.detour;
+            RENAME TABLE test.detour TO test.tmp; RENAME TABLE test.tmp TO second""")
+        self.wait_for_warning("may have rows without events: detour.second. ")
+        for key in 2, 3:
+            self.sql(f"INSERT INTO second (id) VALUES ({key})")
+            self.wait_until_committed()
+        self.assertNotIn("earlier rows have no events", self.status())
+
     def test_added_tables_whose_rows_all_have_events_cause_only_a_warning(self):
         setup = ITEMS + "CREATE TABLE vacant (id int PRIMARY KEY); CREATE TABLE copy LIKE items;"
         self.prepare("unsure", setup, 1, table_include_list="unsure.items,unsure.renamed")

@@ -141,7 +141,7 @@ import Testing
     @Test func `a rename adds a table only if the table's rows are in no topic`() throws {
         let cases: [(String, [String])] = [
             ("RENAME TABLE other.a TO a", ["shop.a"]), ("RENAME TABLE items TO a", []),
-            ("RENAME TABLE other.a TO a, a TO b", ["shop.a", "shop.b"]),
+            ("RENAME TABLE other.a TO a, a TO b", ["shop.b"]),
             ("RENAME TABLE items TO a, a TO b", []),
             ("RENAME TABLE items TO other.old, other.copy TO items", []),
         ]

@@ -391,7 +391,7 @@ final class BinlogDecoder {
                 signals.append(cells)
             }
         }
-        if format.operation == .create, !position.scope.addedTables.isEmpty {
+        if format.operation == .create, !position.scope.added.entries.isEmpty {
             let inserted = count - transaction.rows[table.qualifiedName, default: 0]
             position.scope.recordInserts(inserted, into: table.name.description)
         }
@@ -405,7 +405,7 @@ final class BinlogDecoder {
     private func execute(signal cells: [Value], position: inout BinlogPosition) {
         let texts = cells.map { $0.string ?? $0.integer.map { String($0) } ?? "" }
         if LossWarnings.clear(warnings, ifRequestedBy: texts) {
-            position.scope.addedTables = []
+            position.scope.acceptLosses()
             position.scope.updateWarning(in: warnings)
         } else {
             position.snapshots.execute(signal: texts, settings: settings.common, warnings: warnings)

@@ -185,17 +185,19 @@ final class BinlogSession {
     private func countRowsOfAddedTables(among captured: [TableName], position: inout BinlogPosition)
         throws
     {
-        let added = captured.filter { position.scope.addedTables.contains($0.description) }
+        let addedNames = Set(position.scope.addedTables)
+        let added = captured.filter { addedNames.contains($0.description) }
         var counts: [String: Int64] = [:]
         for name in added { counts[name.description] = try rowCount(of: name) }
-        position.scope.addedTables = added.map(\.description).filter { counts[$0] != 0 }
+        position.scope.removeEmptyTables(rowCounts: counts)
         pendingRowCounts = counts.isEmpty ? nil : (counts, try catalog.binlogStatus().end)
     }
 
-    /// Counts the rows of a table up to `CaptureScope.countedRowsMax`. Returns nil if the user may not read the table.
+    /// Counts the rows of a table up to `AddedTableList.countedRowsMax`. Returns nil if the user may not read the
+    /// table.
     private func rowCount(of table: TableName) throws -> Int64? {
         do {
-            return try catalog.countRows(of: table, upTo: CaptureScope.countedRowsMax)
+            return try catalog.countRows(of: table, upTo: AddedTableList.countedRowsMax)
         } catch is MissingPrivilege {
             return nil
         }
@@ -229,7 +231,7 @@ final class BinlogSession {
         if !position.snapshots.contains(SnapshotRequest(.initial)) {
             position.snapshots.append(CaptureScope.snapshot(of: revealed))
         }
-        position.scope.addedTables += revealed.map(\.description)
+        position.scope.add(revealed: revealed)
         position.scope.grants = grants
         // Add the tables to the history. Otherwise the next change of the privileges would cause another snapshot of
         // these tables.

@@ -38,10 +38,11 @@ struct StatementDecoder {
             }
         }
         entry.effects = try trackedPart(of: effects)
-        guard !entry.effects.tables.isEmpty || entry.effects.database != nil else { return effects }
-        try writer.writeSchemaChanges(entry, source: place.source)
-        try history.append(entry, endingAt: place.end, position: &position)
-        tables.invalidate(effects)
+        if !entry.effects.tables.isEmpty || entry.effects.database != nil {
+            try writer.writeSchemaChanges(entry, source: place.source)
+            try history.append(entry, endingAt: place.end, position: &position)
+            tables.invalidate(effects)
+        }
         if !place.ignoresRows { try position.scope.record(effects, settings: settings) }
         return effects
     }

@@ -18,23 +18,10 @@ struct CaptureScope: Equatable {
     /// The maximum number of tables in each list of an offset.
     private static let listedTablesMax = 100
     private static let formerTablesMax = 16
-    /// The maximum number of rows that the task counts in an added table.
-    static let countedRowsMax: Int64 = 10_000
 
     /// The include and exclude lists of databases and of tables, or an empty array if the lists are unknown.
     private var lists: [[String]] = []
-    var addedTables: [String] = [] {
-        didSet {
-            let names = Array(addedTables.prefix(Self.listedTablesMax))
-            addedTables = names
-            confirmedTables = confirmedTables.filter { names.contains($0) }
-            insertedRows = insertedRows.filter { names.contains($0.key) }
-        }
-    }
-    /// The added tables that are known to have rows without events.
-    private(set) var confirmedTables: [String] = []
-    /// For each added table, an upper bound on the number of rows that have events, up to `countedRowsMax`.
-    private var insertedRows: [String: Int64] = [:]
+    private(set) var added = AddedTableList()
     /// The include and exclude lists before their last change. The tables that these lists select may already have
     /// events.
     private var formerLists: [[String]] = []
@@ -54,30 +41,23 @@ struct CaptureScope: Equatable {
     init() {}
 
     init(stored json: JSONValue?) {
-        (lists, addedTables) = (
-            json?["lists"]?.array?.map { Optional($0).strings } ?? [], (json?["added"]).strings
-        )
-        (confirmedTables, formerTables) = (
-            (json?["confirmed"]).strings, (json?["former"]).strings
-        )
+        lists = json?["lists"]?.array?.map { Optional($0).strings } ?? []
+        added = AddedTableList(stored: json?["added"])
+        formerTables = (json?["former"]).strings
         formerLists = json?["former_lists"]?.array?.map { Optional($0).strings } ?? []
-        for member in json?["inserted"]?.members ?? [] {
-            let count = member.value.number?.int64 ?? Self.countedRowsMax
-            insertedRows[member.name] = min(max(count, 0), Self.countedRowsMax)
-        }
         cascadingTables = (json?["cascading"]).strings
         grants = json?["grants"]?.string
         hasCompleteHistory = json?["complete_history"]?.bool ?? false
     }
 
+    /// The added tables that are captured now.
+    var addedTables: [String] { added.captured.map(\.name) }
+    /// The added tables that are known to have rows without events.
+    var confirmedTables: [String] { added.captured.filter(\.isConfirmed).map(\.name) }
+
     var stored: String {
-        let inserted = insertedRows.sorted { $0.key < $1.key }.map {
-            JSONValue.Member(name: $0.key, value: .integer($0.value))
-        }
-        return JSONValue(fields: [
-            "lists": lists.jsonValue, "added": addedTables.jsonValue,
-            "confirmed": confirmedTables.isEmpty ? nil : confirmedTables.jsonValue,
-            "inserted": inserted.isEmpty ? nil : JSONValue.object(inserted),
+        JSONValue(fields: [
+            "lists": lists.jsonValue, "added": added.stored,
             "former": formerTables.isEmpty ? nil : formerTables.jsonValue,
             "former_lists": formerLists.isEmpty ? nil : formerLists.jsonValue,
             "cascading": cascadingTables.isEmpty ? nil : cascadingTables.jsonValue,
@@ -91,10 +71,18 @@ struct CaptureScope: Equatable {
     {
         let filter = try SnapshotRequest(.initial).tables(settings.common)
         return try captured.filter { name in
-            guard known.tables[name] == nil, !addedTables.contains(name.description) else {
+            guard known.tables[name] == nil, added[name.description]?.presence != .captured else {
                 return false
             }
             return try filter.accepts(name.description)
+        }
+    }
+
+    /// Marks revealed tables as added until their snapshot is complete. The task has already requested that snapshot,
+    /// so a table that does not fit in the list needs no warning.
+    mutating func add(revealed names: [TableName]) {
+        for name in names.prefix(AddedTableList.entriesMax - added.captured.count) {
+            added[name.description] = .init(name: name.description)
         }
     }
 
@@ -116,24 +104,40 @@ struct CaptureScope: Equatable {
             CaptureKeys.tablesExcluded,
         ]
         let current = keys.map { settings[$0].texts }
+        let names = Set(captured.map(\.description))
+        for entry in added.entries where entry.presence == .captured && !names.contains(entry.name)
+        {
+            added[entry.name]?.presence = .uncaptured
+        }
+        for entry in added.entries where entry.presence == .uncaptured && names.contains(entry.name)
+        {
+            added[entry.name]?.presence = .captured
+        }
         if lists.count == current.count, lists != current {
-            let added = try Set(captured).subtracting(Self.tables(in: captured, selectedBy: lists))
-            addedTables = captured.filter {
-                addedTables.contains($0.description) || added.contains($0)
-            }.map(\.description)
-            if formerLists.count == current.count {
-                for name in try Self.tables(in: Array(added), selectedBy: formerLists) {
-                    recordInserts(Self.countedRowsMax, into: name.description)
-                }
+            let known = try Set(Self.tables(in: captured, selectedBy: lists))
+            for name in captured where !known.contains(name) {
+                var entry = try added[name.description] ?? newEntry(for: name)
+                entry.presence = .captured
+                added[name.description] = entry
             }
             formerLists = lists
         }
         lists = current
     }
 
+    /// Returns the entry for a table about which the task has no evidence. If the former filters select the table, any
+    /// of its rows may have an event, so the task cannot confirm a loss.
+    private func newEntry(for name: TableName) throws -> AddedTableList.Entry {
+        let wasSelected = try !Self.tables(in: [name], selectedBy: formerLists).isEmpty
+        return .init(
+            name: name.description, insertedRows: wasSelected ? AddedTableList.countedRowsMax : 0)
+    }
+
+    /// Returns the tables that the four include and exclude lists select, or no table if the lists are unknown.
     private static func tables(in names: [TableName], selectedBy lists: [[String]]) throws
         -> [TableName]
     {
+        guard lists.count == 4 else { return [] }
         let patterns = try lists.map { try NamePatterns($0) }
         let databases = NameFilter(include: patterns[0], exclude: patterns[1])
         let tables = NameFilter(include: patterns[2], exclude: patterns[3])
@@ -143,58 +147,96 @@ struct CaptureScope: Equatable {
     }
 
     /// Records that `count` more rows of a table may have events. This method has no effect unless the table is in
-    /// `addedTables`.
+    /// `added`.
     mutating func recordInserts(_ count: Int64, into name: String) {
-        guard addedTables.contains(name) else { return }
-        insertedRows[name] = min(insertedRows[name, default: 0] + count, Self.countedRowsMax)
+        guard let earlier = added[name]?.insertedRows else { return }
+        added[name]?.insertedRows = min(earlier + count, AddedTableList.countedRowsMax)
+    }
+
+    /// Removes the added tables that have no rows, because such a table lacks no events.
+    mutating func removeEmptyTables(rowCounts: [String: Int64]) {
+        for name in addedTables where rowCounts[name] == 0 { added[name] = nil }
     }
 
     /// Confirms the loss of rows in each added table that has more rows than the stream has delivered inserts for it.
     /// The stream must have passed the binlog position at which the rows were counted.
     mutating func confirmLosses(rowCounts: [String: Int64]) {
-        confirmedTables = addedTables.filter {
-            confirmedTables.contains($0) || rowCounts[$0, default: 0] > insertedRows[$0, default: 0]
+        for entry in added.captured where rowCounts[entry.name, default: 0] > entry.insertedRows {
+            added[entry.name]?.isConfirmed = true
         }
     }
+
+    /// Forgets the added tables, because the user has repaired or accepted their missing rows.
+    mutating func acceptLosses() { added.acceptLosses() }
 
     /// Records the effects of a DDL statement that can leave rows without change events. The statement may rename
     /// a table so that the connector starts to capture the table, or may add a cascading foreign key.
     mutating func record(_ effects: StatementEffects, settings: MySQLSettings) throws {
         var vacated: Set<TableName> = []
+        // The uncaptured names that this statement has given to complete tables. No row can change during the
+        // statement, so such a table is still complete if the statement renames the table again.
+        var temporaryNames: Set<TableName> = []
         for change in effects.tables {
-            let removed = change.kind == .drop ? change.name : change.previousName
-            if let removed, try settings.captures(removed) {
-                vacated.insert(removed)
-                let others = formerTables.filter { $0 != removed.description }
-                formerTables = others.suffix(Self.formerTablesMax - 1) + [removed.description]
-            }
-            guard try settings.captures(change.name) else { continue }
-            let name = change.name.description
-            if effects.addsCascadingKey, !cascadingTables.contains(name) {
+            let (name, isCaptured) = (change.name.description, try settings.captures(change.name))
+            if isCaptured, effects.addsCascadingKey, !cascadingTables.contains(name) {
                 cascadingTables.append(name)
             }
-            guard let previous = change.previousName else { continue }
+            if change.kind == .create, added[name]?.presence == .vacated { added[name] = nil }
+            guard let previous = change.kind == .drop ? change.name : change.previousName else {
+                continue
+            }
+            let (source, wasCaptured) = (
+                added[previous.description], try settings.captures(previous)
+            )
+            let isComplete =
+                temporaryNames.remove(previous) != nil || (wasCaptured && source == nil)
+            if wasCaptured {
+                vacated.insert(previous)
+                vacate(previous.description)
+            } else {
+                added[previous.description] = nil
+            }
+            guard change.kind != .drop else { continue }
             // A tool for online schema changes replaces a table with a copy, whose rows already have events.
             let replacesTable = formerTables.contains(name) || vacated.contains(change.name)
-            let hadEvents =
-                try settings.captures(previous) && !addedTables.contains(previous.description)
-            if replacesTable || hadEvents {
-                recordInserts(Self.countedRowsMax, into: name)
+            if !isCaptured {
+                if isComplete { temporaryNames.insert(change.name) }
+                let complete = AddedTableList.Entry(
+                    name: name, insertedRows: AddedTableList.countedRowsMax)
+                var entry = isComplete ? complete : source
+                entry?.presence = .uncaptured
+                added[name] = entry
+            } else if replacesTable || isComplete {
+                // If the name has an entry, the rows that the name's topic lacked are still missing.
+                added[name]?.presence = .captured
+                let inserted = source?.insertedRows ?? AddedTableList.countedRowsMax
+                recordInserts(max(inserted - (added[name]?.insertedRows ?? 0), 0), into: name)
             } else {
-                if !addedTables.contains(name) { addedTables.append(name) }
-                recordInserts(insertedRows[previous.description, default: 0], into: name)
+                var entry = try source ?? newEntry(for: previous)
+                entry.presence = .captured
+                added[name] = entry
             }
         }
+        guard case .drop(let database) = effects.database else { return }
+        for entry in added.entries where entry.name.hasPrefix(database + ".") {
+            added[entry.name] = nil
+        }
+    }
+
+    /// Records that a captured table was dropped or renamed.
+    private mutating func vacate(_ name: String) {
+        formerTables = formerTables.filter { $0 != name }.suffix(Self.formerTablesMax - 1) + [name]
+        added[name]?.presence = .vacated
     }
 
     /// Removes from `addedTables` the tables that a completed snapshot has read without a filter.
     mutating func snapshotCompleted(_ request: SnapshotRequest, settings: MySQLSettings) throws {
         let tables = try request.tables(settings.common)
-        addedTables = try addedTables.filter { name in
+        for name in addedTables {
             let schema = name.prefix { $0 != "." }
             let table = TableName(
                 schema: String(schema), table: String(name.dropFirst(schema.count + 1)))
-            return try !tables.accepts(name) || request.filter(for: table) != nil
+            if try tables.accepts(name), try request.filter(for: table) == nil { added[name] = nil }
         }
     }
 
@@ -204,10 +246,15 @@ struct CaptureScope: Equatable {
             "These tables were added to the captured tables after the snapshot, so their earlier rows have no events: "
             + "\(confirmedTables.abbreviatedList). Request a snapshot of the tables."
         warnings.set(Self.warningKind, confirmedTables.isEmpty ? nil : text)
-        let uncertain = addedTables.filter { !confirmedTables.contains($0) }
+        let uncertain = added.captured.filter { !$0.isConfirmed }.map(\.name)
         let uncertainText =
             "These tables were added to the captured tables after the snapshot, and may have rows without events: "
             + "\(uncertain.abbreviatedList). Run martlet connect verify, or request a snapshot of the tables."
         warnings.set("tablesMayLackRows", uncertain.isEmpty ? nil : uncertainText)
+        let overflowText =
+            "More than \(AddedTableList.entriesMax) tables were added to the captured tables after the snapshot, and "
+            + "the task has not checked the further tables for rows without events. Request a snapshot of all "
+            + "added tables, and then send the signal clear-warnings."
+        warnings.set("addedTablesUnchecked", added.hasOverflowed ? overflowText : nil)
     }
 }
