@@ -321,6 +321,36 @@ class Publications(CaptureTestCase):
         self.resume_connector()
         self.assert_only_warns_of("public.owned, public.renamed, public.vacant")
 
+    def test_a_detached_partition_fails_the_task_only_after_a_row_is_written_to_it(self):
+        self.prepare_publication(
+            "detached",
+            "FOR TABLE items, signals, parts WITH (publish_via_partition_root = true)",
+            setup="""CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY RANGE (id);
+            CREATE TABLE part PARTITION OF parts DEFAULT; INSERT INTO parts VALUES (1);""",
+        )
+        self.config["table.include.list"] = "public.items,public.part.*,public.later"
+        self.start_streaming()
+        self.wait_for_horizon()
+        self.while_stopped("INSERT INTO parts VALUES (2); ALTER TABLE parts DETACH PARTITION part")
+        self.wait_for_status("lacks them: public.part. Add the tables")
+        self.sql("VACUUM FULL part; CREATE TABLE later (id int PRIMARY KEY)")
+        self.wait_for_check_of("later")
+        self.while_stopped("INSERT INTO items VALUES (4)")
+        self.assert_converges()
+        self.assertNotIn("have rows, but", self.status())
+        self.sql("INSERT INTO part VALUES (3)")
+        self.wait_for_status("FAILED", "lacks them: public.part. Publish the tables")
+
+    def test_a_newly_included_table_fails_the_task_although_the_offset_cannot_list_all_tables(self):
+        tables = "".join(f"CREATE TABLE table_with_a_long_name_{n} (id int);" for n in range(330))
+        self.prepare_publication("numerous", "FOR ALL TABLES", tables)
+        self.config |= {"table.exclude.list": "public.items", "snapshot.include.collection.list": "public.signals"}
+        self.start_streaming()
+        self.wait_for_horizon()
+        self.assertNotIn("long_name", self.worker.offset(self.name)["captured_tables"])
+        self.worker.create(self.name, self.config | {"table.exclude.list": ""})
+        self.wait_for_status("FAILED", "they had rows before they were published, attached or renamed: public.items.")
+
     def test_a_snapshot_repairs_a_newly_included_table_although_the_task_restarts_during_the_snapshot(self):
         setup = """CREATE TABLE slow (id int PRIMARY KEY); INSERT INTO slow SELECT generate_series(1, 10000);
             CREATE SEQUENCE gate; CREATE FUNCTION delay() RETURNS bool LANGUAGE plpgsql AS $$ BEGIN

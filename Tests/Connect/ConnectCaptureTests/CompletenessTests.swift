@@ -91,6 +91,17 @@ import Testing
     }
 }
 
+extension TableLedger {
+    /// Updates the ledger for a database without partitions, whose tables have all OIDs up to `newestID`.
+    fileprivate mutating func update(
+        to states: [String: State], newestID: UInt32, probe: (RowProbe, String) -> Bool?
+    ) -> [String] {
+        let rootIDs = Dictionary(uniqueKeysWithValues: (1...newestID).map { ($0, $0) })
+        return update(
+            to: states, catalog: .init(rootIDs: rootIDs, nextTransactionID: 1), probe: probe)
+    }
+}
+
 @Suite struct TableLedgerTests {
     private typealias State = TableLedger.State
 

@@ -16,8 +16,8 @@ package struct LossWarnings: Equatable {
         "statementLogged", "tableDropped",
     ]
     private static let postgresKinds = [
-        "changesMayBeMissing", "incompleteKey", "keyNotInReplicaIdentity", "slotAheadOfOffset",
-        "systemChanged", "tablesRemoved", "valuesNotReselected",
+        "changesMayBeMissing", "incompleteKey", "keyNotInReplicaIdentity", "ledgerTooLarge",
+        "slotAheadOfOffset", "systemChanged", "tablesRemoved", "valuesNotReselected",
     ]
     private static let kinds = commonKinds + mySQLKinds + postgresKinds
     /// The kind of the warning that explains how to clear the other warnings.

@@ -72,6 +72,12 @@ final class PostgresCatalog {
         return UInt32(truncatingIfNeeded: try connection.row(query, count: 1)[0].integer ?? 0)
     }
 
+    /// Returns a transaction ID that is higher than the IDs of all transactions that have ended.
+    func nextTransactionID() throws -> UInt32 {
+        let query: SQLStatement = "SELECT txid_snapshot_xmax(txid_current_snapshot())"
+        return UInt32(truncatingIfNeeded: try connection.row(query, count: 1)[0].integer ?? 0)
+    }
+
     /// Returns all user tables in the order of their names.
     func tables() throws -> [Table] {
         let query: SQLStatement = """
@@ -228,6 +234,11 @@ final class PostgresCatalog {
         if id < Self.firstUserID { builtInTypes[id] = type }
         return type
     }
+}
+
+extension [PostgresCatalog.Table] {
+    /// The `rootID` of each table, by the table's OID.
+    var rootIDs: [UInt32: UInt32] { Dictionary(map { ($0.id, $0.rootID) }) { $1 } }
 }
 
 extension PostgresConnection {

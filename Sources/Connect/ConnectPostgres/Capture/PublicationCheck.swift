@@ -5,6 +5,8 @@ internal import SQLClient
 
 /// The database's tables at one point in time, and which of the tables are captured and published.
 struct PublicationCoverage {
+    private static let readAttemptsMax = 3
+
     let tables: [PostgresCatalog.Table]
     /// The tables that the connector's include and exclude lists select.
     let captured: [PostgresCatalog.Table]
@@ -14,13 +16,30 @@ struct PublicationCoverage {
     private let streamedRoots: Set<UInt32>
 
     init(_ catalog: PostgresCatalog) throws {
-        // List the tables first, so that a table created between the two queries is not reported as unpublished.
-        tables = try catalog.tables()
-        let published = try catalog.publishedTables(catalog.settings[PostgresKeys.publication])
-        self.published = published
+        let (tables, published) = try Self.readTables(catalog)
+        (self.tables, self.published) = (tables, published)
         captured = try tables.filter { try catalog.settings.common.captures($0.name) }
         streamedRoots = Set(
             captured.filter { $0.isPartitioned && published.contains($0.name) }.map(\.rootID))
+    }
+
+    /// Returns all tables and the names of the published tables. The queries are repeated if a partition is detached
+    /// between them, because that partition would seem to have left the publication while it was still attached.
+    private static func readTables(_ catalog: PostgresCatalog) throws -> (
+        [PostgresCatalog.Table], Set<TableName>
+    ) {
+        // List the tables first, so that a table created between the two queries is not reported as unpublished.
+        var tables = try catalog.tables()
+        var published: Set<TableName> = []
+        for attempt in 1...readAttemptsMax {
+            published = try catalog.publishedTables(catalog.settings[PostgresKeys.publication])
+            let later = try catalog.tables()
+            let rootIDs = later.rootIDs
+            let isUnchanged = tables.allSatisfy { rootIDs[$0.id, default: $0.rootID] == $0.rootID }
+            if isUnchanged || attempt == readAttemptsMax { break }
+            tables = later
+        }
+        return (tables, published)
     }
 
     /// True if any captured table is published as the root of its partitions.

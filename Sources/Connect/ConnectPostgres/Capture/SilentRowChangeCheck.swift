@@ -36,8 +36,9 @@ struct SilentRowChangeCheck {
             tables[table.name.description] = table
         }
         ledger.acceptTruncations(of: coverage.capturedLeaves)
-        let newestID = coverage.tables.map(\.id).max() ?? 0
-        let removed = try ledger.update(to: states, newestID: newestID) { probe, name in
+        let current = StreamHistory.Catalog(
+            rootIDs: coverage.tables.rootIDs, nextTransactionID: try catalog.nextTransactionID())
+        let removed = try ledger.update(to: states, catalog: current) { probe, name in
             try tables[name].flatMap { try evaluate(probe, about: $0) }
         }
         // Do not warn about a table that still exists, because the user may have excluded the table on purpose.
@@ -52,21 +53,22 @@ struct SilentRowChangeCheck {
             )
         }
         Self.updateWarnings(ledger, to: catalog.warnings)
-        try checkUnstreamedTables()
+        try checkUnstreamedTables(ledger: ledger)
     }
 
     /// Warns of the captured tables that have rows although the stream omits these tables. If the connector has no list
     /// of tables and does not maintain the publication, the user selects the tables through the publication instead.
-    private func checkUnstreamedTables() throws {
+    private func checkUnstreamedTables(ledger: TableLedger) throws {
         let settings = catalog.settings
         guard
             !settings[CaptureKeys.tablesIncluded].isEmpty
                 || settings[PostgresKeys.publicationMode] == .filtered
         else { return }
         let unstreamed = coverage.unpublished + coverage.capturedLeaves.filter(\.isUnlogged)
-        let names = try unstreamed.filter {
-            try evaluate(.hasRowsBefore(horizon: horizon), about: $0) == true
-        }.map(\.name.description)
+        let names = try ledger.lossProbes(
+            forUnstreamed: unstreamed, among: coverage.tables, horizon: horizon
+        )
+        .filter { try evaluate($0.probe, about: $0.table) == true }.map(\.table.name.description)
         let text =
             "These captured tables have rows, but they are unlogged or the publication \(publication) lacks them: "
             + "\(names.abbreviatedList). Publish the tables and request a snapshot, or exclude the tables."
@@ -109,6 +111,14 @@ struct SilentRowChangeCheck {
                 + "a snapshot of them through signal.data.collection. A snapshot has no events for deleted rows."
             warnings.set(event, names.isEmpty ? nil : text)
         }
+        // This warning remains until the user clears it, because a restarted task cannot know what the offset omitted.
+        guard ledger.hasOverflowed else { return }
+        warnings.set(
+            "ledgerTooLarge",
+            "The state of the captured tables has exceeded the size limit of the offset, so a restarted task may not "
+                + "report the tables that lack events. Request a snapshot of each table that you add, and run "
+                + "martlet connect verify. Alternatively, divide the tables among several connectors."
+        )
     }
 
     /// Returns, for each table, a hash of the catalog rows that add the table or its parent to the publication. The
@@ -168,6 +178,8 @@ struct SilentRowChangeCheck {
             case .hasRows: "bool_or(true)"
             case .hasRowsBefore(let horizon):
                 "age('\(horizon)'::xid) >= 0 AND bool_or(age(writer) > age('\(horizon)'::xid))"
+            case .hasRowsSince(let transactionID):
+                "bool_or(age(writer) BETWEEN 0 AND age('\(transactionID)'::xid))"
             case .hasRowsFromBeforeCapture:
                 // Compare with the `xmin` in pg_type, which changes with a rename but not with GRANT or CREATE INDEX.
                 """
@@ -190,8 +202,10 @@ struct SilentRowChangeCheck {
             }
         } catch let error as SQLError where error.kind == .permission {
             // Without the privilege to read the rows, the task cannot confirm a loss, but warns of a possible loss.
-            if case .hasRowsBefore = probe { return false }
-            return true
+            switch probe {
+            case .hasRowsBefore, .hasRowsSince: return false
+            case .hasRows, .hasRowsFromBeforeCapture, .wasRewritten: return true
+            }
         } catch let error as SQLError
             where error.sqlState == Self.lockNotAvailableState
             || PostgresCatalog.undefinedObjectStates.contains(error.sqlState)

@@ -44,8 +44,10 @@ struct TableLedger: Equatable {
     /// A condition that the task tests on the rows of a table.
     enum RowProbe: Equatable {
         case hasRows
-        /// Tests whether any row has a transaction ID that precedes a horizon. Only this probe can confirm a loss.
+        /// Tests whether any row has a transaction ID that precedes a horizon. This probe can confirm a loss.
         case hasRowsBefore(horizon: UInt32)
+        /// Tests whether any row has the given transaction ID or a later ID. This probe can confirm a loss.
+        case hasRowsSince(transactionID: UInt32)
         /// Tests whether any row seems older than the table's name, attachment or publication. A new owner or a long
         /// transaction can also satisfy this probe.
         case hasRowsFromBeforeCapture
@@ -59,34 +61,36 @@ struct TableLedger: Equatable {
         var gap: EventGap?
         /// True if a snapshot of the table began after events were missed.
         var isBeingRepaired = false
-        /// True if neither the stream nor a snapshot has ever included the table.
-        var hasNoEvents = false
     }
 
-    /// The maximum size of the ledger in a source offset, in bytes. A larger ledger stores only its gaps.
+    /// The maximum size of the ledger in a source offset, in bytes. A larger ledger omits the entries that have no
+    /// gap.
     static let storedBytesMax = 16_384
-    private static let formerIDsMax = 64
 
     private(set) var entries: [String: Entry] = [:]
     /// The highest OID of any table at the last check, or nil before the first check.
     private var newestID: UInt32?
     /// All transactions with a lower ID had ended before a completed check, and the stream has passed their commits.
     private var horizon: UInt32?
-    /// The OIDs of the latest tables that have left the ledger. Their rows may have events.
-    private var formerIDs: [UInt32] = []
+    private var history = StreamHistory()
+    /// True if the ledger was restored from an offset that omits entries, and has not been updated since.
+    private var lacksEntries = false
     /// True if the last update has found no table locked, so that `entries` describes all captured tables.
     private(set) var isComplete = true
     /// The OIDs of the tables for which the stream has reported a TRUNCATE since the last check.
     private var truncatedIDs: Set<UInt32> = []
     /// The JSON text for the offset. It is cached because every poll returns an offset.
     private(set) var stored: String?
+    /// True if the gaps or the history do not fit in `stored`, so that a restart can hide missing events.
+    private(set) var hasOverflowed = false
 
     init() {}
 
     init(stored json: JSONValue) {
         newestID = json["newest"]?.string.flatMap { UInt32($0) }
         horizon = json["horizon"]?.string.flatMap { UInt32($0) }
-        formerIDs = json["former"].strings.compactMap { UInt32($0) }
+        history = StreamHistory(stored: json["history"])
+        lacksEntries = json["partial"]?.bool ?? false
         truncatedIDs = Set(json["truncated"].strings.compactMap { UInt32($0) })
         for member in json["tables"]?.members ?? [] {
             let parts = (member.value.string ?? "").split(
@@ -98,8 +102,7 @@ struct TableLedger: Equatable {
                     id: numbers[0], file: numbers[1], membership: String(parts[4]),
                     nameVersion: NameVersion(writer: numbers[2], owner: numbers[3])),
                 gap: EventGap(rawValue: String(parts[5])),
-                isBeingRepaired: parts[6...].contains("repairing"),
-                hasNoEvents: parts[6...].contains("no_events"))
+                isBeingRepaired: parts[6...].contains("repairing"))
         }
         updateStoredJSON()
     }
@@ -110,11 +113,14 @@ struct TableLedger: Equatable {
     ///   update repeats the comparison for a locked table.
     /// - Returns: the names of the tables that are no longer captured.
     mutating func update(
-        to states: [String: State], newestID: UInt32, probe: (RowProbe, String) throws -> Bool?
+        to states: [String: State], catalog: StreamHistory.Catalog,
+        probe: (RowProbe, String) throws -> Bool?
     ) rethrows -> [String] {
         let removed = entries.keys.filter { states[$0] == nil }.sorted()
-        let removedIDs = removed.compactMap { entries[$0]?.state.id }
-        formerIDs = Array((formerIDs + removedIDs).suffix(Self.formerIDsMax))
+        // A table whose loss was never repaired must fail the task again if the table returns under any name.
+        history.remove(Self.idsWithEarlierRows(among: removed.compactMap { entries[$0] }))
+        // The first update precedes the initial snapshot, which also reads the unpublished tables.
+        if newestID == nil { for state in states.values { history.insert(state.id) } }
         var updated: [String: Entry] = [:]
         isComplete = true
         for (name, state) in states.sorted(by: { $0.key < $1.key }) {
@@ -122,20 +128,28 @@ struct TableLedger: Equatable {
             updated[name] = entry ?? entries[name]
             isComplete = isComplete && entry != nil
         }
-        entries = updated
-        if isComplete { self.newestID = newestID }
+        (entries, lacksEntries) = (updated, false)
+        let streamed = entries.values.map(\.state).filter { !$0.membership.isEmpty }
+        history.update(streamedIDs: Set(streamed.map(\.id)), catalog: catalog)
+        if isComplete { newestID = catalog.rootIDs.keys.max() ?? 0 }
         updateStoredJSON()
         return removed
+    }
+
+    private static func idsWithEarlierRows(among entries: [Entry]) -> [UInt32] {
+        entries.filter { $0.gap == .earlierRows }.map(\.state.id)
     }
 
     /// Returns a table's entry for its new state, or nil if the table is locked.
     private func updatedEntry(_ old: Entry?, to state: State, probe: (RowProbe) throws -> Bool?)
         rethrows -> Entry?
     {
-        let isNew = newestID != nil && !formerIDs.contains(state.id)
-        var entry = old ?? Entry(state: state, hasNoEvents: isNew)
+        let status = history.statuses[state.id]
+        var entry = old ?? Entry(state: state)
+        // The offset has omitted this table's earlier state, so the task cannot compare the states.
+        if old == nil, lacksEntries, case .streamed = status { return entry }
         var candidates = possibleGap(from: old?.state, to: state).map { [$0] } ?? []
-        if candidates.first?.0 == .possibleEarlierRows, entry.hasNoEvents, let horizon {
+        if candidates.first?.0 == .possibleEarlierRows, status == nil, let horizon {
             candidates.insert((.earlierRows, .hasRowsBefore(horizon: horizon)), at: 0)
         }
         for (gap, condition) in candidates {
@@ -147,8 +161,27 @@ struct TableLedger: Equatable {
             break
         }
         entry.state = state
-        if !state.membership.isEmpty { entry.hasNoEvents = false }
         return entry
+    }
+
+    /// Returns the probe that confirms a loss in each of the captured tables that the stream omits.
+    ///
+    /// The rows of a detached partition have events, so only a later write confirms a loss. A partitioned table that
+    /// contains such a partition gets no probe, because a query of that table also returns the partition's rows.
+    ///
+    /// - Parameter all: all tables of the database.
+    /// - Parameter horizon: the ID of the oldest transaction that was running when the check began.
+    func lossProbes(
+        forUnstreamed tables: [PostgresCatalog.Table], among all: [PostgresCatalog.Table],
+        horizon: UInt32
+    ) -> [(table: PostgresCatalog.Table, probe: RowProbe)] {
+        func probeIfDetached(_ table: PostgresCatalog.Table) -> RowProbe? {
+            guard case .detached(let next) = history.statuses[table.id] else { return nil }
+            return .hasRowsSince(transactionID: next)
+        }
+        let detachedRootIDs = Set(all.filter { probeIfDetached($0) != nil }.map(\.rootID))
+        return tables.filter { !($0.isPartitioned && detachedRootIDs.contains($0.rootID)) }
+            .map { ($0, probeIfDetached($0) ?? .hasRowsBefore(horizon: horizon)) }
     }
 
     /// Records the horizon of a complete update, after the stream has passed the WAL position of that update.
@@ -187,7 +220,7 @@ struct TableLedger: Equatable {
     mutating func snapshotStarted(ofTables names: [String]) {
         for name in names {
             entries[name]?.isBeingRepaired = true
-            entries[name]?.hasNoEvents = false
+            if let id = entries[name]?.state.id { history.insert(id) }
         }
         updateStoredJSON()
     }
@@ -201,6 +234,7 @@ struct TableLedger: Equatable {
     /// Marks all tables as complete, because the user has repaired or accepted the missing events.
     mutating func acceptGaps() {
         entries = entries.mapValues { Entry(state: $0.state) }
+        for entry in entries.values { history.insert(entry.state.id) }
         updateStoredJSON()
     }
 
@@ -220,30 +254,37 @@ struct TableLedger: Equatable {
         truncatedIDs = []
     }
 
+    /// Stores as much of the ledger as fits in an offset.
     private mutating func updateStoredJSON() {
-        guard let newestID else { return }
+        guard newestID != nil else { return }
         let gaps = entries.filter { $0.value.gap != nil }
-        // Without `newest`, the first update after a restart keeps the gaps and compares nothing.
+        stored = json(of: entries, history: history) ?? json(of: gaps, history: history)
+        hasOverflowed = stored == nil
+        guard hasOverflowed else { return }
+        // A restarted task confirms the known losses again, because this history omits their tables.
+        var withoutLosses = history
+        withoutLosses.remove(Self.idsWithEarlierRows(among: Array(gaps.values)))
         stored =
-            json(of: entries, newestID: newestID)
-            ?? (gaps.isEmpty ? nil : json(of: gaps, newestID: nil))
+            json(of: [:], history: withoutLosses)
+            ?? (gaps.isEmpty ? nil : json(of: gaps, history: nil))
     }
 
-    /// Returns the JSON text of some entries, or nil if the text is too large for an offset.
-    private func json(of entries: [String: Entry], newestID: UInt32?) -> String? {
+    /// Returns the JSON text of some entries, or nil if the text is too large for an offset. Without a history, the
+    /// first update after a restart keeps the gaps and compares nothing.
+    private func json(of entries: [String: Entry], history: StreamHistory?) -> String? {
         let tables = entries.sorted { $0.key < $1.key }.map { name, entry in
             let (state, gap) = (entry.state, entry.gap?.rawValue ?? "")
             let numbers = [state.id, state.file, state.nameVersion.writer, state.nameVersion.owner]
             var parts = numbers.map { "\($0)" } + [state.membership, gap]
             if entry.isBeingRepaired, entry.gap != nil { parts.append("repairing") }
-            if entry.hasNoEvents { parts.append("no_events") }
             return JSONValue.Member(name: name, value: .string(parts.joined(separator: ":")))
         }
         let truncated = truncatedIDs.sorted().map { JSONValue.string("\($0)") }
-        let former = formerIDs.map { JSONValue.string("\($0)") }
+        let isPartial = lacksEntries || entries.count < self.entries.count
         let text = JSONValue(fields: [
-            "horizon": horizon.map { .string("\($0)") }, "former": .array(former),
-            "newest": newestID.map { .string("\($0)") }, "truncated": .array(truncated),
+            "horizon": horizon.map { .string("\($0)") }, "history": history?.stored,
+            "newest": history == nil ? nil : newestID.map { .string("\($0)") },
+            "partial": isPartial ? .bool(true) : nil, "truncated": .array(truncated),
             "tables": .object(tables),
         ]).text()
         return text.utf8.count <= Self.storedBytesMax ? text : nil
