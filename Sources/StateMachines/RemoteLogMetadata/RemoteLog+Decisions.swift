@@ -103,12 +103,16 @@ extension RemoteLog {
     ) -> [RemoteSegmentMetadata] {
         precondition(durableStart <= startOffset, "the durable start cannot exceed the log start")
         let uploadedEnd = uploadedEnd
+        lazy var missingOffsets = gaps(between: parts())
         return list.segments.filter { segment in
             switch segment.state {
             case .deleteStarted, .deleteFinished: return true
             // A segment with a higher leader epoch shows that a newer leader exists.
             case _ where segment.lastEpoch > leaderEpoch: return false
-            case .copyStarted: return segment.endOffset < uploadedEnd
+            case .copyStarted:
+                // If the metadata topic has lost the record that finished a copy, that copy has the only records.
+                return segment.endOffset < uploadedEnd
+                    && !missingOffsets.contains { $0.overlaps(segment.offsets) }
             case .copyFinished:
                 // Delete a segment that ends below the log start offset. Also delete a segment that an unclean election
                 // has removed from the log, but only after the segment has expired.

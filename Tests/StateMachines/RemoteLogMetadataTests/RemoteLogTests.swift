@@ -229,6 +229,18 @@ struct RemoteLogTests {
         #expect(bucket.log(local: 20..<30).offsetsWithoutMetadata == nil)
     }
 
+    @Test mutating func `an unfinished copy is kept while no other segment has its records`() {
+        bucket.add(0..<10)
+        let unfinished = bucket.add(10..<20, state: .copyStarted)
+        bucket.add(20..<30)
+        #expect(deleted(from: bucket.log(local: 30..<40)).isEmpty)
+        #expect(deleted(from: bucket.log(start: 20, local: 30..<40)) == [unfinished])
+        bucket.add(10..<15)
+        #expect(deleted(from: bucket.log(local: 30..<40)).isEmpty)
+        bucket.add(15..<20)
+        #expect(deleted(from: bucket.log(local: 30..<40)) == [unfinished])
+    }
+
     @Test mutating func `missing metadata is detected in the middle of the remote log`() {
         bucket.add(0..<10)
         bucket.add(2..<5)

@@ -96,6 +96,8 @@ final class RemoteMetadataStore: RemoteLogMetadataListener {
             guard let event = try RemoteLogEvent(decoding: value) else { return }
             cache.withLock { _ = $0.apply(event) }
         } catch {
+            // Stopping here would let one foreign record end tiered storage permanently. If the record described a
+            // segment, the replicas find the gap in their remote offsets, and keep that segment's objects.
             log.write(.error, "remoteLogMetadataSkipped", peer: "metadata", ["cause": error])
         }
     }
