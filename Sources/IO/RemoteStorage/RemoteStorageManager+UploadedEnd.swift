@@ -57,7 +57,11 @@ extension RemoteStorageManager {
                     }
                     candidates.add(parsed.name, uploadedAt: object.modificationTime)
                 }
-                if page.isTruncated, let last = page.objects.last {
+                if page.isTruncated {
+                    guard let last = page.objects.last, last.key != key else {
+                        let cause = "The listing of \(store.url)/\(prefix) repeats a page."
+                        return completion(.failure(.store(ObjectStorageError(.rejected, cause))))
+                    }
                     listSegments(
                         prefix: prefix, after: last.key, earlier: candidates, completion: completion
                     )

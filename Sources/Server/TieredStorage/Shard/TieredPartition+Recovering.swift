@@ -90,8 +90,8 @@ extension TieredPartition {
                 "the log ends at offset \(log.logEndOffset.rawValue), but the bucket has the records "
                 + "below offset \(end.rawValue)."
         case .success(nil):
-            guard log.remoteStartOffset != nil else { return nil }
-            finding = "the bucket has none of the log's remote segments."
+            // The log may be stale even so, because the store may be unmounted, or all segments may have expired.
+            finding = "the bucket has no segment with which the log can be compared."
         }
         return RemoteLogFailure(
             .metadata, "\(RemoteLogMetadataTopic.name) is unavailable, and \(finding)")
