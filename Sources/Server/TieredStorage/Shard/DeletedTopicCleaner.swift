@@ -56,7 +56,8 @@ final class DeletedTopicCleaner {
         isRunning = true
         service.ownership.confirm(
             context.callback { [self] (failure: RemoteLogFailure?) in
-                delete(due[...], after: failure)
+                if let failure { log(failure) }
+                delete(failure == nil ? due[...] : [])
             })
     }
 
@@ -79,21 +80,27 @@ final class DeletedTopicCleaner {
             context: context)
     }
 
-    /// Deletes the segments of the partitions in `keys`, one partition at a time. A failure ends the pass, and the next
-    /// call of `run` retries the remaining partitions.
-    private func delete(_ keys: ArraySlice<PartitionKey>, after failure: RemoteLogFailure?) {
-        if let failure {
-            context.node.log.write(
-                .warn, "remoteLogOperationFailed", peer: "deleteTopic",
-                ["operation": "deleteTopic", "cause": failure.description])
-        }
-        var keys = failure == nil ? keys : []
+    /// Deletes the segments of `keys`, one partition at a time. A partition whose deletion fails is skipped until the
+    /// next call of `run`, so that an object that cannot be deleted does not block the other partitions.
+    private func delete(_ keys: ArraySlice<PartitionKey>) {
+        var keys = keys
         while let key = keys.first {
             if let deletion = deletion(of: key) {
-                return deletion.run { [self, keys] in delete(keys, after: $0) }
+                return deletion.run { [self, keys] failure in
+                    guard let failure else { return delete(keys) }
+                    log(failure)
+                    // Without the metadata topic, the deletions of all partitions would fail.
+                    delete(failure.cause == .metadata ? [] : keys.dropFirst())
+                }
             }
             keys.removeFirst()
         }
         isRunning = false
+    }
+
+    private func log(_ failure: RemoteLogFailure) {
+        context.node.log.write(
+            .warn, "remoteLogOperationFailed", peer: "deleteTopic",
+            ["operation": "deleteTopic", "cause": failure.description])
     }
 }
