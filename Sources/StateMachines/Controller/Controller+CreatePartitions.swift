@@ -53,6 +53,12 @@ extension Controller {
         guard let topic = draft.image.topic(named: growth.topic) else {
             throw ControllerError(.unknownTopicOrPartition)
         }
+        guard growth.topic != "__remote_log_metadata" else {
+            throw ControllerError(
+                .policyViolation,
+                "Partitions cannot be added to \(growth.topic), because its partition count determines "
+                    + "which partition has the metadata of each remote segment.")
+        }
         let present = topic.partitionCount
         let added = Int(growth.count) - present
         guard added != 0 else {
