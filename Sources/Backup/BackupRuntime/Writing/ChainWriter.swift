@@ -217,7 +217,8 @@ final class ChainWriter {
         let rate = context.configuration.bytesPerSecond
         let bytesMax = min(Self.fetchBytesMax, Int(rate ?? .max))
         schedule(at: context.nextFetchTime) { [self] in
-            source.fetch(fetches, in: topology, bytesMax: bytesMax) { [self] results in
+            source.fetch(fetches, in: topology, bytesMax: bytesMax, waitsForRecords: emptyCount > 0)
+            { [self] results in
                 var results = results
                 let pendingBytes = session.pendingBytes
                 let (continued, size) = receive(&results, of: fetches)

@@ -25,6 +25,7 @@ final class SourceCluster {
     /// The size limit of one Fetch response. For a larger buffer, the allocator would map new memory each time, which
     /// costs CPU time.
     private static let responseBytesMax = 3 << 20
+    private static let fetchWaitMs: Int32 = 500
 
     let admin: LoopAdmin
     private let requestTimeout: Duration
@@ -212,8 +213,12 @@ final class SourceCluster {
 
     /// Sends one Fetch request to each leader. The total size of the responses is about `bytesMax` bytes at most, but a
     /// response may exceed its limit to return one batch (KIP-74).
+    ///
+    /// - Parameter waitsForRecords: Whether a leader may delay an empty response. A leader that is downloading records
+    ///   from tiered storage otherwise returns no records.
     func fetch(
         _ fetches: [BackupSession.Fetch], in topology: ClusterTopology, bytesMax: Int,
+        waitsForRecords: Bool = false,
         then: @escaping (PartitionResults<BackupSession.FetchResult>) -> Void
     ) {
         var results = PartitionResults<BackupSession.FetchResult>()
@@ -222,7 +227,9 @@ final class SourceCluster {
             clamping: min(Self.responseBytesMax, max(1, bytesMax / max(1, groups.count))))
         gather(groups) { (group, done: @escaping (Bool) -> Void) in
             let topics = group.topics.map { Self.fetchTopic($0, topology, limit) }
-            let request = FetchRequest(maxWaitMs: 0, minBytes: 0, maxBytes: limit, topics: topics)
+            let request = FetchRequest(
+                maxWaitMs: waitsForRecords ? Self.fetchWaitMs : 0,
+                minBytes: waitsForRecords ? 1 : 0, maxBytes: limit, topics: topics)
             // Version 12 detects truncation, and version 13 identifies topics by ID.
             let versions: ClosedRange<Int16> =
                 topics.contains { $0.topicID.isZero } ? 12...12 : 12...13
