@@ -118,6 +118,24 @@ struct TieredLogTests {
     }
 
     @Test
+    func `an open transaction that began in a remote segment holds back the last stable offset`()
+        throws
+    {
+        var leader = try TestLog()
+        try leader.append([1])
+        try leader.send(7, 0)
+        try leader.log.roll(now: 1000)
+        let segment = try #require(leader.log.sealedSegments.first)
+        let source = try leader.log.uploadSource(for: segment, now: 1000)
+        let state = try LogContinuation(
+            at: 2, leaderEpochs: source.leaderEpochs, producerSnapshot: source.producerSnapshot,
+            producerExpiration: .hours(1), now: 1000)
+        let follower = try TestLog()
+        try follower.log.restart(from: state, remoteStart: 0, now: 1000)
+        #expect(follower.log.lastStableOffset(highWatermark: 2) == 1)
+    }
+
+    @Test
     func `a copy in another log directory indexes an aborted transaction that began remotely`()
         throws
     {

@@ -22,13 +22,13 @@ extension PartitionLog {
 
     /// The first offset that `read_committed` consumers must not read, or nil if no transaction is open.
     public var firstUnstableOffset: Offset? {
-        producers?.firstUnstableOffset.map { max($0, logStartOffset) }
+        producers?.firstUnstableOffset.map { max($0, earliestOffset) }
     }
 
     /// Returns the last stable offset, which is the exclusive upper bound for `read_committed` consumers.
     public func lastStableOffset(highWatermark: Offset) -> Offset {
         producers?.lastStableOffset(
-            highWatermark: highWatermark, logStartOffset: logStartOffset) ?? highWatermark
+            highWatermark: highWatermark, logStartOffset: earliestOffset) ?? highWatermark
     }
 
     /// Applies a new high watermark. Completed transactions below it no longer hold back the last stable offset.
