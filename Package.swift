@@ -72,7 +72,7 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("Groups", uses: "Metadata"),
         module("Transactions", uses: "Configuration", "InternalRecords"),
         module("Shares", uses: "Configuration", "InternalRecords"),
-        module("RemoteLogMetadata", uses: "Configuration", "InternalRecords"),
+        module("RemoteLogMetadata", uses: "Configuration", "InternalRecords", "ProducerState"),
     ],
     "Sources/IO": [
         module("LogDirectories", uses: "Ports", "ProducerState", "TextFormats", for: .dataPath),
@@ -184,7 +184,7 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("ToolKit", uses: "ClientSetup", "Diagnostics", "Metadata", "TimeFormats"),
         module("AdminTools", uses: "Balancing", "LogStorage", "ToolKit", for: .size),
         module(
-            "ClientTools", uses: "ObjectStore", "RegistryClient", "RemoteLogMetadata",
+            "ClientTools", uses: "LogStorage", "ObjectStore", "RegistryClient", "RemoteLogMetadata",
             "RemoteStorage", "ToolKit"),
         module("StorageTools", uses: "LogStorage", "RegistryServer", "ToolKit", for: .size),
         module("BackupTools", uses: "BackupRuntime", "ObjectStore", "StorageTools", for: .size),

@@ -74,7 +74,8 @@ public struct RemoteLogEvent: Sendable {
                 offsets: Offset(record.startOffset)..<Offset(record.endOffset + 1),
                 maxTimestamp: Timestamp(record.maxTimestampMs), size: record.segmentSizeInBytes,
                 leaderEpochs: epochs.sorted { $0.epoch < $1.epoch },
-                hasTransactionIndex: !record.txnIndexEmpty)
+                hasTransactionIndex: !record.txnIndexEmpty,
+                transactionIndexChecksum: try record.transactionIndexChecksum())
         else { throw .invalidValue("remote segment") }
         if let custom = record.customMetadata { segment.customMetadata = custom.detached() }
         let source = record.remoteLogSegmentID.topicIDPartition
@@ -140,6 +141,9 @@ public struct RemoteLogEvent: Sendable {
         }
         record.segmentSizeInBytes = segment.size
         record.txnIndexEmpty = !segment.hasTransactionIndex
+        if let checksum = segment.transactionIndexChecksum {
+            record.setTransactionIndexChecksum(checksum)
+        }
         return record
     }
 }

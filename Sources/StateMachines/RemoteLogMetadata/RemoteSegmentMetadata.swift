@@ -33,9 +33,11 @@ public struct RemoteSegmentMetadata: Sendable {
     private final class Details: Sendable {
         let leaderEpochs: [EpochStart]
         let customMetadata: SharedBytes?
+        let transactionIndexChecksum: UInt32?
 
-        init(_ leaderEpochs: [EpochStart], _ customMetadata: SharedBytes?) {
+        init(_ leaderEpochs: [EpochStart], _ customMetadata: SharedBytes?, _ checksum: UInt32?) {
             (self.leaderEpochs, self.customMetadata) = (leaderEpochs, customMetadata)
+            transactionIndexChecksum = checksum
         }
     }
 
@@ -59,7 +61,8 @@ public struct RemoteSegmentMetadata: Sendable {
     /// - Parameter leaderEpochs: The epochs in ascending order. Epochs without records in the segment are dropped.
     public init?(
         id: UUID, offsets: Range<Offset>, maxTimestamp: Timestamp, size: Int32,
-        leaderEpochs: [EpochStart], hasTransactionIndex: Bool
+        leaderEpochs: [EpochStart], hasTransactionIndex: Bool,
+        transactionIndexChecksum: UInt32? = nil
     ) {
         var epochs: [EpochStart] = []
         for entry in leaderEpochs where entry.startOffset < offsets.upperBound {
@@ -79,7 +82,9 @@ public struct RemoteSegmentMetadata: Sendable {
         self.size = size
         lastEpoch = last.epoch
         self.hasTransactionIndex = hasTransactionIndex
-        details = last.startOffset == startOffset ? nil : Details(epochs, nil)
+        if last.startOffset != startOffset || transactionIndexChecksum != nil {
+            details = Details(epochs, nil, transactionIndexChecksum)
+        }
     }
 
     public var offsets: Range<Offset> { startOffset..<endOffset.next }
@@ -92,8 +97,11 @@ public struct RemoteSegmentMetadata: Sendable {
     /// The custom metadata that the storage back end returned for the upload (KIP-917), or nil.
     public internal(set) var customMetadata: SharedBytes? {
         get { details?.customMetadata }
-        set { details = Details(leaderEpochs, newValue) }
+        set { details = Details(leaderEpochs, newValue, transactionIndexChecksum) }
     }
+
+    /// The CRC-32C of the transaction index, or nil if the index is empty or Apache Kafka has uploaded the segment.
+    var transactionIndexChecksum: UInt32? { details?.transactionIndexChecksum }
 
     /// Returns the leader epoch of the record at `offset`, or nil if the segment does not contain the offset.
     func epoch(at offset: Offset) -> LeaderEpoch? {

@@ -157,17 +157,3 @@ extension CachedSegment {
         }
     }
 }
-
-extension RemoteSegmentMetadata {
-    /// Decodes the transaction index of this segment. Throws if an entry is invalid or lies outside the segment.
-    func abortedTransactions(in index: SharedBytes) throws(DecodeError) -> [AbortedTransaction] {
-        var reader = ByteReader(index)
-        var transactions: [AbortedTransaction] = []
-        while reader.remaining > 0 {
-            let entry = try AbortedTransaction(from: &reader)
-            guard offsets.contains(entry.lastOffset) else { throw .invalidValue("LastOffset") }
-            transactions.append(entry)
-        }
-        return transactions
-    }
-}

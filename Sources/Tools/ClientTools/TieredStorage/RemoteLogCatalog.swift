@@ -10,7 +10,7 @@ struct RemoteLogCatalog {
     /// The IDs of the segments whose deletion has finished. That state is final.
     private(set) var deletedSegments: Set<UUID> = []
 
-    /// Reads all records that were committed before this call.
+    /// Reads all records that were committed before this call. Skips invalid records, as the brokers do.
     static func load(_ client: ClientConfiguration, on host: ToolContext) async throws(ToolFailure)
         -> RemoteLogCatalog
     {
@@ -26,9 +26,10 @@ struct RemoteLogCatalog {
                         catalog.apply(event)
                     }
                 } catch {
-                    throw .failed(
-                        "The record at offset \(record.offset.rawValue) of \(record.partition) is not remote log "
-                            + "metadata: \(error). Only brokers may write to that topic.")
+                    host.output.error(
+                        "Warning: The record at offset \(record.offset.rawValue) of \(record.partition) was skipped, "
+                            + "because it is not remote log metadata: \(error). Only brokers may write to that topic."
+                    )
                 }
             }
         }

@@ -1,8 +1,10 @@
 internal import Bytes
 internal import ClientRuntime
 internal import Diagnostics
+internal import LogStorage
 internal import Model
 internal import Ports
+internal import ProducerState
 internal import RemoteLogMetadata
 internal import RemoteStorage
 internal import ToolKit
@@ -191,25 +193,44 @@ struct RemoteLogVerification {
             return
                 "the manifest has \(manifest.segmentSize) bytes, but the metadata has \(segment.size)"
         }
-        var offsetIndex = SharedBytes.empty
+        var indexes: [RemoteIndexKind: SharedBytes] = [:]
         for kind in RemoteIndexKind.allCases {
-            let index = try await bucket.perform {
+            indexes[kind] = try await bucket.perform {
                 $0.readIndex(kind, of: manifest, completion: $1)
             }
-            if kind == .offset { offsetIndex = index }
         }
-        var scanner = RemoteSegmentScanner(segment, offsetIndex: offsetIndex)
+        if let problem = Self.findProblem(in: indexes, of: segment) { return problem }
+        var scanner = RemoteSegmentScanner(segment, offsetIndex: indexes[.offset] ?? .empty)
         while !scanner.isFinished {
             let range =
                 scanner.position..<scanner.position + max(Self.readSize, scanner.neededBytes)
             let pieces = try await bucket.perform {
                 $0.readRange(range, of: manifest, completion: $1)
             }
-            var writer = ByteWriter(capacity: pieces.reduce(0) { $0 + $1.count })
-            for piece in pieces { writer.bytes(piece) }
-            let bytes = writer.finish()
-            do { try scanner.scan(bytes) } catch { return error.description }
+            do { try scanner.scan(SharedBytes(joining: pieces)) } catch { return error.description }
         }
         return nil
+    }
+
+    /// Decodes the transaction index, the producer snapshot and the leader epochs as a broker does. Returns a
+    /// description of the first problem, or nil.
+    private static func findProblem(
+        in indexes: [RemoteIndexKind: SharedBytes], of segment: RemoteSegmentMetadata
+    ) -> String? {
+        do throws(DecodeError) {
+            _ = try segment.abortedTransactions(in: indexes[.transaction] ?? .empty)
+        } catch {
+            return "the transaction index has \(error)"
+        }
+        do throws(LogError) {
+            let state = try LogContinuation(
+                at: segment.offsets.upperBound, leaderEpochs: indexes[.leaderEpoch] ?? .empty,
+                producerSnapshot: indexes[.producerSnapshot] ?? .empty, producerExpiration: .zero,
+                now: Timestamp(0))
+            return state.lastEpoch == segment.lastEpoch
+                ? nil : "the leader epochs contradict the metadata"
+        } catch {
+            return "\(error)"
+        }
     }
 }
