@@ -22,14 +22,7 @@ extension DeletedLogRestorer {
             .compactMap { producers.entry($0.producerID) }
         for entry in entries {
             let isCommit = topic.hasCommit(of: entry.producerID)
-            let marker = TransactionMarkerWrite(
-                producerID: entry.producerID, producerEpoch: entry.epoch,
-                marker: EndTransactionMarker(
-                    isCommit: isCommit, coordinatorEpoch: max(entry.coordinatorEpoch, 0)))
-            let request = PartitionProduceRequest(
-                index: 0, key: partition.key, records: .empty, end: marker)
-            guard case .appended = partition.append(request, acknowledgement: .leader, version: 0)
-            else {
+            guard partition.endTransaction(of: entry, isCommit: isCommit) else {
                 unresolvedTransactions.insert(partition.key)
                 return
             }
@@ -49,5 +42,21 @@ extension DeletedLogRestorer {
         for partition in partitions.sorted(by: { $0.name < $1.name }) {
             endTransactionsFromBeforeDeletion(in: partition)
         }
+    }
+}
+
+extension Partition {
+    /// Appends the marker for an open transaction whose coordinator will not send a marker. Returns false if the
+    /// append is rejected.
+    func endTransaction(of producer: ProducerStateEntry, isCommit: Bool) -> Bool {
+        let marker = TransactionMarkerWrite(
+            producerID: producer.producerID, producerEpoch: producer.epoch,
+            marker: EndTransactionMarker(
+                isCommit: isCommit, coordinatorEpoch: max(producer.coordinatorEpoch, 0)))
+        let request = PartitionProduceRequest(index: 0, key: key, records: .empty, end: marker)
+        guard case .appended = append(request, acknowledgement: .leader, version: 0) else {
+            return false
+        }
+        return true
     }
 }

@@ -124,6 +124,27 @@ extension Partition {
         remoteEndCheck = .finished(assigned.leaderEpoch)
         becomeLeader(assigned, isFromResponse: false)
         replicaManager.deletedLogs.endTransactionsFromBeforeDeletion(in: self)
+        abortTransactionsWithLostMarkers()
+    }
+
+    /// Aborts the open transactions of a leader that has only remote records (decision 0297).
+    ///
+    /// A segment is uploaded only after its transactions have ended. The markers of these transactions were therefore
+    /// lost with the local log, and their coordinators will not send the markers again.
+    private func abortTransactionsWithLostMarkers() {
+        guard leader != nil, log.remoteStartOffset != nil, log.logStartOffset == log.logEndOffset,
+            let producers = log.producers
+        else { return }
+        for transaction in producers.open {
+            guard let entry = producers.entry(transaction.producerID) else { continue }
+            let isAborted = endTransaction(of: entry, isCommit: false)
+            context.node.log.warn(
+                "transactionMarkerLost",
+                [
+                    "partition": name, "producerID": entry.producerID.rawValue,
+                    "firstOffset": transaction.firstOffset.rawValue, "isAborted": isAborted,
+                ])
+        }
     }
 
     /// Empties the log and restarts it at `offset`, with the leader epochs and the producer state of a remote segment.
@@ -165,12 +186,22 @@ extension Partition {
         highWatermarkMoved()
     }
 
+    /// True if the topic's config permits the deletion of its remote records once tiered storage is disabled.
+    ///
+    /// The controller requires this config to disable tiered storage. A topic that has remote records but neither this
+    /// config nor tiered storage has therefore lost its configs, for example with a restore of the cluster metadata.
+    package var isRemoteDeletionConfirmed: Bool {
+        let topic = ConfigResource(.topic, name.topic)
+        return context.image.canonicalConfig("remote.log.delete.on.disable", of: topic) == "true"
+    }
+
     /// Advances the log start offset to the start of the local log, if the topic still exists but no longer uses tiered
     /// storage (KIP-950).
     func forgetRemoteSegmentsIfDisabled() {
         guard log.hasTieredMarker || log.remoteStartOffset != nil, !isOffline,
             let topic = context.image.topic(key.topicID),
-            replicaManager.topicSettings.settings(of: topic.name).tiering == nil
+            replicaManager.topicSettings.settings(of: topic.name).tiering == nil,
+            log.remoteStartOffset == nil || isRemoteDeletionConfirmed
         else { return }
         do throws(LogError) {
             try advanceLogStartDurably(to: log.logStartOffset)

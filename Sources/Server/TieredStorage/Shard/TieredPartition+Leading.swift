@@ -17,7 +17,11 @@ extension TieredPartition {
         partition.log.sealedSegments.map { LocalSegment($0.offsets, size: Int64($0.size)) }
     }
 
+    /// The limits for the remote segments. A topic that is not tiered may be compacted, so it has no limits.
     private var retention: RemoteRetention {
+        guard partition.settings.tiering != nil else {
+            return RemoteRetention(age: nil, bytes: nil)
+        }
         let configuration = partition.log.configuration
         return RemoteRetention(age: configuration.retentionAge, bytes: configuration.retentionBytes)
     }
@@ -92,7 +96,9 @@ extension TieredPartition {
                 id: UUID.random { context.node.world.entropy.next() }, offsets: offsets,
                 maxTimestamp: source.newestTime, size: Int32(clamping: segment.size),
                 leaderEpochs: remoteLog().epochs,
-                hasTransactionIndex: !source.transactionIndex.isEmpty)
+                hasTransactionIndex: !source.transactionIndex.isEmpty,
+                transactionIndexChecksum: RemoteSegmentMetadata.checksum(
+                    ofTransactionIndex: source.transactionIndex))
         else { return end(RemoteLogFailure(.localLog, "\(source.path) has no leader epoch.")) }
         let isWanted = { [self] in isCurrent && partition.settings.tiering?.isCopyDisabled == false
         }
@@ -121,19 +127,22 @@ extension TieredPartition {
 
     /// Advances the log start offset past the remote segments that exceed the topic's retention.
     func expireSegments() {
-        guard mayLead, partition.settings.tiering != nil else { return }
+        guard mayLead, partition.settings.tiering != nil || partition.log.remoteStartOffset != nil
+        else { return }
         let remote = remoteLog()
         // Uncommitted records may still be truncated, so they must not count toward `retention.bytes`.
         let committed =
             localBytes(above: remote.uploadedEnd) - localBytes(above: partition.highWatermark)
-        let start = remote.retainedStart(
+        let retained = remote.retainedStart(
             retention, unuploadedBytes: max(committed, 0), now: context.loop.wallTime)
+        // A replica that has started to lead without the metadata topic has not applied the recorded offset yet.
+        let start = max(retained, remote.leaderStartOffset(in: leaderEpoch))
         if start > remote.startOffset { partition.expireRecords(below: start) }
     }
 
     func segmentsToDelete() -> [RemoteSegmentMetadata] {
         let (log, remote) = (partition.log, remoteLog())
-        guard partition.settings.tiering != nil else {
+        if partition.settings.tiering == nil, partition.isRemoteDeletionConfirmed {
             // Tiered storage was disabled (KIP-950). Delete the remote segments only after the log start offset has
             // durably advanced to the local segments.
             let isLocal = log.durableLogStartOffset == log.logStartOffset

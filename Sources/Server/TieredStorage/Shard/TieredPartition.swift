@@ -136,6 +136,17 @@ final class TieredPartition {
             ])
     }
 
+    private func reportRemoteRecordsWithoutTiering() {
+        guard !isTiered, partition.log.remoteStartOffset != nil else { return }
+        let cause =
+            "The partition has remote records, but its topic does not enable tiered storage, so retention "
+            + "deletes nothing. Set remote.storage.enable=true to keep the remote records, or set "
+            + "remote.log.delete.on.disable=true to delete them."
+        context.node.log.write(
+            .error, "remoteRecordsWithoutTieredStorage", peer: "partition",
+            ["partition": partition.name, "cause": cause])
+    }
+
     func runTasks() {
         if role == .idle { prepareToLead() }
         guard isCurrent else { return }
@@ -157,6 +168,7 @@ final class TieredPartition {
         restoreProducers()
         guard role == .leader else { return }
         expireSegments()
+        reportRemoteRecordsWithoutTiering()
         let due = segmentsToDelete()
         if due.isEmpty { recordLogStartWithinSegment() } else { scheduleDeletion() }
         partition.finishDeletions()
