@@ -1,6 +1,8 @@
 internal import Bytes
 internal import Configuration
+internal import InternalRecords
 internal import LogStorage
+internal import Metadata
 internal import Model
 internal import Ports
 internal import Replicas
@@ -14,6 +16,8 @@ internal import WireMessages
 extension DescribeLogDirsHandler {
     /// The private tagged field that requests and returns the status of tiered partitions (decision 0265).
     static let remoteLogsTag: UInt32 = 0x4d4c + 21
+    /// The private tagged field that requests and returns the remote sizes of deleted topics.
+    static let deletedTopicsTag: UInt32 = 0x4d4c + 23
 
     /// Responds with a JSON array that describes each tiered partition that this broker leads.
     ///
@@ -22,12 +26,7 @@ extension DescribeLogDirsHandler {
         let (context, shard) = (scope.context, scope.shard)
         let names = Set((topics.utf8 ?? "").split(separator: ",").map { Identifier(String($0)) })
         let collector = ResultCollector<[JSONValue]>(count: shard.peers.count) { lists in
-            let text = JSONValue.array(lists.flatMap(\.self)).text()
-            var response = DescribeLogDirsResponse()
-            response.unknownTaggedFields = [
-                RawTaggedField(tag: remoteLogsTag, data: SharedBytes(utf8: text))
-            ]
-            context.respond(response)
+            context.respond(response(with: lists.flatMap(\.self), in: remoteLogsTag))
         }
         let bound = LoopBound(collector, on: shard.context.loop)
         for (index, peer) in shard.peers.enumerated() {
@@ -36,6 +35,38 @@ extension DescribeLogDirsHandler {
                 bound.run { $0.record(index, statuses) }
             }
         }
+    }
+
+    /// Responds with a JSON array that has the remote size of each deleted topic. The array omits the topics whose size
+    /// this broker does not know yet.
+    ///
+    /// - Parameter topics: The topic IDs, separated by commas.
+    static func describeRemoteSizes(ofDeletedTopics topics: SharedBytes, _ scope: RequestScope) {
+        let requested = Set((topics.utf8 ?? "").split(separator: ",").map { String($0) })
+        let sizes = scope.shard.context.image.deletedTopicIDs.compactMap { id -> JSONValue? in
+            guard requested.contains(id.description),
+                let size = remoteSize(ofDeletedTopic: id, in: scope.shard)
+            else { return nil }
+            return ["topicId": id, "remoteSize": size]
+        }
+        scope.context.respond(response(with: sizes, in: deletedTopicsTag))
+    }
+
+    private static func remoteSize(ofDeletedTopic id: TopicID, in shard: Shard) -> Int64? {
+        guard let layout = shard.context.image.deletedTopic(id)?.layout() else { return nil }
+        let setting = layout.configs.first { $0.name == "remote.storage.enable" }
+        guard setting?.value.filter({ !$0.isWhitespace }).lowercased() == "true" else { return 0 }
+        return shard.replicaManager.remoteLogs?.remoteSize(
+            ofDeletedTopic: id, partitionCount: layout.partitions.count)
+    }
+
+    private static func response(with elements: [JSONValue], in tag: UInt32)
+        -> DescribeLogDirsResponse
+    {
+        var response = DescribeLogDirsResponse()
+        let text = JSONValue.array(elements).text()
+        response.unknownTaggedFields = [RawTaggedField(tag: tag, data: SharedBytes(utf8: text))]
+        return response
     }
 
     private static func remoteLogs(of topics: Set<Identifier>, in shard: Shard) -> [JSONValue] {
@@ -47,18 +78,18 @@ extension DescribeLogDirsHandler {
             return selected.filter { $0.settings.tiering != nil }.map(unconfiguredReplica)
         }
         return selected.compactMap { partition in
-            guard let status = remoteLogs.status(of: partition) else { return nil }
+            guard let status = remoteLogs.status(of: partition) else {
+                return remoteLogs.startFailure(ofFollower: partition).map {
+                    failedReplica(partition, error(of: "follow", $0, now: now))
+                }
+            }
             let failures = [
                 ("upload", status.copyFailure), ("read", status.readFailure),
                 ("delete", status.deleteFailure), ("lead", status.leaderStartFailure),
                 ("restore", status.producerRestoreFailure),
             ]
-            let errors = failures.compactMap { operation, failure -> JSONValue? in
-                guard let failure else { return nil }
-                return [
-                    "operation": operation, "cause": name(of: failure.cause),
-                    "message": failure.description, "ageMs": (now - failure.time).inMilliseconds,
-                ]
+            let errors = failures.compactMap { operation, failure in
+                failure.map { error(of: operation, $0, now: now) }
             }
             return [
                 "topic": partition.name.topic, "partition": partition.name.partition,
@@ -76,9 +107,22 @@ extension DescribeLogDirsHandler {
             "operation": "configure", "cause": "not-configured", "ageMs": 0,
             "message": "The broker's settings do not enable tiered storage.",
         ]
-        return [
+        return failedReplica(partition, error)
+    }
+
+    private static func failedReplica(_ partition: Partition, _ error: JSONValue) -> JSONValue {
+        [
             "topic": partition.name.topic, "partition": partition.name.partition,
             "localSize": partition.log.size, "errors": [error],
+        ]
+    }
+
+    private static func error(of operation: String, _ failure: RemoteLogFailure, now: Timestamp)
+        -> JSONValue
+    {
+        [
+            "operation": operation, "cause": name(of: failure.cause),
+            "message": failure.description, "ageMs": (now - failure.time).inMilliseconds,
         ]
     }
 

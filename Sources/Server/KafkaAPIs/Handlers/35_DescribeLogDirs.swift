@@ -18,8 +18,8 @@ internal import WireMessages
 /// - v4: returns the total and usable bytes of each directory (KIP-827).
 /// - v5: returns whether a directory is cordoned (KIP-1066).
 ///
-/// A request with a private tagged field receives the summary of the set-aside records (decision 0145), or the status
-/// of the tiered partitions (decision 0265), instead.
+/// A request with a private tagged field instead receives the summary of the set-aside records (decision 0145), the
+/// status of the tiered partitions or the remote sizes of deleted topics (decision 0265).
 enum DescribeLogDirsHandler {
     typealias Directory = DescribeLogDirsResponse.DescribeLogDirsResult
 
@@ -33,6 +33,9 @@ enum DescribeLogDirsHandler {
         }
         if let field = request.unknownTaggedFields.first(where: { $0.tag == remoteLogsTag }) {
             return describeRemoteLogs(of: field.data, scope)
+        }
+        if let field = request.unknownTaggedFields.first(where: { $0.tag == deletedTopicsTag }) {
+            return describeRemoteSizes(ofDeletedTopics: field.data, scope)
         }
         let requested = request.topics.map { topics in
             Set(

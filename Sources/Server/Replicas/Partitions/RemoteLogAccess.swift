@@ -42,6 +42,12 @@ package protocol RemoteLogAccess: AnyObject {
     /// Returns the state of a partition's tiered storage. Returns nil unless the partition is tiered and this broker is
     /// its elected leader.
     func status(of partition: Partition) -> RemoteLogStatus?
+    /// Returns the reason why a follower outside the ISR cannot restart its log from tiered storage, or nil.
+    func startFailure(ofFollower partition: Partition) -> RemoteLogFailure?
+    /// Returns the size in bytes of a deleted topic's remote segments, or nil while their metadata is being loaded.
+    func remoteSize(ofDeletedTopic topic: TopicID, partitionCount: Int) -> Int64?
+    /// Called when the topic of an existing replica changes to `remote.storage.enable=true`.
+    func tieringEnabled(for partition: Partition)
     /// Called after the shard has applied a metadata update.
     func metadataChanged(_ delta: MetadataDelta)
 }

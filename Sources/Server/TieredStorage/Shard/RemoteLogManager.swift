@@ -5,6 +5,7 @@ package import Model
 internal import Ports
 internal import RemoteLogMetadata
 package import Replicas
+internal import Replication
 internal import ServerCore
 internal import Telemetry
 
@@ -27,6 +28,8 @@ package final class RemoteLogManager: RemoteLogAccess {
     private var topicMetrics: [Identifier: TieredTopicMetrics] = [:]
     /// The cleaner of deleted topics. The value is nil on all shards except the first shard.
     private var cleaner: DeletedTopicCleaner?
+    private let deletedTopicSizes: DeletedTopicSizes
+    private let deletionBarriers: DeletionBarriers
     private var iterationBytes = 0
     private var hasStarted = false
 
@@ -34,6 +37,8 @@ package final class RemoteLogManager: RemoteLogAccess {
         (self.replicaManager, self.service) = (replicaManager, service)
         context = replicaManager.context
         connections = ReplicaConnectionPool(context)
+        deletedTopicSizes = DeletedTopicSizes(service: service, context: replicaManager.context)
+        deletionBarriers = DeletionBarriers(service: service, context: replicaManager.context)
         followerStarts.limit = Self.followerStartsMax
         if context.index == 0 { cleaner = DeletedTopicCleaner(service: service, context: context) }
     }
@@ -179,7 +184,13 @@ package final class RemoteLogManager: RemoteLogAccess {
     }
 
     package func applyLocalRetention(to partition: Partition) {
-        if partition.settings.tiering != nil { tiered(partition).applyLocalRetention() }
+        guard partition.settings.tiering != nil else { return }
+        let tiered = tiered(partition)
+        if deletionBarriers.allowsLocalRetention(of: tiered.name) { tiered.applyLocalRetention() }
+    }
+
+    package func tieringEnabled(for partition: Partition) {
+        deletionBarriers.tieringEnabled(for: partition.key)
     }
 
     package func recordLogStart(of partition: Partition) -> Bool {
@@ -191,5 +202,16 @@ package final class RemoteLogManager: RemoteLogAccess {
             partition.role == .leader || partition.isWaitingToLead
         else { return nil }
         return tiered(partition).status()
+    }
+
+    package func startFailure(ofFollower partition: Partition) -> RemoteLogFailure? {
+        guard let known = partitions[partition.key], known.isCurrent,
+            !partition.assigned.inSyncReplicas.contains(context.nodeID)
+        else { return nil }
+        return known.startingFollower.failure
+    }
+
+    package func remoteSize(ofDeletedTopic topic: TopicID, partitionCount: Int) -> Int64? {
+        deletedTopicSizes.remoteSize(of: topic, partitionCount: partitionCount)
     }
 }
