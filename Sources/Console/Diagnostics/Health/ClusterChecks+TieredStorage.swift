@@ -34,8 +34,10 @@ extension ClusterChecks {
         -> [HealthFinding]
     {
         var findings: [HealthFinding] = []
-        let loading = statuses.filter { !$0.isMetadataLoaded && $0.isConfigured }.map(\.partition)
-            .sorted()
+        let loading = statuses.filter { !$0.isMetadataLoaded && $0.describesRemoteLog }.map(
+            \.partition
+        )
+        .sorted()
         if !loading.isEmpty {
             findings.append(
                 HealthFinding(
@@ -87,6 +89,11 @@ extension ClusterChecks {
             problem =
                 "has replicas of tiered topics, but \(cause). It can neither serve nor copy remote records, "
                 + "and uploads no segments."
+        case .follow:
+            severity = .error
+            problem =
+                "cannot start to replicate from tiered storage, because \(cause). Its replicas stay out of "
+                + "the ISR."
         case .restore:
             severity = .error
             problem =

@@ -1,9 +1,6 @@
-internal import Bytes
 package import ClientRuntime
 package import Model
 package import TextFormats
-internal import Wire
-internal import WireMessages
 
 /// The sizes, the upload lag and the errors of a tiered partition, as its leader reports them. Sizes are in bytes.
 package struct TieredPartitionStatus: Hashable, Sendable {
@@ -16,6 +13,8 @@ package struct TieredPartitionStatus: Hashable, Sendable {
         /// A pseudo-operation that fails if the broker has no tiered storage configured. Followers also report this
         /// failure.
         case configure
+        /// The restart of a follower's log at the end of a remote segment. Only followers report this failure.
+        case follow
     }
 
     /// The latest failure of an operation that has not succeeded since.
@@ -62,8 +61,13 @@ package struct TieredPartitionStatus: Hashable, Sendable {
         }
     }
 
-    /// False if the reporting broker has no tiered storage.
-    var isConfigured: Bool { !failures.contains { $0.operation == .configure } }
+    /// True if the leader is loading the metadata of the remote segments, and no attempt has failed yet.
+    var isLoading: Bool { !isMetadataLoaded && failures.isEmpty }
+
+    /// False if a follower, or a broker without tiered storage, has reported only a failure.
+    var describesRemoteLog: Bool {
+        !failures.contains { $0.operation == .configure || $0.operation == .follow }
+    }
 
     /// The sizes and the upload lag as part of a sentence.
     var summary: String {
@@ -92,10 +96,6 @@ extension TieredPartitionStatus: JSONConvertible {
 
 /// One broker's report of the tiered partitions that it leads.
 package struct BrokerTieredPartitions: Sendable {
-    /// The private tagged field of DescribeLogDirs that carries the report (decision 0265).
-    private static let tag: UInt32 = 0x4d4c + 21
-    private static let responseTimeout = Duration.seconds(3)
-
     package let broker: BrokerID
     /// The partitions. A broker that runs Apache Kafka reports no partitions.
     package let result: Result<[TieredPartitionStatus], ClientError>
@@ -106,20 +106,14 @@ package struct BrokerTieredPartitions: Sendable {
     package static func fetch(
         _ topics: [Identifier], from brokers: some Sequence<BrokerID>, using admin: Admin
     ) async -> [BrokerTieredPartitions] {
-        let names = SharedBytes(utf8: topics.map(\.text).joined(separator: ","))
+        let query = TieredStorageQuery.partitions(of: topics)
         return await concurrently(Set(brokers).subtracting([.none]).sorted()) {
             broker throws(ClientError) -> [TieredPartitionStatus] in
-            var request = DescribeLogDirsRequest()
-            request.topics = []
-            request.unknownTaggedFields = [RawTaggedField(tag: tag, data: names)]
-            let response = try await admin.send(request, to: .node(broker), within: responseTimeout)
-                .message
-            guard response.errorCode == .none else {
-                throw .rejected(response.errorCode, message: nil)
+            // A new leader starts to load its metadata when it receives the first request.
+            let elements = try await query.send(to: .node(broker), using: admin) { elements in
+                !elements.contains { TieredPartitionStatus($0)?.isLoading == true }
             }
-            let field = response.unknownTaggedFields.first { $0.tag == tag }
-            return (field.flatMap { JSONValue(bytes: $0.data) }?.array ?? [])
-                .compactMap { TieredPartitionStatus($0) }
+            return elements.compactMap { TieredPartitionStatus($0) }
         }.map { BrokerTieredPartitions(broker: $0, result: $1) }
     }
 }
@@ -128,7 +122,7 @@ extension [BrokerTieredPartitions] {
     /// The status of each partition whose leader has responded.
     package var byPartition: [TopicPartition: TieredPartitionStatus] {
         Dictionary(flatMap { $0.result.value ?? [] }.map { ($0.partition, $0) }) {
-            $1.isConfigured ? $1 : $0
+            $1.describesRemoteLog ? $1 : $0
         }
     }
 }

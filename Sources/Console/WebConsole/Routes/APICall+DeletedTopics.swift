@@ -1,4 +1,5 @@
 internal import ClientRuntime
+internal import Diagnostics
 internal import Model
 internal import TextFormats
 
@@ -8,11 +9,14 @@ extension APICall {
     private static let undeletionWaitMax = Duration.seconds(25)
 
     func listDeletedTopics() async throws -> JSONValue {
-        let topics = try await admin.listDeletedTopics().map { topic in
+        let deleted = try await admin.listDeletedTopics()
+        let remoteSizes = await view.reader.remoteSizes(ofDeletedTopics: deleted.map(\.id))
+        let topics = deleted.map { topic in
             object([
                 "name": topic.name, "id": topic.id.description, "deletedAt": topic.deletedAt,
                 "expiresAt": topic.expiresAt, "partitions": topic.partitionCount,
-                "size": topic.size, "incompletePartitions": topic.incompletePartitions,
+                "size": topic.size, "remoteSize": remoteSizes[topic.id],
+                "incompletePartitions": topic.incompletePartitions,
                 "restoring": topic.isRestoring,
             ])
         }

@@ -1,4 +1,5 @@
 internal import ClientRuntime
+internal import Diagnostics
 internal import Model
 internal import TextFormats
 internal import ToolKit
@@ -24,12 +25,15 @@ enum DeletedTopicActions {
         let topics = try await deletedTopics(admin).filter { topic in
             (pattern?.matches(topic.name.text) ?? true) && (id == nil || topic.id == id)
         }
+        guard arguments.isJSON || isDetailed else {
+            let names = Set(topics.map(\.name)).sorted().map(\.text)
+            return host.output.line(names.joined(separator: "\n"))
+        }
+        let remoteSizes = await admin.remoteSizes(ofDeletedTopics: topics.map(\.id))
         if arguments.isJSON {
-            host.output.json(["topics": topics.map(json)])
-        } else if isDetailed {
-            for line in table(topics) { host.output.line(line) }
+            host.output.json(["topics": topics.map { json($0, remoteSize: remoteSizes[$0.id]) }])
         } else {
-            host.output.line(Set(topics.map(\.name)).sorted().map(\.text).joined(separator: "\n"))
+            for line in table(topics, remoteSizes: remoteSizes) { host.output.line(line) }
         }
     }
 
@@ -105,9 +109,12 @@ enum DeletedTopicActions {
         )
     }
 
-    private static func table(_ topics: [DeletedTopicDescription]) -> [String] {
+    private static func table(_ topics: [DeletedTopicDescription], remoteSizes: [TopicID: Int64])
+        -> [String]
+    {
         let header = [
-            "TOPIC", "TOPIC-ID", "DELETED-UTC", "EXPIRES-UTC", "PARTITIONS", "BYTES", "STATE",
+            "TOPIC", "TOPIC-ID", "DELETED-UTC", "EXPIRES-UTC", "PARTITIONS", "BYTES",
+            "REMOTE-BYTES", "STATE",
         ]
         let rows =
             [header]
@@ -115,7 +122,7 @@ enum DeletedTopicActions {
                 [
                     topic.name.text, topic.id.description, TimestampFormat.minute(topic.deletedAt),
                     TimestampFormat.minute(topic.expiresAt), "\(topic.partitionCount)",
-                    "\(topic.size)", state(of: topic),
+                    "\(topic.size)", remoteSizes[topic.id]?.description ?? "N/A", state(of: topic),
                 ]
             }
         let widths = header.indices.dropLast().map { column in
@@ -131,11 +138,12 @@ enum DeletedTopicActions {
         return "incomplete (partitions \(partitions))"
     }
 
-    private static func json(_ topic: DeletedTopicDescription) -> JSONValue {
+    private static func json(_ topic: DeletedTopicDescription, remoteSize: Int64?) -> JSONValue {
         [
             "name": topic.name, "topicId": topic.id, "deletedAt": topic.deletedAt,
             "expiresAt": topic.expiresAt, "partitionCount": topic.partitionCount,
-            "size": topic.size, "incompletePartitions": topic.incompletePartitions,
+            "size": topic.size, "remoteSize": remoteSize,
+            "incompletePartitions": topic.incompletePartitions,
             "isRestoring": topic.isRestoring,
         ]
     }

@@ -17,7 +17,8 @@ package enum TopicCommand: Tool {
                 "undelete", "Restore a deleted topic with its records, offsets and configuration."),
             Flag(
                 "purge",
-                "Release the disk space of a deleted topic. It cannot be undeleted afterwards."),
+                "Remove a deleted topic's local and remote records. It cannot be undeleted afterwards."
+            ),
             Flag("deleted", "With --list or --describe: show the topics that can be undeleted."),
             Flag("as", .value("name"), "With --undelete: the name of the restored topic."),
             Flag(

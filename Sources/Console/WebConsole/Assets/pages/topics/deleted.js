@@ -25,6 +25,7 @@ const COLUMNS = [
   { label: 'Retained until', value: (topic) => topic.expiresAt, cell: (topic) => dateTime(topic.expiresAt) },
   numberColumn('Partitions', (topic) => topic.partitions),
   numberColumn('Size of all replicas', (topic) => topic.size, bytes),
+  numberColumn('Remote size', (topic) => topic.remoteSize, bytes),
   {
     cell: (topic) =>
       !topic.restoring &&
@@ -91,7 +92,7 @@ function openUndeleteDialog(topic) {
 function confirmPurge({ name, id }) {
   confirmAction({
     title: 'Purge deleted topic',
-    text: 'The brokers will remove the records of this topic and release their disk space. This cannot be undone.',
+    text: 'The brokers will remove the local and remote records of this topic. This cannot be undone.',
     action: 'Purge topic',
     typeToConfirm: name,
     submit: async ({ confirm }) => {
