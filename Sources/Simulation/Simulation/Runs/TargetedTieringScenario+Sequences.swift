@@ -115,7 +115,6 @@ extension TargetedTieringScenario {
     func restartWithoutMetadata() {
         var replicas = tiered.brokers
         let metadataBroker = replicas.remove(at: cluster.randomInt(0...3))
-        let metadataPartitions = [0, 1].map { TopicPartition(TieredCluster.metadataTopic, $0) }
         workload.admin.assign(replicas.map(\.id), to: partition)
         for each in metadataPartitions { workload.admin.assign([metadataBroker.id], to: each) }
         tiered.waitUntil("the partitions are reassigned") {
@@ -151,12 +150,8 @@ extension TargetedTieringScenario {
     /// DeleteRecords request has removed the offsets whose metadata is lost (decision 0267).
     func deleteMetadataTopic() {
         waitUntilAllIsRemote()
-        let (admin, lostEnd) = (workload.admin, committedEnd)
-        admin.configure(TieredCluster.metadataTopic, "deletion.protection.enable", "false")
-        tiered.waitUntil("the protection is disabled") { admin.isIdle }
-        admin.deleteTopic(TieredCluster.metadataTopic)
-        tiered.waitUntil("the metadata topic is deleted") { admin.isIdle }
-        restartBrokers { _ in }
+        let lostEnd = committedEnd
+        restartWithEmptyMetadataTopic()
         let uploadCount = tiered.invariants.uploadCount
         let reader = tiered.readFromStart(workload)
         startProducer()
@@ -169,6 +164,16 @@ extension TargetedTieringScenario {
         reader.close()
         deleteRecords(below: lostEnd)
         verifyRecords()
+    }
+
+    /// Deletes the metadata topic and restarts all brokers, which then create the topic again.
+    func restartWithEmptyMetadataTopic() {
+        let admin = workload.admin
+        admin.configure(TieredCluster.metadataTopic, "deletion.protection.enable", "false")
+        tiered.waitUntil("the protection is disabled") { admin.isIdle }
+        admin.deleteTopic(TieredCluster.metadataTopic)
+        tiered.waitUntil("the metadata topic is deleted") { admin.isIdle }
+        restartBrokers { _ in }
     }
 
     /// Kills all brokers, calls `change` for each broker, and waits until the brokers have restarted and recovered.

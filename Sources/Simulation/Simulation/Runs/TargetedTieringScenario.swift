@@ -21,6 +21,8 @@ final class TargetedTieringScenario {
         case abortedTransactions = "a read_committed fetch precedes many remote segments"
         case lostSnapshots = "all replicas lose their producer snapshots"
         case lostMetadata = "the metadata topic is deleted"
+        case lostEndOfCopy = "the metadata topic loses the record that finishes a copy"
+        case lateDeletion = "a deletion is committed after tiered storage is enabled again"
     }
 
     private static let retentionBytes = 8 << 10
@@ -42,6 +44,7 @@ final class TargetedTieringScenario {
             plan = .separate(controllers: 1, brokers: 4)
             plan.settings = ["rlmm.config.remote.log.metadata.topic.replication.factor=1"]
         }
+        if sequence == .lateDeletion { plan = .separate(controllers: 1, brokers: 4) }
         tiered = TieredCluster(seed: seed, plan)
         workload = Workload(
             on: tiered.cluster, partitionCount: 1, settings: settings, allowsRetention: true,
@@ -55,6 +58,9 @@ final class TargetedTieringScenario {
     var partition: TopicPartition { TopicPartition(workload.topic, 0) }
     /// The ISR members, with the leader last.
     var inSync: [SimulatedNode] { tiered.inSync(partition) }
+    var metadataPartitions: [TopicPartition] {
+        [0, 1].map { TopicPartition(TieredCluster.metadataTopic, $0) }
+    }
     var committedEnd: Offset { cluster.checker.committedEnd(of: partition) }
 
     var summary: String {
@@ -90,6 +96,8 @@ final class TargetedTieringScenario {
         case .abortedTransactions: countDownloadsOfCommittedReads()
         case .lostSnapshots: loseSnapshots()
         case .lostMetadata: deleteMetadataTopic()
+        case .lostEndOfCopy: loseEndOfCopy()
+        case .lateDeletion: enableDuringDeletion()
         }
     }
 
