@@ -5,13 +5,16 @@ import contextlib
 import glob
 import os
 import shutil
+import time
 
 from confluent_kafka import Producer
 
+from cluster import PORT_BASE
 from cluster_state import read_partition
 from console_data import produce
 from databases import eventually
 from logins import NODE, LoginCluster
+from tcp_proxy import StallingProxy
 from tiering import (
     EARLIEST,
     LATEST,
@@ -20,6 +23,7 @@ from tiering import (
     TIMEOUT,
     TieredCluster,
     TieredTestCase,
+    finished_segment_records,
     has_only_active_segment,
     local_segments,
     new_producer,
@@ -31,6 +35,7 @@ from tiering import (
 )
 
 CACHE_BYTES = 2 << 20
+UNUSED_PORT = PORT_BASE + 60
 METADATA_SERVERS = "rlmm.config.remote.log.metadata.common.client.bootstrap.servers"
 
 
@@ -115,6 +120,26 @@ class OneBroker(TieredTestCase):
         self.assertIn("deletion.protection.enable", rejected.stdout + rejected.stderr)
         rejected = self.cluster.alter_topic("__remote_log_metadata", "retention.ms=1", check=False)
         self.assertIn("deletion.protection.enable", rejected.stdout + rejected.stderr)
+
+    def test_partitions_cannot_be_added_to_the_metadata_topic(self):
+        self.cluster.create_tiered_topic("partitioned", 30)
+        arguments = ["--alter", "--topic", "__remote_log_metadata", "--partitions", "3"]
+        rejected = self.cluster.tool("topics", *arguments, check=False)
+        self.assertIn("Partitions cannot be added", rejected.stdout + rejected.stderr)
+
+    def test_a_segment_that_cannot_be_deleted_does_not_block_the_cleanup_of_other_partitions(self):
+        self.cluster.create_topic("blocked", 2, **TIERED_TOPIC)
+        # The broker cannot derive the object keys from the malformed custom metadata of this segment of partition 0.
+        topic_id = self.cluster.describe("blocked")["topicId"]
+        records = finished_segment_records("blocked", topic_id, 0, b"1" * 16, custom_metadata=b"\xff")
+        self.cluster.fill("blocked", range(30), partition=1)
+        self.cluster.wait_until_tiered("blocked", 1)
+        produce(self.cluster, "__remote_log_metadata", [{"value": each, "partition": 0} for each in records])
+        self.cluster.create_tiered_topic("later", 30)
+        self.cluster.tool("topics", "--delete", "--topic", "blocked")
+        self.cluster.tool("topics", "--purge", "--topic", "blocked")
+        eventually(lambda: not objects_in(self.bucket, "blocked"), "the cleanup of partition 1")
+        self.assertRegex(self.node.tail(1000), "operation=deleteTopic.*malformed custom metadata")
 
     def test_a_tiered_topic_cannot_be_undeleted_under_another_name(self):
         self.cluster.create_tiered_topic("renamed", 30)
@@ -203,15 +228,20 @@ class LostLocalData(TieredTestCase):
         self.check_log_continues_at(78)
         self.assertEqual(self.cluster.findings("remote-lead"), [])
 
-    def test_aborted_records_stay_invisible_after_the_loss_of_the_snapshots(self):
-        self.cluster.create_topic("orders", **TIERED_TOPIC)
+    def test_a_transaction_whose_marker_is_lost_with_the_directory_is_aborted(self):
+        self.cluster.create_transactional_topic("orders")
+        self.restart_without_directory()
         producer = new_producer(self.cluster.client, **{"transactional.id": "orders"})
         producer.init_transactions(TIMEOUT)
-        for numbers, end in (range(5), producer.commit_transaction), (range(5, 60), producer.abort_transaction):
-            producer.begin_transaction()
-            send(producer, "orders", numbers)
-            end(TIMEOUT)
+        producer.begin_transaction()
+        send(producer, "orders", range(100, 130))
+        producer.commit_transaction(TIMEOUT)
         self.cluster.wait_until_tiered("orders")
+        self.assertEqual(list(read_numbers(self.cluster.client, "orders").values()), [*range(5), *range(100, 130)])
+        self.assertIn("transactionMarkerLost", self.node.tail(1000))
+
+    def test_aborted_records_stay_invisible_after_the_loss_of_the_snapshots(self):
+        self.cluster.create_transactional_topic("orders")
         self.node.terminate(TIMEOUT)
         self.remove("*.snapshot")
         self.remove("*.txnindex")
@@ -220,6 +250,30 @@ class LostLocalData(TieredTestCase):
             self.assert_doctor_reports("remote-restore", "producer snapshots.*orders-0")
         self.assert_reads("orders", range(5))
         self.assertEqual(self.cluster.findings("remote-restore"), [])
+
+    def test_the_remote_records_are_kept_if_the_cluster_metadata_returns_to_a_time_before_tiering(self):
+        self.cluster.create_topic("orders", segment_bytes=1 << 20)
+        self.cluster.fill("orders", range(100))
+        self.cluster.create_tiered_topic("other", 30)
+        self.take_snapshot()
+        self.cluster.alter_topic("orders", "remote.storage.enable=true,local.retention.bytes=1")
+        self.cluster.wait_until_tiered("orders")
+        self.node.terminate(TIMEOUT)
+        metadata = os.path.join(self.node.properties["log.dirs"], "__cluster_metadata-0")
+        shutil.rmtree(metadata)
+        shutil.copytree(os.path.join(self.cluster.directory, "snapshot", "__cluster_metadata-0"), metadata)
+        self.start()
+        eventually(lambda: "remoteRecordsWithoutTieredStorage" in self.node.tail(1000), self.node.tail)
+        self.cluster.create_tiered_topic("probe", 60)
+        self.assert_reads("orders", range(100))
+        self.cluster.alter_topic("orders", "remote.log.delete.on.disable=true")
+        eventually(lambda: not objects_in(self.bucket, "orders"), "the deletion of all objects")
+        self.assert_reads("orders", range(78, 100))
+
+    def metadata_records(self):
+        topic = "__remote_log_metadata"
+        messages = [each for index in range(2) for each in read_partition(self.cluster.client, topic, index)]
+        return [{"value": each.value(), "partition": each.partition()} for each in messages]
 
     def lose_metadata_topic(self):
         self.cluster.alter_topic("__remote_log_metadata", "deletion.protection.enable=false")
@@ -246,28 +300,68 @@ class LostLocalData(TieredTestCase):
         self.assert_doctor_reports("remote-lead", "__remote_log_metadata.* orders-0;")
         self.assert_fetch_fails_retriably("intact", 0)
 
-    def test_a_log_from_an_old_snapshot_waits_for_the_metadata_topic_and_keeps_the_uploaded_records(self):
-        self.cluster.create_tiered_topic("orders", 40)
-        snapshot = os.path.join(self.cluster.directory, "snapshot")
+    def take_snapshot(self):
         self.node.terminate(TIMEOUT)
-        shutil.copytree(self.node.properties["log.dirs"], snapshot)
+        shutil.copytree(self.node.properties["log.dirs"], os.path.join(self.cluster.directory, "snapshot"))
         self.start()
-        # The only missed segment begins inside the snapshot's log, so its object key does not reveal the loss.
-        self.cluster.fill("orders", range(40, 60))
-        eventually(lambda: local_segments(self.node, "orders") == [52], "the upload of the second segment")
+
+    def restore_snapshot(self):
+        """Stops the broker, and returns the partition orders-0 to the snapshot."""
+        snapshot = os.path.join(self.cluster.directory, "snapshot")
         self.node.terminate(TIMEOUT)
         shutil.rmtree(self.directory)
         shutil.copytree(os.path.join(snapshot, "orders-0"), self.directory)
         # With the old checkpoints, the log shows no sign of a loss.
         for path in glob.glob(os.path.join(snapshot, "*-offset-checkpoint")):
             shutil.copy(path, self.node.properties["log.dirs"])
-        self.node.write_config(**{METADATA_SERVERS: "127.0.0.1:1"})
+
+    def start_without_metadata_topic(self):
+        """Starts the broker with a metadata client that connects to `UNUSED_PORT`."""
+        self.node.write_config(**{METADATA_SERVERS: f"127.0.0.1:{UNUSED_PORT}"})
         self.start()
-        self.assert_doctor_reports("remote-lead", "orders-0.*ends at offset 40.*below offset 52")
+
+    def restart_with_metadata_topic(self):
         self.node.terminate(TIMEOUT)
         self.node.write_config(**{METADATA_SERVERS: self.cluster.bootstrap})
         self.start()
+
+    def test_a_log_from_an_old_snapshot_waits_for_the_metadata_topic_and_keeps_the_uploaded_records(self):
+        self.cluster.create_tiered_topic("orders", 40)
+        self.take_snapshot()
+        # The only missed segment begins inside the snapshot's log, so its object key does not reveal the loss.
+        self.cluster.fill("orders", range(40, 60))
+        eventually(lambda: local_segments(self.node, "orders") == [52], "the upload of the second segment")
+        self.restore_snapshot()
+        self.start_without_metadata_topic()
+        self.assert_doctor_reports("remote-lead", "orders-0.*ends at offset 40.*below offset 52")
+        self.restart_with_metadata_topic()
         self.check_log_continues_at(52)
+
+    def test_a_log_from_an_old_snapshot_waits_for_the_metadata_topic_if_an_empty_directory_replaces_the_store(self):
+        self.cluster.create_topic("orders", **TIERED_TOPIC)
+        self.cluster.fill("orders", range(10))
+        self.take_snapshot()
+        self.cluster.fill("orders", range(10, 60))
+        eventually(lambda: local_segments(self.node, "orders") == [52], "the upload of two segments")
+        self.restore_snapshot()
+        with self.unmounted_store():
+            os.mkdir(self.bucket)
+            self.start_without_metadata_topic()
+            self.assert_doctor_reports("remote-lead", "orders-0.*the bucket has no segment")
+        self.restart_with_metadata_topic()
+        self.check_log_continues_at(52)
+
+    def test_a_leader_that_started_without_the_metadata_topic_applies_the_recorded_log_start_offset_later(self):
+        self.cluster.create_tiered_topic("orders")
+        self.take_snapshot()
+        self.cluster.delete_records("orders", 10)
+        self.restore_snapshot()
+        self.start_without_metadata_topic()
+        self.cluster.fill("orders", range(100, 103))
+        self.assertEqual(self.cluster.offset("orders", EARLIEST), 0)
+        self.addCleanup(StallingProxy({UNUSED_PORT: self.node.port}).stop)
+        eventually(lambda: self.cluster.offset("orders", EARLIEST) == 10, "the recorded log start offset")
+        self.assert_reads("orders", range(10, 103))
 
     def test_a_leader_waits_while_both_the_metadata_topic_and_the_store_are_unavailable(self):
         self.cluster.create_tiered_topic("orders")
@@ -281,8 +375,7 @@ class LostLocalData(TieredTestCase):
     def test_uploads_stop_after_the_loss_of_the_metadata_topic_until_all_its_records_are_restored(self):
         self.cluster.create_tiered_topic("orders")
         topic = "__remote_log_metadata"
-        messages = [each for index in range(2) for each in read_partition(self.cluster.client, topic, index)]
-        records = [{"value": each.value(), "partition": each.partition()} for each in messages]
+        records = self.metadata_records()
         self.lose_metadata_topic()
         self.cluster.fill("orders", range(100, 140))
         # Each segment has two records. The records of the middle segment are restored last.
@@ -294,6 +387,26 @@ class LostLocalData(TieredTestCase):
             produce(self.cluster, topic, restored)
         self.cluster.wait_until_tiered("orders")
         self.assert_reads("orders", range(140))
+
+    def test_the_objects_of_a_segment_are_kept_if_the_record_that_finished_its_copy_is_lost_or_invalid(self):
+        self.cluster.create_tiered_topic("orders")
+        records = self.metadata_records()
+        self.lose_metadata_topic()
+        self.assert_doctor_reports("remote-upload", "has no segments for offsets 0 to 77")
+        # The fourth record finishes the copy of the second segment.
+        produce(
+            self.cluster, "__remote_log_metadata", [*records[:3], {**records[3], "value": b"invalid"}, *records[4:]]
+        )
+        self.assert_doctor_reports("remote-upload", "has no segments for offsets 26 to 51")
+        # A leader deletes an unfinished copy after ten task intervals, which are two seconds in this cluster.
+        time.sleep(4)
+        self.cluster.create_tiered_topic("probe", 60)
+        self.assertEqual(len(objects_in(self.bucket, "orders")), 9)
+        verified = self.cluster.bucket_tool("verify", "--topic", "orders", check=False)
+        self.assertIn("is not remote log metadata", verified.stderr)
+        self.assertIn("offsets 26 to 51 are in no remote segment", verified.stdout)
+        produce(self.cluster, "__remote_log_metadata", records[3:4])
+        self.assert_reads("orders", range(100))
 
     def test_an_empty_directory_in_place_of_the_store_receives_no_uploads(self):
         self.cluster.create_tiered_topic("orders")
@@ -381,6 +494,34 @@ class LostReplicas(TieredTestCase):
         follower.start()
         self.assert_doctor_reports("remote-configure", f"Broker {follower.number} has replicas.*orders-0")
         eventually(lambda: self.cluster.remote_log("orders")["remoteSegments"] == 3, "the leader's status")
+
+    def test_doctor_reports_a_follower_that_cannot_start_from_the_bucket(self):
+        self.cluster.create_tiered_topic("orders")
+        follower = self.nodes[self.cluster.leader("orders", 0) % 3 + 1]
+        follower.terminate(TIMEOUT)
+        shutil.rmtree(os.path.join(follower.properties["log.dirs"], "orders-0"))
+        follower.write_config(remote_log_storage_url=f"file://{self.bucket}/missing")
+        follower.start()
+        self.assert_doctor_reports("remote-follow", f"Broker {follower.number} .*does not exist.*orders-0")
+        eventually(lambda: self.cluster.remote_log("orders")["remoteSegments"] == 3, "the leader's status")
+
+    def test_a_deletion_that_commits_after_tiered_storage_is_enabled_again_loses_no_records(self):
+        topic = ["--topic", "orders", "--replica-assignment", "1:2", "--config", "segment.bytes=1048576"]
+        self.cluster.tool("topics", "--create", *topic, "--config", "remote.storage.enable=true")
+        self.cluster.fill("orders", range(100))
+        eventually(lambda: self.cluster.offset("orders", LATEST_TIERED) == 77, "the uploads")
+        # The metadata topic can be read, but the records that start the deletions are retried.
+        self.cluster.alter_topic("__remote_log_metadata", "min.insync.replicas=3")
+        self.nodes[3].terminate(TIMEOUT)
+        self.cluster.alter_topic("orders", "remote.storage.enable=false,remote.log.delete.on.disable=true")
+        time.sleep(1.5)
+        self.cluster.alter_topic("orders", "remote.storage.enable=true,local.retention.bytes=1")
+        time.sleep(1.5)
+        self.nodes[3].start()
+        self.cluster.wait_until_tiered("orders", nodes=[self.nodes[1], self.nodes[2]])
+        self.wait_until_in_sync()
+        self.assertIn("remote segments are intact", self.cluster.bucket_tool("verify", "--topic", "orders").stdout)
+        self.assert_reads("orders", range(100))
 
     def test_the_segments_of_a_discarded_history_are_never_served(self):
         self.create_topic_with_unclean_elections(remote_log_copy_disable="true", local_retention_bytes=-2)

@@ -177,6 +177,17 @@ class RetentionAndDisabling(OneBrokerTestCase):
         self.cluster.alter_topic("sized", "retention.bytes=1500000")
         self.assert_log_starts_at("sized", 52, [52])
 
+    def test_total_retention_also_deletes_the_local_segments_that_cannot_be_uploaded(self):
+        self.cluster.create_tiered_topic("stranded", 30)
+        os.rename(self.bucket, self.bucket + "-unmounted")
+        try:
+            self.cluster.fill("stranded", range(30, 100))
+            self.cluster.alter_topic("stranded", "retention.bytes=1500000")
+            eventually(lambda: local_segments(self.node, "stranded") == [52, 78], "the deletion of a local segment")
+        finally:
+            os.rename(self.bucket + "-unmounted", self.bucket)
+        self.assert_log_starts_at("stranded", 52, [52])
+
     def test_total_retention_by_time_deletes_the_expired_objects(self):
         self.cluster.create_topic("aged", **TIERED_TOPIC)
         now = int(time.time() * 1000)

@@ -4,6 +4,7 @@ import base64
 import glob
 import json
 import os
+import pathlib
 import re
 import shutil
 import time
@@ -14,6 +15,7 @@ from console_client import ConsoleClient
 from console_data import produce
 from databases import eventually
 from metrics_page import parse, select
+from raw_client import RawClient
 from test_consumer_lag import LagTestCase
 from test_tiered_storage import OneBrokerTestCase
 from tiering import (
@@ -48,6 +50,33 @@ class Verification(OneBrokerTestCase):
         status, output = self.verify("swapped")
         self.assertEqual(status, 1)
         self.assertRegex(output, "remote segment with offsets 26 to 51.* has offsets 0 to 0")
+
+    def test_verify_and_the_broker_detect_damaged_transaction_indexes_and_producer_state(self):
+        self.cluster.create_transactional_topic("indexed")
+        self.cluster.fill("indexed", range(60, 90))
+        eventually(lambda: len(objects_in(self.bucket, "indexed", "rsm-manifest")) == 3, "the upload of the marker")
+        self.cluster.wait_until_tiered("indexed")
+        self.assertEqual(self.verify("indexed")[0], 0)
+        path = pathlib.Path(objects_in(self.bucket, "indexed", "indexes")[2])
+        intact, ranges = path.read_bytes(), json.loads(path.with_suffix(".rsm-manifest").read_text())["segmentIndexes"]
+        # Byte 9 of a transaction index belongs to the producer ID, which only the checksum protects.
+        for kind, index, problem in (
+            ("producerSnapshot", 9, "producer snapshot"),
+            ("leaderEpoch", 4, "leader-epoch-checkpoint"),
+            ("transaction", 9, "transaction index"),
+        ):
+            damaged = bytearray(intact)
+            damaged[ranges[kind]["position"] + index] ^= 1
+            path.write_bytes(damaged)
+            status, output = self.verify("indexed")
+            self.assertEqual(status, 1, kind)
+            self.assertIn(problem, output)
+        with RawClient(self.node.port, timeout=TIMEOUT) as client:
+            partitions = [{"Partition": 0, "FetchOffset": 6, "PartitionMaxBytes": 1 << 20}]
+            topics = [{"Topic": "indexed", "Partitions": partitions}]
+            response = client.call("Fetch", 12, MaxWaitMs=60_000, MinBytes=1, IsolationLevel=1, Topics=topics)
+        self.assertIn(response["Responses"][0]["Partitions"][0]["ErrorCode"], self.RETRIABLE_ERRORS)
+        path.write_bytes(intact)
 
     def test_verify_detects_missing_indexes(self):
         self.cluster.create_tiered_topic("unindexed")
@@ -140,6 +169,16 @@ class MissingCredentials(TieredTestCase):
         self.assert_doctor_reports("remote-upload", "has found no credentials")
 
 
+class LongTaskInterval(TieredTestCase):
+    def test_the_first_description_of_a_new_topic_has_its_remote_size(self):
+        settings = {"remote.log.manager.task.interval.ms": 3_600_000}
+        self.cluster = self.enterContext(TieredCluster(1, f"file://{self.new_bucket()}", **settings)).start(TIMEOUT)
+        self.cluster.create_topic("first", remote_storage_enable="true")
+        eventually(lambda: (self.cluster.remote_log("first") or {}).get("remoteSize") == 0, "the metadata topic")
+        self.cluster.create_topic("second", remote_storage_enable="true")
+        self.assertEqual(eventually(lambda: self.cluster.remote_log("second"), "the leader")["remoteSize"], 0)
+
+
 class Status(OneBrokerTestCase):
     def test_topics_explain_and_the_console_show_the_local_and_the_remote_size(self):
         self.cluster.create_tiered_topic("orders")
@@ -160,6 +199,24 @@ class Status(OneBrokerTestCase):
         topic = ConsoleClient(self.cluster.http_port(1)).wait("topic", bool, name="orders")
         self.assertEqual(topic["partitions"][0]["remoteLog"], status)
         self.assertEqual(topic["remoteSize"], size)
+
+    def test_topics_and_the_console_show_the_remote_size_of_a_deleted_topic(self):
+        self.cluster.create_tiered_topic("removed")
+        self.cluster.create_topic("removed-plain")
+        size = sum(map(os.path.getsize, objects_in(self.bucket, "removed", "log")))
+        expected = {"removed": size, "removed-plain": 0}
+        self.cluster.tool("topics", "--delete", "--topic", "removed.*")
+        describe = ["topics", "--describe", "--deleted", "--topic", "removed.*"]
+
+        def remote_sizes(listing):
+            return {topic["name"]: topic["remoteSize"] for topic in listing["topics"]}
+
+        eventually(
+            lambda: remote_sizes(json.loads(self.cluster.tool(*describe, "--json").stdout)) == expected,
+            lambda: self.cluster.tool(*describe).stdout,
+        )
+        self.assertRegex(self.cluster.tool(*describe).stdout, rf"REMOTE-BYTES +STATE\nremoved .* {size} +retained\n")
+        ConsoleClient(self.cluster.http_port(1)).wait("deleted-topics", lambda found: remote_sizes(found) == expected)
 
     def test_kafkas_metrics_count_the_uploaded_fetched_and_deleted_segments(self):
         def wait_for(**expected):

@@ -118,13 +118,14 @@ def list_offset(port, topic, timestamp, partition=0):
     return response["Topics"][0]["Partitions"][0]
 
 
-def finished_segment_records(topic, topic_id, offset, segment_id, epoch=0):
+def finished_segment_records(topic, topic_id, offset, segment_id, epoch=0, custom_metadata=None):
     """Returns the two values of `__remote_log_metadata` that describe an uploaded segment with one offset."""
     partition = compact_string(topic) + base64.urlsafe_b64decode(topic_id + "==") + struct.pack(">ib", 0, 0)
     segment = partition + segment_id + b"\0"
     # The offsets, the broker, two times, one leader epoch, the size, no custom metadata, and the state.
     started = struct.pack(">qqiqqbiqbibbb", offset, offset, 1, 1, 1, 2, epoch, offset, 0, 1000, 0, 0, 0)
-    finished = struct.pack(">iqbbb", 1, 1, 0, 1, 0)
+    custom = b"\0" if custom_metadata is None else bytes([len(custom_metadata) + 1]) + custom_metadata
+    finished = struct.pack(">iq", 1, 1) + custom + b"\1\0"
     return b"\1\0\0" + segment + started, b"\1\1\0" + segment + finished
 
 
@@ -177,6 +178,17 @@ class TieredCluster(Cluster):
         """Creates a partition with `count` records on all nodes, and waits until its closed segments are tiered."""
         self.create_topic(topic, **{**TIERED_TOPIC, **configs})
         self.fill(topic, range(count))
+        self.wait_until_tiered(topic)
+
+    def create_transactional_topic(self, topic):
+        """Commits the records 0 to 4, and aborts the records 5 to 59. Only the active segment has the abort marker."""
+        self.create_topic(topic, **TIERED_TOPIC)
+        producer = new_producer(self.client, **{"transactional.id": topic})
+        producer.init_transactions(TIMEOUT)
+        for numbers, end in (range(5), producer.commit_transaction), (range(5, 60), producer.abort_transaction):
+            producer.begin_transaction()
+            send(producer, topic, numbers)
+            end(TIMEOUT)
         self.wait_until_tiered(topic)
 
     def alter_topic(self, topic, configs, check=True):
