@@ -4,11 +4,12 @@ import json
 import os
 import pathlib
 import threading
+import time
 from unittest import mock
 
 import yaml
 
-from cluster import PORT_BASE, ROOT
+from cluster import PORT_BASE, ROOT, run
 from databases import eventually
 from metrics_page import parse, select
 from object_store import ACCESS_KEY, BUCKET, CREDENTIALS, SECRET_KEY, Endpoint, SeaweedFS, needs_seaweedfs
@@ -135,6 +136,17 @@ class OnSeaweedFS(TieredTestCase):
         self.assert_reads("orders", range(700))
         blocks = [(start, start + block) for start in range(0, group, block)]
         self.assertEqual(downloads()[:6], [*blocks, (group, 2 * group), (2 * group, 3 * group)])
+
+    def test_a_backup_waits_for_remote_records_without_a_warning(self):
+        def delay_reads(request):
+            time.sleep(0.1 if request.command == "GET" else 0)
+            return self.store.forward(request)
+
+        self.start(1, self.url("backed-up")).start(TIMEOUT).create_tiered_topic("orders", 30)
+        self.proxy.respond = delay_reads
+        options = ["--bootstrap-server", self.cluster.bootstrap, "--to", f"file://{self.new_bucket()}", "--once"]
+        done = run("backup", "run", *options, timeout=TIMEOUT)
+        self.assertNotIn("backupDelayed", done.stdout + done.stderr)
 
     def test_bytes_that_were_corrupted_during_read_ahead_are_downloaded_again(self):
         corrupted = []
