@@ -152,6 +152,10 @@ class UploadsAndReads(OneBrokerTestCase):
             self.assertLessEqual(len(objects_in(self.bucket, "limited", "log")), 1)
         self.wait_for_uploads("limited", 3)
 
+    def test_a_dynamic_number_of_reader_threads_causes_a_warning(self):
+        with self.cluster.broker_config("remote.log.reader.threads", 11):
+            eventually(lambda: "remote.log.reader.threads=11 has no effect" in self.node.tail(1000), self.node.tail)
+
     def test_the_fetch_quota_delays_remote_reads_but_not_local_reads(self):
         self.cluster.create_tiered_topic("throttled")
         with self.cluster.broker_config("remote.log.manager.fetch.max.bytes.per.second", 1000):

@@ -16,7 +16,8 @@ extension SettingTables {
                 "Delay after which a segment is copied to tiered storage."),
             .int(
                 "remote.fetch.max.wait.ms", 500, valid: .atLeast(1), update: .clusterWide,
-                "How long a fetch may wait for tiered storage."),
+                "How long a fetch may wait for tiered storage in Kafka. It has no effect in Martlet."
+            ),
             .long(
                 "remote.list.offsets.request.timeout.ms", 30_000, valid: .atLeast(1),
                 update: .clusterWide,
@@ -24,7 +25,7 @@ extension SettingTables {
             .long(
                 "remote.log.index.file.cache.total.size.bytes", 1_073_741_824, valid: .atLeast(1),
                 update: .clusterWide,
-                "Size of the local cache of remote index files."),
+                "Size of Kafka's cache of remote index files. It has no effect in Martlet."),
             .long(
                 "remote.log.index.file.cache.ttl.ms", 900_000, valid: .atLeast(-1),
                 isInternal: true,
@@ -32,7 +33,8 @@ extension SettingTables {
             .int(
                 "remote.log.manager.copier.thread.pool.size", 10, valid: .atLeast(1),
                 update: .clusterWide,
-                "Number of segments that are copied to tiered storage at the same time."),
+                "Number of segments that are uploaded at the same time. The configuration file's value is the maximum."
+            ),
             .long(
                 "remote.log.manager.copy.max.bytes.per.second", .max, valid: .atLeast(1),
                 update: .clusterWide,
@@ -60,7 +62,8 @@ extension SettingTables {
             .int(
                 "remote.log.manager.follower.thread.pool.size", 2, valid: .atLeast(1),
                 update: .clusterWide,
-                "Number of threads for tiered storage tasks on followers."),
+                "Number of threads for tiered storage tasks on Kafka's followers. It has no effect in Martlet."
+            ),
             .long(
                 "remote.log.manager.task.interval.ms", 30_000, valid: .atLeast(1),
                 "How often tiered storage tasks run."),
@@ -105,7 +108,8 @@ extension SettingTables {
                 "Maximum number of queued reads from tiered storage."),
             .int(
                 "remote.log.reader.threads", 10, valid: .atLeast(1), update: .clusterWide,
-                "Number of threads that read from tiered storage."),
+                "Number of threads that read from tiered storage. Only the configuration file's value has an effect."
+            ),
             .string(
                 "remote.log.storage.manager.class.name", nil, valid: .notBlank,
                 "RemoteStorageManager implementation class."),
