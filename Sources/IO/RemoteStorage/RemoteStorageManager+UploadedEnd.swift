@@ -1,3 +1,4 @@
+internal import Bytes
 public import Model
 internal import Ports
 
@@ -58,7 +59,8 @@ extension RemoteStorageManager {
                     candidates.add(parsed.name, uploadedAt: object.modificationTime)
                 }
                 if page.isTruncated {
-                    guard let last = page.objects.last, last.key != key else {
+                    guard let last = page.objects.last, last.key.compareBytes(to: key ?? "") > 0
+                    else {
                         let cause = "The listing of \(store.url)/\(prefix) repeats a page."
                         return completion(.failure(.store(ObjectStorageError(.rejected, cause))))
                     }

@@ -66,4 +66,14 @@ import Testing
         fixture.store.outage = .unavailable
         #expect(failure { try uploadedEnd(in: fixture) } == "unavailable")
     }
+
+    @Test func `the search for the uploaded end fails if the store repeats a listing page`() throws
+    {
+        let fixture = try Fixture(.plain)
+        try fixture.upload()
+        fixture.store.pageSize = 2
+        #expect(try uploadedEnd(in: fixture) == 112)
+        fixture.store.repeatsFirstPage = true
+        #expect(failure { try uploadedEnd(in: fixture) } == "rejected")
+    }
 }

@@ -27,6 +27,8 @@ public final class SimulatedObjectStore: @unchecked Sendable {
 
     /// The maximum number of objects in one page of a listing. A small value makes callers request several pages.
     public var pageSize = 1_000
+    /// True if every listing returns its first page, as a store does that ignores the `start-after` parameter.
+    public var repeatsFirstPage = false
     public var faults = Faults()
     /// While this value is set, every request that reaches the store fails with this kind of error.
     public var outage: ObjectStorageError.Kind?
@@ -127,6 +129,7 @@ public final class SimulatedObjectStore: @unchecked Sendable {
     }
 
     func list(prefix: String, after lastKey: String?) -> ObjectListing {
+        let lastKey = repeatsFirstPage ? nil : lastKey
         let latest = listingTime ?? Timestamp(Int64.max)
         let matches = objects.filter { key, object in
             guard object.modificationTime <= latest else { return false }
