@@ -46,10 +46,12 @@ public struct RemoteLog: Sendable {
     }
 
     /// Returns the part that starts at `offset`, or nil if no matching segment contains that offset. If several
-    /// segments match, this method returns the part with the highest end offset.
+    /// segments match, this method returns the part with the highest end offset. A withdrawn segment counts only
+    /// below the local log, because the leader uploads its local records again.
     public func part(at offset: Offset) -> Part? {
         var best: Part?
         for segment in list.finishedSegments(containing: offset) {
+            if offset >= localOffsets.lowerBound, list.isWithdrawn(segment) { continue }
             guard let end = matchingEnd(of: segment), end > best?.offsets.upperBound ?? offset
             else {
                 continue
@@ -93,11 +95,12 @@ public struct RemoteLog: Sendable {
     /// The first local offset that is not uploaded. A replica may delete its local segments below this offset.
     ///
     /// A remote segment counts only if all its records match the log, because a new follower must be able to start
-    /// replicating at the end of that segment.
+    /// replicating at the end of that segment. A withdrawn segment does not count, because its deletion may be pending.
     public var uploadedEnd: Offset {
         var end = localOffsets.lowerBound
         for segment in list.segments(reaching: end) {
             guard segment.startOffset <= end else { break }
+            guard !list.isWithdrawn(segment) else { continue }
             let next = segment.offsets.upperBound
             if segment.state == .copyFinished, next > end, matchingEnd(of: segment) == next {
                 end = next

@@ -26,6 +26,12 @@ public struct RemoteLogEvent: Sendable {
         /// A placeholder for an event that only records the log start offset. The placeholder refers to no existing
         /// segment, so Apache Kafka ignores the event.
         public static let none = updated(id: .zero, state: .deleteFinished, customMetadata: nil)
+
+        /// The announcement that the leader may delete all existing segments of the partition, because tiered storage
+        /// is disabled (decision 0298). The announcement refers to no existing segment, so Apache Kafka ignores it.
+        public static let withdrawal = updated(
+            id: withdrawalID, state: .deleteFinished, customMetadata: nil)
+        static let withdrawalID = UUID(high: .max, low: .max)
     }
 
     private static let frameVersion: UInt32 = 1

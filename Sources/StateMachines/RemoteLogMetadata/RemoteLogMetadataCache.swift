@@ -16,6 +16,7 @@ public struct RemoteSegmentList: Sendable {
     /// The largest number of offsets that any segment spans. This number limits how far back the search for the
     /// segments that contain an offset must look.
     private var spanMax: Int64 = 0
+    private var withdrawnIDs: Set<UUID> = []
 
     public init(topic: Identifier) { self.topic = topic }
 
@@ -34,6 +35,12 @@ public struct RemoteSegmentList: Sendable {
     /// Returns the state of a segment, or nil if the segment is unknown or deleted.
     public func state(of id: UUID) -> RemoteSegmentState? {
         index(of: id).map { segments[$0].state }
+    }
+
+    /// Returns true if a leader has announced that it may delete `segment` because tiered storage was disabled. A
+    /// withdrawn segment stays readable, but never allows a replica to delete local records (decision 0298).
+    public func isWithdrawn(_ segment: RemoteSegmentMetadata) -> Bool {
+        withdrawnIDs.contains(segment.id)
     }
 
     private func firstIndex(startingAbove offset: Offset) -> Int {
@@ -75,6 +82,10 @@ public struct RemoteSegmentList: Sendable {
     fileprivate mutating func update(
         _ id: UUID, to state: RemoteSegmentState, customMetadata: SharedBytes?
     ) -> Bool {
+        if id == RemoteLogEvent.Change.withdrawalID {
+            withdrawnIDs = Set(segments.map(\.id))
+            return true
+        }
         guard let index = index(of: id), segments[index].state.allows(state) else { return false }
         if segments[index].state == .copyFinished, state == .deleteStarted {
             deletedEnd = max(deletedEnd, segments[index].offsets.upperBound)
@@ -88,6 +99,7 @@ public struct RemoteSegmentList: Sendable {
     /// Removes a segment by shifting the shorter side of the list, so that removing the oldest segment takes constant
     /// time.
     private mutating func remove(at index: Int) {
+        withdrawnIDs.remove(segments[index].id)
         guard index - segments.startIndex < segments.endIndex - index else {
             segments.remove(at: index)
             return

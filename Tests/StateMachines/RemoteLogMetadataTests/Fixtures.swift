@@ -44,6 +44,13 @@ struct Bucket {
         if let event = try RemoteLogEvent(decoding: value) { cache.apply(event) }
     }
 
+    /// Withdraws all segments by way of an encoded record.
+    mutating func withdraw() throws {
+        let value = try RemoteLogEvent(.withdrawal, topic: "orders", partition: Self.key)
+            .encoded(by: BrokerID(1), at: Timestamp(0))
+        if let event = try RemoteLogEvent(decoding: value) { cache.apply(event) }
+    }
+
     /// Returns the view of a replica whose log begins at `start` and has `local` on its disk.
     func log(start: Int64 = 0, local: Range<Int64>, epochs: KeyValuePairs<Int32, Int64> = [0: 0])
         -> RemoteLog

@@ -31,6 +31,20 @@ struct RemoteLogTests {
         #expect(log.uploadedEnd == .zero)
     }
 
+    @Test mutating func `a withdrawn segment stays readable but does not count as uploaded`() throws
+    {
+        let withdrawn = bucket.add(0..<10)
+        bucket.add(10..<20)
+        try bucket.withdraw()
+        let log = bucket.log(local: 10..<30)
+        #expect(log.part(at: .zero)?.segment.id == withdrawn)
+        #expect(log.uploadedEnd == Offset(10))
+        // The local records count toward `retention.bytes`, so their withdrawn copy must not count too.
+        #expect(start(of: log, RemoteRetention(age: nil, bytes: 250), local: 200) == 0)
+        bucket.add(10..<20)
+        #expect(bucket.log(local: 10..<30).uploadedEnd == Offset(20))
+    }
+
     @Test mutating func `the uploaded offsets end at the first gap`() {
         bucket.add(0..<10)
         bucket.add(20..<30)

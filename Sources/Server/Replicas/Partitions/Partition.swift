@@ -273,9 +273,6 @@ package final class Partition {
     /// Applies a topic configuration change. Changes that weaken a guarantee, such as a lower `min.insync.replicas`,
     /// take effect only after `useNewSettings`.
     func apply(_ settings: TopicSettings) {
-        if self.settings.tiering == nil, settings.tiering != nil {
-            replicaManager.remoteLogs?.tieringEnabled(for: self)
-        }
         self.settings = settings
         log.configuration = settings.log
         future?.log.configuration = settings.log

@@ -46,8 +46,6 @@ package protocol RemoteLogAccess: AnyObject {
     func startFailure(ofFollower partition: Partition) -> RemoteLogFailure?
     /// Returns the size in bytes of a deleted topic's remote segments, or nil while their metadata is being loaded.
     func remoteSize(ofDeletedTopic topic: TopicID, partitionCount: Int) -> Int64?
-    /// Called when the topic of an existing replica changes to `remote.storage.enable=true`.
-    func tieringEnabled(for partition: Partition)
     /// Called after the shard has applied a metadata update.
     func metadataChanged(_ delta: MetadataDelta)
 }

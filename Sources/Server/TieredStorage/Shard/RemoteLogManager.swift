@@ -29,7 +29,6 @@ package final class RemoteLogManager: RemoteLogAccess {
     /// The cleaner of deleted topics. The value is nil on all shards except the first shard.
     private var cleaner: DeletedTopicCleaner?
     private let deletedTopicSizes: DeletedTopicSizes
-    private let deletionBarriers: DeletionBarriers
     private var iterationBytes = 0
     private var hasStarted = false
     /// The dynamic thread counts for which a warning has been logged, by the name of their setting.
@@ -40,7 +39,6 @@ package final class RemoteLogManager: RemoteLogAccess {
         context = replicaManager.context
         connections = ReplicaConnectionPool(context)
         deletedTopicSizes = DeletedTopicSizes(service: service, context: replicaManager.context)
-        deletionBarriers = DeletionBarriers(service: service, context: replicaManager.context)
         followerStarts.limit = Self.followerStartsMax
         if context.index == 0 { cleaner = DeletedTopicCleaner(service: service, context: context) }
     }
@@ -207,12 +205,7 @@ package final class RemoteLogManager: RemoteLogAccess {
 
     package func applyLocalRetention(to partition: Partition) {
         guard partition.settings.tiering != nil else { return }
-        let tiered = tiered(partition)
-        if deletionBarriers.allowsLocalRetention(of: tiered.name) { tiered.applyLocalRetention() }
-    }
-
-    package func tieringEnabled(for partition: Partition) {
-        deletionBarriers.tieringEnabled(for: partition.key)
+        tiered(partition).applyLocalRetention()
     }
 
     package func recordLogStart(of partition: Partition) -> Bool {

@@ -140,13 +140,42 @@ extension TieredPartition {
         if start > remote.startOffset { partition.expireRecords(below: start) }
     }
 
+    /// The segments that this leader must delete because tiered storage was disabled (KIP-950), or nil if tiered
+    /// storage was not disabled.
+    private var segmentsOfDisabledTopic: [RemoteSegmentMetadata]? {
+        guard partition.settings.tiering == nil, partition.isRemoteDeletionConfirmed else {
+            return nil
+        }
+        return remoteLog().list.segments.filter { $0.lastEpoch <= leaderEpoch }
+    }
+
+    /// Announces the deletion of all segments if tiered storage was disabled (decision 0298).
+    ///
+    /// The record that starts a deletion can be committed after tiered storage is enabled again. The announcement is
+    /// committed before the leader sends that record, so the replicas keep their local copies of the deleted records.
+    func withdrawSegments() {
+        guard mayLead, deleting.mayStart(at: context.loop.now),
+            let segments = segmentsOfDisabledTopic, !segments.isEmpty,
+            withdrawalTime == nil || !segments.allSatisfy(remoteLog().list.isWithdrawn)
+        else { return }
+        deleting.isRunning = true
+        service.metadata.append([.withdrawal], of: name, in: context) { [self] failure in
+            withdrawalTime = failure == nil ? context.loop.now : nil
+            deletionEnded(failure)
+        }
+    }
+
     func segmentsToDelete() -> [RemoteSegmentMetadata] {
         let (log, remote) = (partition.log, remoteLog())
-        if partition.settings.tiering == nil, partition.isRemoteDeletionConfirmed {
-            // Tiered storage was disabled (KIP-950). Delete the remote segments only after the log start offset has
-            // durably advanced to the local segments.
-            let isLocal = log.durableLogStartOffset == log.logStartOffset
-            return isLocal ? remote.list.segments.filter { $0.lastEpoch <= leaderEpoch } : []
+        if let segments = segmentsOfDisabledTopic {
+            // Tiered storage may have been enabled again before the withdrawal was committed. Wait for one task
+            // interval, so that this broker receives such a config change. The log start offset must also have durably
+            // advanced to the local segments.
+            let interval = context.brokerSettings.duration("remote.log.manager.task.interval.ms")
+            guard let withdrawalTime, context.loop.now >= withdrawalTime + interval,
+                log.durableLogStartOffset == log.logStartOffset
+            else { return [] }
+            return segments.filter(remote.list.isWithdrawn)
         }
         return omittingRecentCopies(
             remote.segmentsToDelete(

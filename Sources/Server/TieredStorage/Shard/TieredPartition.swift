@@ -44,9 +44,14 @@ final class TieredPartition {
     var recovering = Activity()
     var checkingBucket = Activity()
     var recordingLogStart = Activity()
+    private var reloading = Activity()
+    /// The topic's tiered storage settings at the time when the replica last started to load the metadata.
+    private var loadedSettings: TieringConfiguration?
     private var hasTriedToSkip = false
     /// The time at which each unfinished copy first became due for deletion.
     var unfinishedCopyTimes: [UUID: Instant] = [:]
+    /// The time at which this leader last withdrew the remote segments, or nil if it has not withdrawn them.
+    var withdrawalTime: Instant?
     /// The values of the gauges, as the last run of the periodic tasks computed them.
     var gaugeSamples: [(metric: MetricDefinition, value: Int64)] = []
 
@@ -68,6 +73,7 @@ final class TieredPartition {
         name = RemotePartitionName(topic: partition.name.topic, key: partition.key)
         (leaderEpoch, role) = (partition.assigned.leaderEpoch, partition.role)
         isTiered = partition.settings.tiering != nil
+        loadedSettings = partition.settings.tiering
     }
 
     private func makeWaiter() -> ReadWaiter {
@@ -169,6 +175,7 @@ final class TieredPartition {
         guard role == .leader else { return }
         expireSegments()
         reportRemoteRecordsWithoutTiering()
+        withdrawSegments()
         let due = segmentsToDelete()
         if due.isEmpty { recordLogStartWithinSegment() } else { scheduleDeletion() }
         partition.finishDeletions()
@@ -211,6 +218,7 @@ final class TieredPartition {
         guard isLoaded, metadataLoss == nil, let tiering = partition.settings.tiering,
             !tiering.isCopyDisabled, !partition.areAppendsBlocked
         else { return }
+        guard tiering == loadedSettings else { return reloadMetadata(for: tiering) }
         do throws(LogError) {
             // Write the tiered marker file before any segment is deleted. With the marker, the log also persists its
             // start offset when total retention deletes local segments.
@@ -223,6 +231,19 @@ final class TieredPartition {
             manager.replicaManager.maintenance.handleDeletedSegments(removal, of: partition)
         } catch {
             partition.storageFailed(error)
+        }
+    }
+
+    /// Reads the metadata topic to its end, and then applies the changed local retention. One metadata update can
+    /// disable and enable tiered storage, so the replica may not have read a withdrawal yet (decision 0298).
+    private func reloadMetadata(for tiering: TieringConfiguration) {
+        guard reloading.mayStart(at: context.loop.now) else { return }
+        reloading.isRunning = true
+        service.metadata.catchUp(partition.key, in: context) { [self] failure in
+            if failure == nil { loadedSettings = tiering }
+            finish(\.reloading, "load", failure) { [self] in
+                if isCurrent { applyLocalRetention() }
+            }
         }
     }
 
