@@ -31,7 +31,7 @@ SEEDS = (
     "1-6 --connect",
     "1-4 --backup",
     "2-4 --tiered",
-    "1-13 --tiered-targeted",
+    "1-15 --tiered-targeted",
 )
 # Further samples of the same kinds of seed. A time budget may defer them.
 DEFERRABLE_SEEDS = ("regressions", "11-20", "21-30")

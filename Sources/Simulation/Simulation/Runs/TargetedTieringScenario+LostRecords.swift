@@ -8,7 +8,8 @@ internal import SimulatedIO
 internal import Wire
 internal import WireMessages
 
-/// The sequences in which incomplete or late metadata could make a leader delete the only copy of some records.
+/// The sequences in which incomplete or late metadata could make a leader delete the only copy of some records, or
+/// expose aborted records.
 extension TargetedTieringScenario {
     /// Deletes the metadata topic, and restores all its records except the record that finishes the last copy. The
     /// leader must keep the objects of that copy.
@@ -27,25 +28,48 @@ extension TargetedTieringScenario {
         verifyRecords()
     }
 
-    /// Disables tiered storage while appends to the metadata topic are retried, and enables it again before the
-    /// deletions are committed. The replicas must keep the local records of the deleted segments (decision 0298).
+    /// Disables tiered storage and enables it again while appends to the metadata topic are retried, and while one
+    /// replica is down. The replicas must keep the local records of the segments that the leader deletes (decision
+    /// 0298). The first round delays the withdrawal of the segments, and the other rounds delay their deletion. In the
+    /// last round, the replica is paused instead of killed.
     func enableDuringDeletion() {
-        let admin = workload.admin
-        func configure(_ topic: Identifier, _ name: String, _ value: String) {
-            admin.configure(topic, name, value)
-            tiered.waitUntil("\(name) is changed") { admin.isIdle }
+        let (replicas, outsider) = moveReplicasOffOneBroker()
+        let (admin, metadataTopic) = (workload.admin, TieredCluster.metadataTopic)
+        for (delaysWithdrawal, pauses) in [(true, false), (false, false), (false, true)] {
+            uploadSegmentsThatStayLocal()
+            // The outsider is a replica of the metadata topic, and the last replica is not.
+            outsider.kill()
+            if pauses { replicas.last?.pause() } else { replicas.last?.kill() }
+            tiered.waitUntil("the stopped brokers have left the ISRs") {
+                (metadataPartitions + [partition]).allSatisfy { tiered.inSync($0).count == 2 }
+            }
+            if delaysWithdrawal { configure(metadataTopic, "min.insync.replicas", "3") }
+            configure(workload.topic, "remote.log.delete.on.disable", "true")
+            let count = metadataRecordCount
+            admin.configure(workload.topic, "remote.storage.enable", "false")
+            if !delaysWithdrawal {
+                _ = cluster.time.advance(atMost: .seconds(5)) { metadataRecordCount > count }
+                configure(metadataTopic, "min.insync.replicas", "3")
+            }
+            advance(milliseconds: 1_000...1_500)
+            configure(workload.topic, "remote.storage.enable", "true")
+            configure(workload.topic, "remote.log.delete.on.disable", "false")
+            configure(workload.topic, "local.retention.bytes", "0")
+            if pauses { replicas.last?.resume() } else { replicas.last?.start() }
+            tiered.waitUntil("the stopped replica has joined the ISR") { inSync.count == 3 }
+            advance(milliseconds: 1_000...1_500)
+            require(
+                metadataRecordCount == count + (delaysWithdrawal ? 0 : 1), .clusterRecovers,
+                "the intended append to the metadata topic was not delayed")
+            tiered.waitUntilHealthy()
+            advance(milliseconds: 2_000...3_000)
+            configure(metadataTopic, "min.insync.replicas", "2")
         }
-        var replicas = tiered.brokers
-        let outsider = replicas.remove(at: cluster.randomInt(0...3))
-        let metadataReplicas = (replicas.prefix(2) + [outsider]).map(\.id)
-        admin.assign(replicas.map(\.id), to: partition)
-        for each in metadataPartitions { admin.assign(metadataReplicas, to: each) }
-        tiered.waitUntil("the partitions are reassigned") {
-            inSync.map(\.id).sorted() == replicas.map(\.id)
-                && metadataPartitions.allSatisfy {
-                    cluster.checker.inSync($0).sorted() == metadataReplicas.sorted()
-                }
-        }
+        verifyRecords()
+    }
+
+    /// Deletes all records, suspends local retention, and waits until several new segments are uploaded.
+    private func uploadSegmentsThatStayLocal() {
         waitUntilAllIsRemote()
         deleteRecords(below: committedEnd)
         configure(workload.topic, "local.retention.bytes", "-2")
@@ -55,21 +79,76 @@ extension TargetedTieringScenario {
             tiered.invariants.uploadCount > uploadCount + 2
         }
         stopProducers()
-        configure(TieredCluster.metadataTopic, "min.insync.replicas", "3")
-        outsider.kill()
-        tiered.waitUntil("the killed broker has left the ISR") {
-            metadataPartitions.allSatisfy { tiered.inSync($0).count == 2 }
-        }
-        configure(workload.topic, "remote.log.delete.on.disable", "true")
-        configure(workload.topic, "remote.storage.enable", "false")
         advance(milliseconds: 1_000...1_500)
-        configure(workload.topic, "remote.storage.enable", "true")
-        configure(workload.topic, "local.retention.bytes", "0")
-        advance(milliseconds: 1_000...1_500)
-        outsider.start()
+    }
+
+    /// Restarts all replicas with a topic that has neither tiered storage nor `remote.log.delete.on.disable`, as a
+    /// restore of old cluster metadata does. The replicas must keep the remote records (decision 0298).
+    func loseTieringConfigs() {
+        let (replicas, outsider) = moveReplicasOffOneBroker()
+        waitUntilAllIsRemote()
+        for node in replicas { node.kill() }
+        tiered.waitUntil("the partition has no leader") { inSync.isEmpty }
+        // The controller requires the confirmation, but no replica is running while the confirmation is set.
+        configure(workload.topic, "remote.log.delete.on.disable", "true", through: outsider)
+        configure(workload.topic, "remote.storage.enable", "false", through: outsider)
+        configure(workload.topic, "remote.log.delete.on.disable", "false", through: outsider)
         tiered.waitUntilHealthy()
-        advance(milliseconds: 2_000...3_000)
+        startProducer()
+        advance(milliseconds: 3_000...4_000)
+        configure(workload.topic, "remote.storage.enable", "true")
         verifyRecords()
+    }
+
+    /// Elects a replica with an empty disk while the last remote segment ends inside an aborted transaction. The next
+    /// commit of the same transactional ID must not commit the aborted record (decision 0297).
+    func loseAbortMarker() {
+        let recordEnd = abandonTransaction(length: .minutes(10))
+        tiered.waitUntil("the transaction has timed out, and its record is only in the bucket") {
+            tiered.localStart(of: partition) >= recordEnd
+        }
+        advance(milliseconds: 1_000...1_500)
+        guard let elected = inSync.first else { return }
+        elected.replaceDisk()
+        tiered.waitUntil("the emptied replica has left the ISR") { inSync.count == 2 }
+        tiered.elect(elected, .emptyDisk, in: partition, of: workload)
+        tiered.waitUntilHealthy()
+        let successor = tiered.makeTransactionalProducer(
+            id: 0, incarnation: 1, workload, transactionLength: nil)
+        successor.start()
+        finish(successor)
+        verifyTransactions()
+    }
+
+    /// Assigns the partition to three of the four brokers. The metadata topic is assigned to the first two of these
+    /// replicas, and to the fourth broker, which is the outsider.
+    private func moveReplicasOffOneBroker() -> (replicas: [SimulatedNode], outsider: SimulatedNode)
+    {
+        var replicas = tiered.brokers
+        let outsider = replicas.remove(at: cluster.randomInt(0...3))
+        let metadataReplicas = (replicas.prefix(2) + [outsider]).map(\.id)
+        workload.admin.assign(replicas.map(\.id), to: partition)
+        for each in metadataPartitions { workload.admin.assign(metadataReplicas, to: each) }
+        tiered.waitUntil("the partitions are reassigned") {
+            inSync.map(\.id).sorted() == replicas.map(\.id)
+                && metadataPartitions.allSatisfy {
+                    cluster.checker.inSync($0).sorted() == metadataReplicas.sorted()
+                }
+        }
+        return (replicas, outsider)
+    }
+
+    /// Sets a topic config, and waits for the response.
+    private func configure(
+        _ topic: Identifier, _ name: String, _ value: String, through node: SimulatedNode? = nil
+    ) {
+        workload.admin.configure(topic, name, value, through: node?.id)
+        tiered.waitUntil("\(name) is changed") { workload.admin.isIdle }
+    }
+
+    /// The number of committed records in the metadata topic.
+    private var metadataRecordCount: Int64 {
+        metadataPartitions.reduce(0) { $0 + cluster.checker.committedEnd(of: $1).rawValue }
     }
 
     /// Returns the values of the records in the leader's log of a partition.

@@ -283,17 +283,7 @@ extension TargetedTieringScenario {
     /// then lose their producer snapshots and transaction indexes, which are the only local files that describe the
     /// transaction (decision 0267).
     func loseSnapshots() {
-        let crashed = tiered.makeTransactionalProducer(
-            id: 0, workload, transactionLength: .seconds(9))
-        crashed.start()
-        tiered.waitUntil("the transaction has begun") {
-            inSync.last.map { cluster.checker.values(of: partition, on: $0.id) }?
-                .contains { $0.hasPrefix("t0/") } == true
-        }
-        let recordEnd = committedEnd.next
-        advance(milliseconds: 1_000...1_500)
-        stopProducers()
-        crashed.crash()
+        let recordEnd = abandonTransaction(length: .seconds(9))
         let successor = tiered.makeTransactionalProducer(
             id: 0, incarnation: 1, workload, transactionLength: nil)
         successor.start()
@@ -312,15 +302,31 @@ extension TargetedTieringScenario {
         verifyTransactions()
     }
 
+    /// Begins a transaction that would last for `length`, writes several segments of other records, and then stops all
+    /// producers. Returns an offset above the transaction's record.
+    func abandonTransaction(length: Duration) -> Offset {
+        let crashed = tiered.makeTransactionalProducer(id: 0, workload, transactionLength: length)
+        crashed.start()
+        tiered.waitUntil("the transaction has begun") {
+            inSync.last.map { cluster.checker.values(of: partition, on: $0.id) }?
+                .contains { $0.hasPrefix("t0/") } == true
+        }
+        let recordEnd = committedEnd.next
+        advance(milliseconds: 1_000...1_500)
+        stopProducers()
+        crashed.crash()
+        return recordEnd
+    }
+
     /// Waits until `producer` has committed its last transaction, and then allows time for the commit marker to be
     /// replicated.
-    private func finish(_ producer: SimulatedTransactionalProducer) {
+    func finish(_ producer: SimulatedTransactionalProducer) {
         producer.finish()
         tiered.waitUntil("the last transaction is committed") { producer.isDone }
         advance(milliseconds: 200...300)
     }
 
-    private func verifyTransactions() {
+    func verifyTransactions() {
         let reader = tiered.readCommitted(workload)
         guard tiered.waitUntil("all transactions are read", { tiered.transactions.isAllRead })
         else {

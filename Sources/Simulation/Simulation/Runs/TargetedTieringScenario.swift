@@ -23,6 +23,8 @@ final class TargetedTieringScenario {
         case lostMetadata = "the metadata topic is deleted"
         case lostEndOfCopy = "the metadata topic loses the record that finishes a copy"
         case lateDeletion = "a deletion is committed after tiered storage is enabled again"
+        case lostMarker = "the marker of an aborted transaction is lost with the local log"
+        case lostConfigs = "a topic with remote records loses its tiered storage configs"
     }
 
     private static let retentionBytes = 8 << 10
@@ -36,7 +38,7 @@ final class TargetedTieringScenario {
         sequence = sequences[Int((seed &- 1) % UInt64(sequences.count))]
         var plan = ClusterSpec.separate(controllers: 1, brokers: 3)
         var settings = TieredCluster.topicSettings(
-            localRetentionBytes: sequence == .lostSnapshots ? 1_024 : 0)
+            localRetentionBytes: [.lostSnapshots, .lostMarker].contains(sequence) ? 1_024 : 0)
         if sequence == .overlappingSegments {
             settings.append(("retention.bytes", "\(Self.retentionBytes)"))
         }
@@ -44,7 +46,9 @@ final class TargetedTieringScenario {
             plan = .separate(controllers: 1, brokers: 4)
             plan.settings = ["rlmm.config.remote.log.metadata.topic.replication.factor=1"]
         }
-        if sequence == .lateDeletion { plan = .separate(controllers: 1, brokers: 4) }
+        if [.lateDeletion, .lostConfigs].contains(sequence) {
+            plan = .separate(controllers: 1, brokers: 4)
+        }
         tiered = TieredCluster(seed: seed, plan)
         workload = Workload(
             on: tiered.cluster, partitionCount: 1, settings: settings, allowsRetention: true,
@@ -98,6 +102,8 @@ final class TargetedTieringScenario {
         case .lostMetadata: deleteMetadataTopic()
         case .lostEndOfCopy: loseEndOfCopy()
         case .lateDeletion: enableDuringDeletion()
+        case .lostMarker: loseAbortMarker()
+        case .lostConfigs: loseTieringConfigs()
         }
     }
 

@@ -229,6 +229,23 @@ final class TieredCluster {
         guard let elected = leaveFollowerBehind(in: partition, replacingDisk: kind == .emptyDisk)
         else { return false }
         cluster.time.advance(.milliseconds(cluster.randomInt(0...600)))
+        let hasDiscardedUploads = elect(elected, kind, in: partition, of: workload)
+        let end = cluster.checker.committedEnd(of: partition)
+        waitUntil("the new leader commits records") {
+            cluster.checker.committedEnd(of: partition) > end
+        }
+        waitUntilHealthy()
+        return hasDiscardedUploads
+    }
+
+    /// Kills all brokers, elects a replica that is not in the ISR, and waits until that replica leads.
+    ///
+    /// - Returns: True if the election has discarded uploaded records.
+    @discardableResult
+    func elect(
+        _ elected: SimulatedNode, _ kind: UncleanElection, in partition: TopicPartition,
+        of workload: Workload
+    ) -> Bool {
         for broker in brokers { broker.kill() }
         waitUntil("the partition has no leader") { inSync(partition).isEmpty }
         elected.start()
@@ -251,11 +268,6 @@ final class TieredCluster {
         }
         cluster.healAllFaults()
         waitUntil("the elected replica leads") { hasDiscardedUploads != nil }
-        let end = cluster.checker.committedEnd(of: partition)
-        waitUntil("the new leader commits records") {
-            cluster.checker.committedEnd(of: partition) > end
-        }
-        waitUntilHealthy()
         return hasDiscardedUploads == true
     }
 }
