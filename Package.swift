@@ -22,7 +22,8 @@ let sources: KeyValuePairs<String, [Target]> = [
         cModule("CSQL"),
         // libprotobuf is linked statically, because a C++ library cannot be loaded on first use (decision 0130).
         cModule("CProtobuf", links: ":libprotobuf.a"),
-        cModule("CRE2", links: "re2"), cModule("CRocksDB", links: "rocksdb"),
+        cModule("CRE2", links: "re2"),
+        cModule("CRocksDB", links: "rocksdb"),
         cModule("CTLS", links: "ssl", "crypto"),
         systemLibrary("CZlib", pkgConfig: "zlib", debianPackage: "zlib1g-dev"),
         systemLibrary("CLZ4", pkgConfig: "liblz4", debianPackage: "liblz4-dev"),
@@ -304,15 +305,9 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
         tests("ConnectMySQLTests"),
         tests("ConnectVerificationTests", uses: "TestSupport"),
     ],
-    "Tests/Backup": [
-        tests("BackupCoreTests")
-    ],
-    "Tests/Console": [
-        tests("WebConsoleTests", uses: "TestSupport")
-    ],
-    "Tests/Tools": [
-        tests("ToolsTests", uses: "TestSupport")
-    ],
+    "Tests/Backup": [tests("BackupCoreTests")],
+    "Tests/Console": [tests("WebConsoleTests", uses: "TestSupport")],
+    "Tests/Tools": [tests("ToolsTests", uses: "TestSupport")],
     // The examples are targets of this package, so that testing them does not compile the libraries a second time.
     "docs/examples/connect-worker": [
         executable("CounterWorker", uses: "MartletConnect")
@@ -502,8 +497,8 @@ func prefixingInternalModules(of targets: [Target], linkingLast last: [Target]) 
         if case .byNameItem(let name, _) = dependency { name } else { nil }
     }
     let swiftTargets = targets.filter { $0.swiftSettings != nil }
-    let renamed = Set(swiftTargets.filter { $0.type == .regular }.map(\.name)).subtracting(
-        libraryNames)
+    let modules = Set(swiftTargets.filter { $0.type == .regular }.map(\.name))
+    let renamed = modules.subtracting(libraryNames)
     let linkedLast = Set(last.map(\.name))
     func prefixed(_ name: String) -> String {
         (linkedLast.contains(name) ? "_Martlet_" : "_Martlet") + name
@@ -517,6 +512,9 @@ func prefixingInternalModules(of targets: [Target], linkingLast last: [Target]) 
         while let next = pending.popLast() {
             if reachable.insert(next).inserted { pending += direct[next] ?? [] }
         }
+        // SwiftPM recompiles a target only after a change to a direct dependency, so all reachable modules are listed.
+        let indirect = reachable.subtracting(direct[target.name, default: []] + [target.name])
+        target.dependencies += indirect.intersection(modules).sorted().map { .byName(name: $0) }
         let aliases = reachable.intersection(renamed).sorted()
         target.swiftSettings?.append(
             .unsafeFlags(aliases.flatMap { ["-module-alias", "\($0)=\(prefixed($0))"] }))

@@ -279,5 +279,23 @@ class MutantBuilds(unittest.TestCase):
             self.compile("{ 3 }", "{ 4 }")
 
 
+class IncrementalBuilds(unittest.TestCase):
+    def test_every_target_depends_directly_on_all_swift_modules_that_it_can_import(self):
+        """SwiftPM does not recompile a target after a change to an indirect dependency."""
+        scratch = self.enterContext(tempfile.TemporaryDirectory())
+        manifest = subprocess.check_output(["swift", "package", "--scratch-path", scratch, "dump-package"], cwd=ROOT)
+        targets = json.loads(manifest)["targets"]
+        modules = {
+            target["name"]
+            for target in targets
+            if target["type"] == "regular" and any(setting["tool"] == "swift" for setting in target["settings"])
+        }
+        uses = {target["name"]: {each["byName"][0] for each in target["dependencies"]} & modules for target in targets}
+        self.assertIn("_MartletBytes", uses["martlet"])
+        for name, direct in uses.items():
+            for dependency in direct:
+                self.assertLessEqual(uses[dependency], direct, f"{name} uses {dependency}")
+
+
 if __name__ == "__main__":
     unittest.main()
