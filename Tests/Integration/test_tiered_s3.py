@@ -130,8 +130,12 @@ class OnSeaweedFS(TieredTestCase):
 
         block, group = 2 << 20, 8 << 20
         self.start(1, self.url("ahead")).start(TIMEOUT).create_tiered_topic("orders", 700, segment_bytes=25 << 20)
-        eventually(lambda: self.cluster.fetch("orders", 0)[0]["Records"], "the first records")
+        eventually(lambda: self.cluster.fetch("orders", 10)[0]["Records"], "records within the segment")
         self.assertEqual(downloads(), [(0, block)])
+
+        # A fetch at the start of a segment is likely to be followed by further fetches.
+        self.assertTrue(self.cluster.fetch("orders", 0)[0]["Records"])
+        eventually(lambda: (group, 2 * group) in downloads(), "the read-ahead")
 
         self.assert_reads("orders", range(700))
         blocks = [(start, start + block) for start in range(0, group, block)]

@@ -118,9 +118,9 @@ public struct SharedBytes: Sendable {
     /// A copy of the bytes as an array.
     public var array: [UInt8] { unsafe withUnsafeBytes { unsafe [UInt8]($0) } }
 
-    /// Returns the CRC-32C of the bytes in `range`.
-    public func crc32c(_ range: Range<Int>) -> UInt32 {
-        unsafe self[range].withUnsafeBytes { unsafe CRC32C.checksum($0) }
+    /// Returns the CRC-32C of the bytes in `range`. Pass a previous result as `from` to continue that checksum.
+    public func crc32c(_ range: Range<Int>, from: UInt32 = 0) -> UInt32 {
+        unsafe self[range].withUnsafeBytes { unsafe CRC32C.checksum($0, from: from) }
     }
 
     /// The bytes as a string, or nil if they are not valid UTF-8.

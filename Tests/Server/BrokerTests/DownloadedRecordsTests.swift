@@ -28,7 +28,9 @@ struct DownloadedRecordsTests {
     }
 
     private func download(_ chunks: [SharedBytes], at start: Int = 0) -> DownloadedRecords {
-        DownloadedRecords(chunks, at: start, offsets: Offset(100)..<Offset(106), pieceBytes: 64)
+        DownloadedRecords(
+            chunks, at: start, offsets: Offset(100)..<Offset(106), pieceBytes: 64,
+            pool: BufferPool(buffersMax: 8, freeBuffersMax: 8))
     }
 
     private func verified(in records: DownloadedRecords) -> [Int] {

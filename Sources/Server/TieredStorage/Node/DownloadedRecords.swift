@@ -37,7 +37,11 @@ struct DownloadedRecords: Sendable {
     ///   - chunks: The consecutive bytes of the segment from the position `start` on.
     ///   - offsets: The offsets of the whole segment.
     ///   - pieceBytes: The maximum size of one buffer.
-    init(_ chunks: [SharedBytes], at start: Int, offsets: Range<Offset>, pieceBytes: Int) {
+    ///   - pool: The source of the buffers.
+    init(
+        _ chunks: [SharedBytes], at start: Int, offsets: Range<Offset>, pieceBytes: Int,
+        pool: BufferPool
+    ) {
         let parts = chunks.count > Self.chunksMax ? [SharedBytes(joining: chunks)] : chunks
         var pieces: [Piece] = []
         var verified: [Int32] = []
@@ -46,8 +50,7 @@ struct DownloadedRecords: Sendable {
             for index in Self.validBatches(in: part, offsets: offsets) {
                 verified.append(Int32(position + index))
             }
-            for index in stride(from: 0, to: part.count, by: pieceBytes) {
-                let bytes = part[index..<min(index + pieceBytes, part.count)].detached()
+            for bytes in pool.copy(part, inPiecesOf: pieceBytes) {
                 pieces.append(Piece(positions: position..<position + bytes.count, bytes: bytes))
                 position += bytes.count
             }

@@ -104,6 +104,9 @@ final class RemoteReadCache: Sendable {
     let bytesMax: Int
     /// The preferred size in bytes of a block, which is the unit that is downloaded for a waiting reader.
     let blockBytes: Int
+    /// The buffers of downloaded records. The pool can refer to all buffers of a cache of the default size, and keeps
+    /// the buffers that one eviction frees in such a cache.
+    let piecePool = BufferPool(buffersMax: 640, freeBuffersMax: 64)
     private let readerCount: Int
     private let queuedLoadsMax: Int
     private let gauge: Gauge

@@ -99,7 +99,7 @@ extension CachedSegment {
         }
         let header = try header(at: cursor.position)
         let positions = cursor.position..<cursor.position + header.sizeInBytes
-        if !isVerifiedBatch(at: positions) { try verifyChecksum(ofBatchAt: positions) }
+        if !isVerifiedBatch(at: positions) { try verifyChecksum(of: header, at: positions) }
         var isInOrder =
             header.baseOffset >= cursor.nextOffset && header.lastOffset <= metadata.endOffset
             && header.partitionLeaderEpoch <= metadata.lastEpoch
@@ -116,14 +116,15 @@ extension CachedSegment {
     }
 
     /// Verifies a batch that the download threads have not verified, such as a batch that spans two downloads.
-    private mutating func verifyChecksum(ofBatchAt positions: Range<Int>) throws(ReadInterruption) {
-        let content = try bytes(at: positions)
-        do throws(RecordBatchError) {
-            let batch = try RecordBatchView(content)
-            try batch.checkCRC()
-        } catch {
-            throw corruption("\(error) at position \(positions.lowerBound)", at: positions)
-        }
+    private mutating func verifyChecksum(of header: RecordBatchHeader, at positions: Range<Int>)
+        throws(ReadInterruption)
+    {
+        try load(positions)
+        let covered = positions.dropFirst(RecordBatchHeader.FieldOffset.attributes)
+        let computed = slices(at: covered).reduce(0) { $1.crc32c(0..<$1.count, from: $0) }
+        guard computed != header.crc else { return }
+        let mismatch = RecordBatchError.crcMismatch(stored: header.crc, computed: computed)
+        throw corruption("\(mismatch) at position \(positions.lowerBound)", at: positions)
     }
 
     private mutating func header(at position: Int) throws(ReadInterruption) -> RecordBatchHeader {

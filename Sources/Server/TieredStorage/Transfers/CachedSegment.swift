@@ -130,14 +130,14 @@ struct CachedSegment {
     private func records(at positions: Range<Int>, _ manifest: SegmentManifest)
         throws(ReadInterruption) -> DownloadedRecords
     {
-        let (offsets, pieceBytes) = (metadata.offsets, service.readCache.pieceBytes)
+        let (offsets, cache) = (metadata.offsets, service.readCache)
         let found = try value(of: .records(positions), size: positions.count) { done in
             service.storage.readRange(positions, of: manifest) { result in
                 let prepared = result.map { (chunks: [SharedBytes]) -> RemoteReadCache.Value in
                     .records(
                         DownloadedRecords(
                             chunks, at: positions.lowerBound, offsets: offsets,
-                            pieceBytes: pieceBytes))
+                            pieceBytes: cache.pieceBytes, pool: cache.piecePool))
                 }
                 done(prepared)
             }
@@ -161,7 +161,7 @@ struct CachedSegment {
     }
 
     /// Adds the entries that contain `positions` to `sources`.
-    private mutating func load(_ positions: Range<Int>) throws(ReadInterruption) {
+    mutating func load(_ positions: Range<Int>) throws(ReadInterruption) {
         let manifest = try manifest()
         guard positions.count <= max(service.readCache.bytesMax / 2, 2 * blockSize(manifest)) else {
             throw corruption(
