@@ -9,7 +9,15 @@ from confluent_kafka.admin import AdminClient
 
 import aiven
 from mixed_cluster import KAFKA, MARTLET, TIMEOUT, InteropTest, MixedCluster, progress, wait_until
-from tiering import TIERED_TOPIC, encryption_settings, has_only_active_segment, new_producer, read_numbers, send
+from tiering import (
+    TIERED_TOPIC,
+    encryption_settings,
+    has_only_active_segment,
+    new_producer,
+    objects_in,
+    read_numbers,
+    send,
+)
 
 PARTITIONS = 3
 
@@ -41,7 +49,23 @@ class TieredReplacement(InteropTest):
                 self.write_and_tier()
                 self.assert_every_offset_is_readable()
             self.verify_bucket()
+            if implementation == MARTLET:
+                self.disable_and_enable_tiered_storage(os.path.join(bucket, "cluster"))
+        send(new_producer(cluster.client), "events", range(30, 60))
+        self.wait_until_tiered("events", partitions=1)
+        self.assertEqual(read_numbers(cluster.client, "events"), {number: number for number in range(60)})
         cluster.assert_kafka_read_all_records()
+
+    def disable_and_enable_tiered_storage(self, prefix):
+        """A Martlet leader writes a withdrawal to the metadata topic, where Kafka must ignore the withdrawal."""
+        self.cluster.create_topic("events", remote_storage_enable="true", segment_bytes=1 << 20)
+        send(new_producer(self.cluster.client), "events", range(30))
+        wait_until("the upload of a segment", lambda: objects_in(prefix, "events", "rsm-manifest"))
+        alter = ["configs", "--alter", "--topic", "events", "--add-config"]
+        self.cluster.tool(*alter, "remote.storage.enable=false,remote.log.delete.on.disable=true")
+        wait_until("the deletion of the withdrawn segment", lambda: not objects_in(prefix, "events"))
+        self.cluster.tool(*alter, "remote.storage.enable=true,local.retention.bytes=1")
+        self.wait_until_tiered("events", partitions=1)
 
     def verify_bucket(self):
         verified = self.cluster.tool("verify", "--topic", "orders", "--config", self.cluster.brokers[0].config)
@@ -67,10 +91,13 @@ class TieredReplacement(InteropTest):
             (producer.commit_transaction if is_committed else producer.abort_transaction)(TIMEOUT)
             self.count += len(numbers)
             self.committed += numbers if is_committed else []
+        self.wait_until_tiered("orders", PARTITIONS)
+
+    def wait_until_tiered(self, topic, partitions):
         for node in self.cluster.brokers:
             wait_until(
                 f"{node} to delete its uploaded segments",
-                lambda node=node: all(has_only_active_segment(node, "orders", each) for each in range(PARTITIONS)),
+                lambda node=node: all(has_only_active_segment(node, topic, each) for each in range(partitions)),
             )
 
     def assert_every_offset_is_readable(self):
