@@ -265,6 +265,7 @@ class LostLocalData(TieredTestCase):
         self.start()
         eventually(lambda: "remoteRecordsWithoutTieredStorage" in self.node.tail(1000), self.node.tail)
         self.cluster.create_tiered_topic("probe", 60)
+        self.assert_doctor_reports("remote-enable", "orders-0")
         self.assert_reads("orders", range(100))
         self.cluster.alter_topic("orders", "remote.log.delete.on.disable=true")
         eventually(lambda: not objects_in(self.bucket, "orders"), "the deletion of all objects")

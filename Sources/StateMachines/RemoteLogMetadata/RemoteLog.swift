@@ -46,12 +46,22 @@ public struct RemoteLog: Sendable {
     }
 
     /// Returns the part that starts at `offset`, or nil if no matching segment contains that offset. If several
-    /// segments match, this method returns the part with the highest end offset. A withdrawn segment counts only
-    /// below the local log, because the leader uploads its local records again.
+    /// segments match, this method returns the part with the highest end offset.
+    ///
+    /// A withdrawn segment is used only if no other segment matches, because compaction may have changed the records
+    /// before the leader uploaded them again. For a local offset, the withdrawn segment must also count as uploaded.
     public func part(at offset: Offset) -> Part? {
+        longestPart(at: offset) { !list.isWithdrawn($0) }
+            ?? longestPart(at: offset) {
+                offset < localOffsets.lowerBound || list.countsAsUploaded($0)
+            }
+    }
+
+    private func longestPart(at offset: Offset, where isUsable: (RemoteSegmentMetadata) -> Bool)
+        -> Part?
+    {
         var best: Part?
-        for segment in list.finishedSegments(containing: offset) {
-            if offset >= localOffsets.lowerBound, list.isWithdrawn(segment) { continue }
+        for segment in list.finishedSegments(containing: offset) where isUsable(segment) {
             guard let end = matchingEnd(of: segment), end > best?.offsets.upperBound ?? offset
             else {
                 continue
@@ -95,12 +105,12 @@ public struct RemoteLog: Sendable {
     /// The first local offset that is not uploaded. A replica may delete its local segments below this offset.
     ///
     /// A remote segment counts only if all its records match the log, because a new follower must be able to start
-    /// replicating at the end of that segment. A withdrawn segment does not count, because its deletion may be pending.
+    /// replicating at the end of that segment. A withdrawn segment does not count while its deletion could lose records.
     public var uploadedEnd: Offset {
         var end = localOffsets.lowerBound
         for segment in list.segments(reaching: end) {
             guard segment.startOffset <= end else { break }
-            guard !list.isWithdrawn(segment) else { continue }
+            guard list.countsAsUploaded(segment) else { continue }
             let next = segment.offsets.upperBound
             if segment.state == .copyFinished, next > end, matchingEnd(of: segment) == next {
                 end = next

@@ -17,6 +17,8 @@ public struct RemoteSegmentList: Sendable {
     /// segments that contain an offset must look.
     private var spanMax: Int64 = 0
     private var withdrawnIDs: Set<UUID> = []
+    /// The offsets that leaders have uploaded since the last withdrawal, or nil if no such upload has finished.
+    private var resumedOffsets: Range<Offset>?
 
     public init(topic: Identifier) { self.topic = topic }
 
@@ -38,9 +40,21 @@ public struct RemoteSegmentList: Sendable {
     }
 
     /// Returns true if a leader has announced that it may delete `segment` because tiered storage was disabled. A
-    /// withdrawn segment stays readable, but never allows a replica to delete local records (decision 0298).
+    /// withdrawn segment stays readable (decision 0298).
     public func isWithdrawn(_ segment: RemoteSegmentMetadata) -> Bool {
         withdrawnIDs.contains(segment.id)
+    }
+
+    /// Returns true unless `segment` is withdrawn and a leader has uploaded, or may still upload, its records again.
+    ///
+    /// After tiered storage is enabled again, the leader uploads all its local records. The records below that first
+    /// upload are either below the log start offset, or stay in their withdrawn segments, because the leader has deleted
+    /// its local copies before the withdrawal was committed.
+    func countsAsUploaded(_ segment: RemoteSegmentMetadata) -> Bool {
+        guard isWithdrawn(segment) else { return true }
+        guard let resumedOffsets else { return false }
+        return segment.startOffset < resumedOffsets.lowerBound
+            && segment.endOffset < resumedOffsets.upperBound
     }
 
     private func firstIndex(startingAbove offset: Offset) -> Int {
@@ -83,12 +97,19 @@ public struct RemoteSegmentList: Sendable {
         _ id: UUID, to state: RemoteSegmentState, customMetadata: SharedBytes?
     ) -> Bool {
         if id == RemoteLogEvent.Change.withdrawalID {
-            withdrawnIDs = Set(segments.map(\.id))
+            (withdrawnIDs, resumedOffsets) = (Set(segments.map(\.id)), nil)
             return true
         }
         guard let index = index(of: id), segments[index].state.allows(state) else { return false }
         if segments[index].state == .copyFinished, state == .deleteStarted {
             deletedEnd = max(deletedEnd, segments[index].offsets.upperBound)
+        }
+        if state == .copyFinished, !withdrawnIDs.isEmpty, !withdrawnIDs.contains(id) {
+            let (added, known) = (
+                segments[index].offsets, resumedOffsets ?? segments[index].offsets
+            )
+            resumedOffsets =
+                min(known.lowerBound, added.lowerBound)..<max(known.upperBound, added.upperBound)
         }
         segments[index].state = state
         if let customMetadata { segments[index].customMetadata = customMetadata }

@@ -45,6 +45,28 @@ struct RemoteLogTests {
         #expect(bucket.log(local: 10..<30).uploadedEnd == Offset(20))
     }
 
+    @Test mutating func `withdrawn segments below the first later upload count as uploaded`() throws
+    {
+        bucket.add(0..<10)
+        bucket.add(10..<30)
+        bucket.add(30..<40)
+        try bucket.withdraw()
+        // The leader's local log starts at offset 15, and a follower's local log starts at offset 0.
+        bucket.add(15..<20)
+        #expect(bucket.log(local: 0..<50).uploadedEnd == Offset(10))
+        bucket.add(20..<35)
+        #expect(bucket.log(local: 0..<50).uploadedEnd == Offset(35))
+        try bucket.withdraw()
+        #expect(bucket.log(local: 0..<50).uploadedEnd == .zero)
+    }
+
+    @Test mutating func `a later upload replaces a longer withdrawn segment`() throws {
+        bucket.add(0..<20)
+        try bucket.withdraw()
+        let compacted = bucket.add(0..<10)
+        #expect(bucket.log(local: 20..<30).part(at: .zero)?.segment.id == compacted)
+    }
+
     @Test mutating func `the uploaded offsets end at the first gap`() {
         bucket.add(0..<10)
         bucket.add(20..<30)

@@ -89,6 +89,11 @@ extension ClusterChecks {
             problem =
                 "has replicas of tiered topics, but \(cause). It can neither serve nor copy remote records, "
                 + "and uploads no segments."
+        case .enable:
+            severity = .error
+            problem =
+                "has remote records, but \(cause). Retention deletes nothing, new replicas cannot start, and "
+                + "martlet verify skips the remote segments."
         case .follow:
             severity = .error
             problem =
@@ -137,6 +142,12 @@ extension ClusterChecks {
             (
                 "no object store is configured",
                 "set remote.log.storage.url as on the other brokers, and restart the broker"
+            )
+        case "topic-not-tiered":
+            (
+                "their topic does not enable tiered storage",
+                "set remote.storage.enable=true to keep the remote records, or remote.log.delete.on.disable=true to "
+                    + "delete them"
             )
         case "missing-object": ("an object is missing", restore)
         case "corrupt-object": ("an object is corrupt or truncated", restore)

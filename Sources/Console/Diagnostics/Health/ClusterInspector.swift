@@ -128,7 +128,11 @@ package struct ClusterInspector: Sendable {
     {
         let tiering = try await admin.topicConfig(
             "remote.storage.enable", of: snapshot.topics.map(\.description.name))
-        guard tiering.values.contains("true") else { return [] }
+        // A topic that has lost its configs can still have remote records.
+        let hasMetadataTopic = snapshot.topics.contains {
+            $0.description.name == "__remote_log_metadata"
+        }
+        guard tiering.values.contains("true") || hasMetadataTopic else { return [] }
         return await BrokerTieredPartitions.fetch(
             [], from: snapshot.reachableBrokers.map(\.id), using: admin)
     }

@@ -15,6 +15,8 @@ package struct TieredPartitionStatus: Hashable, Sendable {
         case configure
         /// The restart of a follower's log at the end of a remote segment. Only followers report this failure.
         case follow
+        /// A pseudo-operation that fails if a replica has remote records, but its topic does not enable tiered storage.
+        case enable
     }
 
     /// The latest failure of an operation that has not succeeded since.
@@ -66,7 +68,7 @@ package struct TieredPartitionStatus: Hashable, Sendable {
 
     /// False if a follower, or a broker without tiered storage, has reported only a failure.
     var describesRemoteLog: Bool {
-        !failures.contains { $0.operation == .configure || $0.operation == .follow }
+        !failures.contains { [.configure, .follow, .enable].contains($0.operation) }
     }
 
     /// The sizes and the upload lag as part of a sentence.

@@ -78,6 +78,11 @@ extension DescribeLogDirsHandler {
             return selected.filter { $0.settings.tiering != nil }.map(unconfiguredReplica)
         }
         return selected.compactMap { partition in
+            if partition.settings.tiering == nil, partition.log.remoteStartOffset != nil,
+                !partition.isRemoteDeletionConfirmed
+            {
+                return replicaWithoutTopicConfig(partition)
+            }
             guard let status = remoteLogs.status(of: partition) else {
                 return remoteLogs.startFailure(ofFollower: partition).map {
                     failedReplica(partition, error(of: "follow", $0, now: now))
@@ -106,6 +111,15 @@ extension DescribeLogDirsHandler {
         let error: JSONValue = [
             "operation": "configure", "cause": "not-configured", "ageMs": 0,
             "message": "The broker's settings do not enable tiered storage.",
+        ]
+        return failedReplica(partition, error)
+    }
+
+    /// Describes a replica that has remote records although its topic does not enable tiered storage (decision 0298).
+    private static func replicaWithoutTopicConfig(_ partition: Partition) -> JSONValue {
+        let error: JSONValue = [
+            "operation": "enable", "cause": "topic-not-tiered", "ageMs": 0,
+            "message": "The topic has remote records, but lacks remote.storage.enable=true.",
         ]
         return failedReplica(partition, error)
     }

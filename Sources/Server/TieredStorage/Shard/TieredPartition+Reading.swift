@@ -263,7 +263,10 @@ extension TieredPartition {
     ) throws(ReadInterruption) -> [AbortedTransaction] {
         while offset < remote.localOffsets.lowerBound {
             let part = try part(at: offset, in: remote)
-            for transaction in try cached(part.segment).abortedTransactions()
+            let segment = cached(part.segment)
+            let transactions = try segment.abortedTransactions()
+            segment.releaseTransactionIndex()
+            for transaction in transactions
             where part.offsets.contains(transaction.lastOffset) {
                 if transaction.firstOffset < offsets.upperBound { found.append(transaction) }
                 if transaction.lastStableOffset >= offsets.upperBound { return found }

@@ -280,6 +280,12 @@ struct CachedSegment {
         }
     }
 
+    /// Allows the eviction of the manifest and the transaction index, which a search has finished with.
+    func releaseTransactionIndex() {
+        service.readCache.release(key(.manifest))
+        service.readCache.release(key(.index(.transaction)))
+    }
+
     /// Discards the cached bytes at `positions` and directly after them, and returns the failure that describes their
     /// corruption.
     func corruption(_ reason: String, at positions: Range<Int>) -> ReadInterruption {
