@@ -18,9 +18,11 @@ extension TargetedTieringScenario {
         guard let source = metadataPartitions.first(where: { !values(of: $0).isEmpty }) else {
             return require(false, .clusterRecovers, "the metadata topic has no records")
         }
-        let records = values(of: source)
+        let (records, deletedKey) = (values(of: source), cluster.checker.key(of: source))
         restartWithEmptyMetadataTopic()
-        tiered.waitUntil("the metadata topic is recreated") { !tiered.inSync(source).isEmpty }
+        tiered.waitUntil("the metadata topic is recreated") {
+            cluster.checker.key(of: source) != deletedKey && !tiered.inSync(source).isEmpty
+        }
         produce(records.dropLast(), to: source)
         // A leader deletes an unfinished copy after ten task intervals.
         advance(milliseconds: 5_000...6_000)
