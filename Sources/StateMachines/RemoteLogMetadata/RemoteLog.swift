@@ -105,7 +105,7 @@ public struct RemoteLog: Sendable {
     /// The first local offset that is not uploaded. A replica may delete its local segments below this offset.
     ///
     /// A remote segment counts only if all its records match the log, because a new follower must be able to start
-    /// replicating at the end of that segment. A withdrawn segment does not count while its deletion could lose records.
+    /// replicating at the end of that segment. A withdrawn segment does not count if its deletion could lose records.
     public var uploadedEnd: Offset {
         var end = localOffsets.lowerBound
         for segment in list.segments(reaching: end) {

@@ -48,8 +48,8 @@ public struct RemoteSegmentList: Sendable {
     /// Returns true unless `segment` is withdrawn and a leader has uploaded, or may still upload, its records again.
     ///
     /// After tiered storage is enabled again, the leader uploads all its local records. The records below that first
-    /// upload are either below the log start offset, or stay in their withdrawn segments, because the leader has deleted
-    /// its local copies before the withdrawal was committed.
+    /// upload are either below the log start offset, or stay in their withdrawn segments, because the leader has
+    /// deleted its local copies before the withdrawal was committed.
     func countsAsUploaded(_ segment: RemoteSegmentMetadata) -> Bool {
         guard isWithdrawn(segment) else { return true }
         guard let resumedOffsets else { return false }

@@ -39,13 +39,13 @@ struct RemoteReadCacheTests {
 
     @Test func `a batch is admitted only if all its missing blocks fit`() {
         download(0..<120, at: start)
-        #expect(!cache.makeRoom(for: blocks(119..<129), now: start))
-        #expect(cache.makeRoom(for: blocks(119..<128), now: start))
+        #expect(!cache.makeSpace(for: blocks(119..<129), now: start))
+        #expect(cache.makeSpace(for: blocks(119..<128), now: start))
     }
 
-    @Test func `the room for a batch is not taken from the blocks of that batch`() {
+    @Test func `the space for a batch is not taken from the blocks of that batch`() {
         download(100..<228, at: start)
-        #expect(cache.makeRoom(for: blocks(96..<104), now: later))
+        #expect(cache.makeSpace(for: blocks(96..<104), now: later))
         download(96..<100, at: later)
         #expect(blocks(96..<104).allSatisfy { cache.contains($0.key) })
         #expect(!blocks(104..<108).contains { cache.contains($0.key) })
@@ -53,13 +53,13 @@ struct RemoteReadCacheTests {
 
     @Test func `the blocks of an admitted batch stay while its other blocks are downloaded`() {
         download(100..<228, at: start)
-        #expect(cache.makeRoom(for: blocks(96..<104), now: later))
+        #expect(cache.makeSpace(for: blocks(96..<104), now: later))
         download(300..<340, at: later)
         #expect(blocks(100..<104).allSatisfy { cache.contains($0.key) })
     }
 
     @Test func `a single reader may read a batch that is larger than the cache`() {
         let chunks = blocks(0..<2).map { (key: $0.key, size: cache.bytesMax) }
-        #expect(cache.makeRoom(for: chunks, now: start))
+        #expect(cache.makeSpace(for: chunks, now: start))
     }
 }

@@ -165,7 +165,7 @@ final class RemoteReadCache: Sendable {
     ///
     /// A reader calls this method before it downloads a batch that spans several entries. Many readers could otherwise
     /// each fill the cache with a part of a batch, so that no reader could complete its batch.
-    func makeRoom(for needed: [(key: Key, size: Int)], now: Instant) -> Bool {
+    func makeSpace(for needed: [(key: Key, size: Int)], now: Instant) -> Bool {
         state.withLock { state in
             defer { gauge.set(Int64(state.bytes)) }
             let missingBytes = needed.filter { state.entries[$0.key] == nil }

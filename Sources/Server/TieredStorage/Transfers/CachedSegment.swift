@@ -170,7 +170,7 @@ struct CachedSegment {
         }
         let missing = missingSources(of: positions, manifest)
         let needed = missing.map { (key: key(.records($0.entry)), size: $0.entry.count) }
-        guard needed.count < 2 || service.readCache.makeRoom(for: needed, now: loop.now) else {
+        guard needed.count < 2 || service.readCache.makeSpace(for: needed, now: loop.now) else {
             throw .throttled(until: loop.now + Self.fullCacheBackoff)
         }
         var interruption: ReadInterruption?

@@ -45,6 +45,8 @@ final class TieredCluster {
             "rlmm.config.remote.log.metadata.topic.num.partitions=2",
             "transaction.state.log.num.partitions=1", "deleted.topic.retention.ms=8000",
             "transaction.abort.timed.out.transaction.cleanup.interval.ms=1000",
+            // An idle producer would otherwise create a deleted topic again, which prevents its undeletion.
+            "auto.create.topics.enable=false",
         ]
         cluster = SimulatedCluster(seed: seed, plan)
         store = SimulatedObjectStore(time: cluster.time, seed: seed)
