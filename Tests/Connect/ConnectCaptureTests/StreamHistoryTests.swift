@@ -21,7 +21,8 @@ import Testing
 
     private func tables(_ count: UInt32) -> [Table] { (0..<count).map { table(1_000 + $0) } }
 
-    /// Checks a database in which every table has old rows, and then restarts the task from its offset.
+    /// Updates `ledger` for a database in which every table already has rows. If `restarts` is true, this method then
+    /// simulates a restart of the task from its source offset.
     private func check(
         _ ledger: inout TableLedger, streamed: [Table], unpublished: [Table] = [],
         excluded: [Table] = [], restarts: Bool = true

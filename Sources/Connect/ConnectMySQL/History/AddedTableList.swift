@@ -85,7 +85,8 @@ struct AddedTableList: Equatable {
         }
     }
 
-    /// Removes the entries of the captured tables, because the user has repaired or accepted the missing rows.
+    /// Stops reporting missing rows for the tables that the connector currently captures. The user has either repaired
+    /// the loss or accepted it. The entries of all other tables stay in the list.
     mutating func acceptLosses() {
         entries.removeAll { $0.presence == .captured }
         hasOverflowed = false

@@ -78,8 +78,9 @@ struct CaptureScope: Equatable {
         }
     }
 
-    /// Marks revealed tables as added until their snapshot is complete. The task has already requested that snapshot,
-    /// so a table that does not fit in the list needs no warning.
+    /// Records tables that have become visible through a new privilege. Their existing rows have no change events until
+    /// a snapshot has read the tables. The task has already requested that snapshot, so this method omits the tables
+    /// beyond `AddedTableList.entriesMax` without a warning.
     mutating func add(revealed names: [TableName]) {
         for name in names.prefix(AddedTableList.entriesMax - added.captured.count) {
             added[name.description] = .init(name: name.description)

@@ -17,7 +17,8 @@ struct StreamHistory: Equatable {
 
     /// The state of all tables of the database at one check.
     struct Catalog {
-        /// For the OID of each table, the OID of the root of its partition tree, or the table's own OID.
+        /// Maps the OID of each partition to the OID of its top-level partitioned table. A table that is not a
+        /// partition maps to its own OID.
         var rootIDs: [UInt32: UInt32]
         /// All transactions that had ended when `rootIDs` was read have a lower ID.
         var nextTransactionID: UInt32

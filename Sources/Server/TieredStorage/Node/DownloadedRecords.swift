@@ -112,9 +112,10 @@ struct DownloadedRecords: Sendable {
         return SharedBytes(joining: slices(at: wanted))
     }
 
-    /// Returns the bytes at `wanted`, which must be a non-empty part of `positions`, in consecutive slices.
+    /// Returns a byte range of the segment as consecutive slices. The range must be non-empty and within this download.
     ///
-    /// A slice of less than half a buffer is a copy, so the slices keep at most twice their size in memory.
+    /// A slice keeps its whole buffer in memory. This method therefore copies a slice that is smaller than half of its
+    /// buffer, so that a fetch response keeps at most twice its own size in memory.
     func slices(at wanted: Range<Int>) -> [SharedBytes] {
         let indexes = pieceIndex(at: wanted.lowerBound)...pieceIndex(at: wanted.upperBound - 1)
         return pieces[indexes].map { (piece: Piece) -> SharedBytes in

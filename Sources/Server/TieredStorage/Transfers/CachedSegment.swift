@@ -126,7 +126,8 @@ struct CachedSegment {
         return service.readCache.contains(key(.records(group))) ? group : block
     }
 
-    /// Returns the block or group at `positions`.
+    /// Returns a byte range of the segment from the cache. If the range is missing, this method starts its download
+    /// and throws. `positions` must be exactly one block, or one group of blocks that read-ahead downloads together.
     private func records(at positions: Range<Int>, _ manifest: SegmentManifest)
         throws(ReadInterruption) -> DownloadedRecords
     {
@@ -280,7 +281,8 @@ struct CachedSegment {
         }
     }
 
-    /// Allows the eviction of the manifest and the transaction index, which a search has finished with.
+    /// Allows the cache to evict this segment's manifest and transaction index. The search for aborted transactions
+    /// calls this method after it has read the index, so that the indexes of later segments fit into the cache.
     func releaseTransactionIndex() {
         service.readCache.release(key(.manifest))
         service.readCache.release(key(.index(.transaction)))
