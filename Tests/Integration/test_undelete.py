@@ -18,11 +18,12 @@ from pages import BASE, Page, on_our_ports, play
 from test_disk import MIB, SKIP_REASON, SmallDisk
 
 LIMIT = 90
+INTERNAL_TOPICS = "__consumer_offsets", "__transaction_state"
 
 
 class UndeleteTestCase(unittest.TestCase):
     def start(self, nodes, **settings):
-        self.cluster = self.enterContext(Cluster(nodes, **SINGLE_NODE, **settings))
+        self.cluster = self.enterContext(Cluster(nodes, **{**SINGLE_NODE, **settings}))
         self.nodes = self.cluster.nodes
         self.cluster.start(LIMIT)
 
@@ -349,6 +350,46 @@ class ThreeBrokers(UndeleteTestCase):
         self.until("the listing", lambda: self.deleted()[0]["incompletePartitions"] == [0])
         self.undelete("orders", "--allow-data-loss")
         self.assert_restored_everywhere("orders", values)
+
+    def test_offsets_return_and_a_transaction_aborts_if_the_coordinators_cannot_write_during_the_undeletion(self):
+        self.start(3, **{"transaction.state.log.replication.factor": 3})
+        self.topics("--create", "--topic", "orders", "--replica-assignment", "1:2:3")
+        values = self.fill("orders")
+        commit(self.cluster, ["billing"], "orders", [4])
+        producer = Producer(client_settings(self.cluster, transactional_id="open", transaction_timeout_ms=600_000))
+        producer.init_transactions(LIMIT)
+        producer.begin_transaction()
+        producer.produce("orders", b"uncommitted", partition=0)
+        self.assertEqual(producer.flush(LIMIT), 0)
+        self.delete("orders")
+        self.until("the retention of the offset", lambda: committed(self.cluster, "billing") == [])
+        self.stop_a_follower_of_the_internal_topics()
+        self.undelete("orders", "--as", "restored")
+        for event in "groupWriteFailed", "transactionWriteFailed":
+            self.until(event, lambda event=event: any(event in self.log(node) for node in self.nodes))
+        self.set_min_isr_of_internal_topics(1)
+        self.until("the group's offset", lambda: committed(self.cluster, "billing") == [4])
+        with self.assertRaises(KafkaException) as raised:
+            producer.commit_transaction(LIMIT)
+        self.assertTrue(raised.exception.args[0].fatal() or raised.exception.args[0].txn_requires_abort())
+        self.assert_values("restored", values)
+
+    def set_min_isr_of_internal_topics(self, size):
+        for topic in INTERNAL_TOPICS:
+            config = "--alter", "--topic", topic, "--add-config", f"min.insync.replicas={size}"
+            run("configs", "--bootstrap-server", self.cluster.bootstrap, *config)
+
+    def stop_a_follower_of_the_internal_topics(self):
+        """Makes every write of the coordinators fail with NOT_ENOUGH_REPLICAS."""
+        self.set_min_isr_of_internal_topics(3)
+        described = [
+            json.loads(self.topics("--describe", "--topic", name, "--json").stdout) for name in INTERNAL_TOPICS
+        ]
+        leaders = {each["topics"][0]["partitions"][0]["leader"] for each in described}
+        follower = max(set(self.nodes) - leaders)
+        self.nodes[follower].terminate(LIMIT)
+        for topic in INTERNAL_TOPICS:
+            self.wait_for_isr(topic, sorted(set(self.nodes) - {follower}))
 
     def test_an_undeletion_completes_after_all_nodes_and_the_tool_are_killed_half_way(self):
         self.start(3)

@@ -21,6 +21,8 @@ package final class TransactionCoordinator: Coordinator {
     package private(set) var stateMachine: TransactionCoordinatorShard
     /// The requests for transactional IDs whose previous transaction is still completing, in arrival order.
     private var held: [Identifier: [HeldRequest]] = [:]
+    /// The undeleted topics whose open transactions this coordinator must still abort, because a write has failed.
+    private var topicsWithPendingAborts: [TopicID] = []
 
     /// A request that waits for the previous transaction's markers to be written.
     private struct HeldRequest {
@@ -84,11 +86,25 @@ package final class TransactionCoordinator: Coordinator {
             guard let topic = context.image.deletedTopic(id), let restore = topic.restore,
                 restore.phase != .failed, let layout = topic.layout()
             else { continue }
-            perform(
+            func aborts() -> [TransactionEffect] {
                 stateMachine.abortTransactions(
                     writingTo: topic.name, deletedAt: Timestamp(layout.deletedAtMs),
-                    time: context.loop.wallTime))
+                    time: context.loop.wallTime)
+            }
+            perform(aborts())
+            if !aborts().isEmpty, !topicsWithPendingAborts.contains(id) {
+                topicsWithPendingAborts.append(id)
+            }
         }
+    }
+
+    /// Repeats the aborts whose writes have failed. The coordinator calls this method before each request, so a
+    /// producer cannot commit such a transaction when writes succeed again.
+    private func retryPendingAborts() {
+        guard !topicsWithPendingAborts.isEmpty else { return }
+        let topics = topicsWithPendingAborts
+        topicsWithPendingAborts = []
+        abortTransactions(in: topics)
     }
 
     /// Fails all pending requests with NOT_COORDINATOR after leadership is lost.
@@ -118,6 +134,7 @@ package final class TransactionCoordinator: Coordinator {
         guard let ticket = runtime.register(id, respond) else { return }
         let begin = { [weak self] in
             guard let self else { return }
+            self.retryPendingAborts()
             self.perform(operation(&self.stateMachine, ticket, self.context.loop.wallTime))
         }
         guard waitsForCompletion, held[id] != nil || stateMachine.isCompleting(id) else {

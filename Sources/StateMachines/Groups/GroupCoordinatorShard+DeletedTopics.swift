@@ -7,6 +7,8 @@ public import Model
 /// Both steps compare the offsets with the metadata image instead of reacting to one change. A coordinator that was
 /// not running when a topic was deleted or undeleted therefore reaches the same state after it has loaded.
 extension GroupCoordinatorShard {
+    private static let retainedOffsetsRetryBackoff = Duration.seconds(1)
+
     /// The number of offsets that one batch moves. Each offset has a group ID in two keys, and its metadata.
     private func offsetsPerBatch(of group: Identifier) -> Int {
         let bytes = 2 * group.utf8.count + 3 * max(settings.maxOffsetMetadataSize, 0) + 512
@@ -22,32 +24,8 @@ extension GroupCoordinatorShard {
         ofDeletedTopicsIn image: MetadataImage, deleted: [Identifier: TopicID], now: Instant,
         time: Timestamp
     ) -> [GroupEffect] {
-        guard image.hasDeletedTopics else { return [] }
-        return handle(now, time) { shard, context in
-            func retainedTopic(of offset: CommittedOffset, in name: Identifier) -> TopicID? {
-                guard let id = offset.topicID == .zero ? deleted[name] : offset.topicID,
-                    image.topic(id) == nil
-                else { return nil }
-                return image.deletedTopic(id)?.id
-            }
-            let affected = shard.offsets.groups.filter { _, topics in
-                topics.contains { name, partitions in
-                    partitions.values.contains { retainedTopic(of: $0, in: name) != nil }
-                }
-            }
-            for group in affected.keys.sorted() {
-                var moves: [[GroupRecord]] = []
-                for (key, offset) in shard.offsets.entries(of: group) {
-                    guard let id = retainedTopic(of: offset, in: key.topic) else { continue }
-                    let value = OffsetCommitValue(
-                        offset: offset.offset.rawValue, leaderEpoch: offset.leaderEpoch.rawValue,
-                        metadata: offset.metadata, commitTimestamp: offset.commitTime.rawValue)
-                    let retained = RetainedOffsetKey(
-                        group: group, topicID: id.uuid, partition: key.partition)
-                    moves.append([.retainedOffset(retained, value), .offset(key, nil)])
-                }
-                shard.write(moves: moves, of: group, &context)
-            }
+        handle(now, time) { shard, context in
+            shard.retainOffsets(ofDeletedTopicsIn: image, deleted: deleted, &context)
         }
     }
 
@@ -55,21 +33,70 @@ extension GroupCoordinatorShard {
     public mutating func restoreOffsets(
         in image: MetadataImage, now: Instant, time: Timestamp
     ) -> [GroupEffect] {
-        guard !retainedOffsets.isEmpty else { return [] }
-        return handle(now, time) { shard, context in
-            for id in shard.retainedOffsets.topicIDs {
-                let deleted = image.deletedTopic(id)
-                let isRestored = deleted?.restore?.phase == .restored
-                let target = image.topic(isRestored ? deleted?.restoredID ?? id : id)
-                guard deleted == nil || target != nil else { continue }
-                let byGroup = Dictionary(
-                    grouping: shard.retainedOffsets.entries(of: id), by: { $0.key.group })
-                for (group, entries) in byGroup.sorted(by: { $0.key < $1.key }) {
-                    let moves = entries.map {
-                        shard.records(restoring: $0.key, $0.value, to: target)
-                    }
-                    shard.write(moves: moves, of: group, &context)
-                }
+        handle(now, time) { shard, context in shard.restoreOffsets(in: image, &context) }
+    }
+
+    /// Schedules both steps again after a write has failed, for example because the ISR of this coordinator's partition
+    /// was too small. No client waits for these writes, so no client would repeat them.
+    mutating func scheduleRetryOfRetainedOffsets(_ context: inout GroupEventContext) {
+        guard !isRetryOfRetainedOffsetsScheduled else { return }
+        isRetryOfRetainedOffsetsScheduled = true
+        context.setTimer(.retainedOffsets, at: context.now + Self.retainedOffsetsRetryBackoff)
+    }
+
+    /// Repeats both steps with the latest metadata image.
+    mutating func retryRetainedOffsets(_ context: inout GroupEventContext) {
+        isRetryOfRetainedOffsetsScheduled = false
+        retainOffsets(ofDeletedTopicsIn: image, deleted: [:], &context)
+        // The second step must see the records of the first step, which the driver has not appended yet.
+        if context.hasWritten {
+            scheduleRetryOfRetainedOffsets(&context)
+        } else {
+            restoreOffsets(in: image, &context)
+        }
+    }
+
+    private func retainOffsets(
+        ofDeletedTopicsIn image: MetadataImage, deleted: [Identifier: TopicID],
+        _ context: inout GroupEventContext
+    ) {
+        guard image.hasDeletedTopics else { return }
+        func retainedTopic(of offset: CommittedOffset, in name: Identifier) -> TopicID? {
+            guard let id = offset.topicID == .zero ? deleted[name] : offset.topicID,
+                image.topic(id) == nil
+            else { return nil }
+            return image.deletedTopic(id)?.id
+        }
+        let affected = offsets.groups.filter { _, topics in
+            topics.contains { name, partitions in
+                partitions.values.contains { retainedTopic(of: $0, in: name) != nil }
+            }
+        }
+        for group in affected.keys.sorted() {
+            var moves: [[GroupRecord]] = []
+            for (key, offset) in offsets.entries(of: group) {
+                guard let id = retainedTopic(of: offset, in: key.topic) else { continue }
+                let value = OffsetCommitValue(
+                    offset: offset.offset.rawValue, leaderEpoch: offset.leaderEpoch.rawValue,
+                    metadata: offset.metadata, commitTimestamp: offset.commitTime.rawValue)
+                let retained = RetainedOffsetKey(
+                    group: group, topicID: id.uuid, partition: key.partition)
+                moves.append([.retainedOffset(retained, value), .offset(key, nil)])
+            }
+            write(moves: moves, of: group, &context)
+        }
+    }
+
+    private func restoreOffsets(in image: MetadataImage, _ context: inout GroupEventContext) {
+        for id in retainedOffsets.topicIDs {
+            let deleted = image.deletedTopic(id)
+            let isRestored = deleted?.restore?.phase == .restored
+            let target = image.topic(isRestored ? deleted?.restoredID ?? id : id)
+            guard deleted == nil || target != nil else { continue }
+            let byGroup = Dictionary(grouping: retainedOffsets.entries(of: id)) { $0.key.group }
+            for (group, entries) in byGroup.sorted(by: { $0.key < $1.key }) {
+                let moves = entries.map { records(restoring: $0.key, $0.value, to: target) }
+                write(moves: moves, of: group, &context)
             }
         }
     }
@@ -96,18 +123,20 @@ extension GroupCoordinatorShard {
     ) {
         let count = offsetsPerBatch(of: group)
         for start in stride(from: 0, to: moves.count, by: count) {
-            context.write(Array(moves[start..<min(start + count, moves.count)].joined()))
+            let records = Array(moves[start..<min(start + count, moves.count)].joined())
+            context.write(records, then: .retainedOffsets)
         }
     }
 
-    /// Returns the retained offset of a topic that is being restored under this name. A consumer may learn of the
-    /// restored topic before this coordinator does, and must not reset its position then.
+    /// Returns the retained offset of a topic that is being restored, or has been restored, under this name. A consumer
+    /// may learn of the restored topic before this coordinator has committed the offset again, and must not reset its
+    /// position then.
     func offsetAwaitingRestore(
         of group: Identifier, _ topic: Identifier, _ partition: Int32
     ) -> CommittedOffset? {
-        guard !retainedOffsets.isEmpty, let deleted = image.deletedTopic(restoringAs: topic) else {
-            return nil
-        }
+        guard !retainedOffsets.isEmpty else { return nil }
+        let restored = image.topicID(named: topic).flatMap { image.deletedTopic(owningLogsOf: $0) }
+        guard let deleted = image.deletedTopic(restoringAs: topic) ?? restored else { return nil }
         return retainedOffsets.offset(of: group, deleted.id, partition).map {
             CommittedOffset($0, order: 0)
         }

@@ -26,6 +26,8 @@ public struct GroupCoordinatorShard: Sendable {
     var offsets = OffsetTable()
     /// The committed offsets of deleted topics that can still be undeleted.
     var retainedOffsets = RetainedOffsetTable()
+    /// True while the timer that repeats a failed write of retained offsets is set.
+    var isRetryOfRetainedOffsetsScheduled = false
     private var histories: [Identifier: RebalanceHistory] = [:]
     var random: PRNG
     private var deadlines = DeadlineQueue<GroupTimer>()
@@ -111,7 +113,7 @@ public struct GroupCoordinatorShard: Sendable {
     ) -> [GroupEffect] {
         handle(now, time) { shard, context in
             switch write {
-            case .nothing: break
+            case .nothing, .retainedOffsets: break
             case .reply(let ticket, let reply): context.reply(ticket, reply)
             case .replies(let pendingReplies):
                 for pending in pendingReplies { context.reply(pending.ticket, pending.reply) }
@@ -138,6 +140,7 @@ public struct GroupCoordinatorShard: Sendable {
                     generation: generation, error, &context)
             case .downgraded(let group): shard.classic[group]?.loaded(&context)
             case .shareStates(let task): shard.abandonShareStateTask(task, error, &context)
+            case .retainedOffsets: shard.scheduleRetryOfRetainedOffsets(&context)
             }
         }
     }
@@ -190,6 +193,7 @@ public struct GroupCoordinatorShard: Sendable {
         case .expiry:
             expireOffsets(&context)
             context.setTimer(.expiry, at: context.now + context.settings.expiryInterval)
+        case .retainedOffsets: retryRetainedOffsets(&context)
         }
     }
 

@@ -72,6 +72,33 @@ struct RetainedOffsetTests {
         #expect(fixture.shard.offset(of: "g", "u", nil, 0)?.offset == Offset(5))
     }
 
+    @Test func `a failed write of a restored offset is repeated`() throws {
+        let fixture = try coordinatorWithRetainedOffset()
+        fixture.failure = .coordinatorNotAvailable
+        apply(try image(.restored), to: fixture)
+        fixture.advanceTime(.seconds(5))
+        #expect(fixture.shard.offsets(of: "g").isEmpty)
+        #expect(fixture.shard.offset(of: "g", "u", nil, 0)?.offset == Offset(5))
+        fixture.failure = nil
+        fixture.advanceTime(.seconds(1))
+        #expect(fixture.shard.offsets(of: "g").map(\.topic) == ["u"])
+        #expect(fixture.shard.retainedOffsets.isEmpty)
+    }
+
+    @Test func `an offset returns if all writes failed during the deletion and the undeletion`()
+        throws
+    {
+        let fixture = GroupCoordinatorFixture()
+        _ = fixture.commit(key: PartitionKey(id, 0))
+        fixture.failure = .coordinatorNotAvailable
+        apply(try image(), to: fixture)
+        apply(try image(.restored), to: fixture)
+        fixture.failure = nil
+        fixture.advanceTime(.seconds(2))
+        #expect(fixture.shard.offsets(of: "g").map(\.topic) == ["u"])
+        #expect(fixture.shard.offset(of: "g", "u", nil, 0)?.offset == Offset(5))
+    }
+
     @Test func `a retained offset is removed when its topic is purged`() throws {
         let fixture = try coordinatorWithRetainedOffset()
         #expect(!fixture.shard.retainedOffsets.isEmpty)

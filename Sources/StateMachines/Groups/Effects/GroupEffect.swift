@@ -47,6 +47,9 @@ public enum GroupWriteCompletion: Equatable, Sendable {
     case downgraded(group: Identifier)
     /// Asks the share coordinators to initialize or delete share state, now that the intended change is in the log.
     case shareStates(ShareStateTask)
+    /// Completes a write that retains or restores the offsets of a deleted topic. If the write fails, the coordinator
+    /// repeats it.
+    case retainedOffsets
 }
 
 /// A response paired with the ticket of its request.

@@ -100,6 +100,8 @@ enum GroupTimer: Hashable, Sendable {
     case patterns
     /// The periodic check for expired offsets.
     case expiry
+    /// The retry of a failed write that retains or restores the offsets of deleted topics.
+    case retainedOffsets
 }
 
 extension UUID {
