@@ -168,11 +168,14 @@ extension TieredPartition {
     func segmentsToDelete() -> [RemoteSegmentMetadata] {
         let (log, remote) = (partition.log, remoteLog())
         if let segments = segmentsOfDisabledTopic {
-            // Tiered storage may have been enabled again before the withdrawal was committed. Wait for one task
-            // interval, so that this broker receives such a config change. The log start offset must also have durably
-            // advanced to the local segments.
+            // Tiered storage may have been enabled again before the withdrawal was committed. This broker has applied
+            // such a config change if its metadata was current at a later time. An Apache Kafka controller does not
+            // confirm that the metadata is current, so the leader also waits for one task interval. The log start
+            // offset must also have durably advanced to the local segments.
             let interval = context.brokerSettings.duration("remote.log.manager.task.interval.ms")
             guard let withdrawalTime, context.loop.now >= withdrawalTime + interval,
+                let currentAsOf = context.node.health.heartbeatState.metadataCurrentAsOf,
+                currentAsOf > withdrawalTime,
                 log.durableLogStartOffset == log.logStartOffset
             else { return [] }
             return segments.filter(remote.list.isWithdrawn)
