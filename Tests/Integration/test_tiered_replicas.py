@@ -266,6 +266,10 @@ class LostLocalData(TieredTestCase):
         eventually(lambda: "remoteRecordsWithoutTieredStorage" in self.node.tail(1000), self.node.tail)
         self.cluster.create_tiered_topic("probe", 60)
         self.assert_doctor_reports("remote-enable", "orders-0")
+        explanation = self.cluster.tool("explain", "topic", "orders", check=False).stdout
+        self.assertIn("does not enable tiered storage", " ".join(explanation.split()))
+        verification = self.cluster.bucket_tool("verify", "--topic", "orders").stdout
+        self.assertIn("The bucket has the remote segments of all 1 tiered partitions.", verification)
         self.assert_reads("orders", range(100))
         self.cluster.alter_topic("orders", "remote.log.delete.on.disable=true")
         eventually(lambda: not objects_in(self.bucket, "orders"), "the deletion of all objects")

@@ -139,7 +139,11 @@ final class EvidenceCollector: Sendable {
         await probe.close()
         await addStorageState(to: &snapshot)
         let tiered = configs.filter { $1["remote.storage.enable"] == "true" }.keys.sorted()
-        await addTieredPartitions(of: tiered, to: &snapshot)
+        let mayHaveRemoteRecords = await fetchOrRecordMissing("The status of tiered storage") {
+            try await admin.hasRemoteLogMetadataTopic()
+        }
+        await addTieredPartitions(
+            of: mayHaveRemoteRecords == true ? topics.map(\.name) : tiered, to: &snapshot)
         let isDegraded = partitions.contains {
             $0.leader == .none || $0.inSyncReplicas.count < $0.replicas.count
         }

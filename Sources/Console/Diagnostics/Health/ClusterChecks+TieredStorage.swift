@@ -92,8 +92,8 @@ extension ClusterChecks {
         case .enable:
             severity = .error
             problem =
-                "has remote records, but \(cause). Retention deletes nothing, new replicas cannot start, and "
-                + "martlet verify skips the remote segments."
+                "has remote records, but \(cause). Retention deletes nothing, and new replicas cannot "
+                + "start."
         case .follow:
             severity = .error
             problem =

@@ -71,6 +71,9 @@ package struct TieredPartitionStatus: Hashable, Sendable {
         !failures.contains { [.configure, .follow, .enable].contains($0.operation) }
     }
 
+    /// True if the partition has remote records, but its topic does not enable tiered storage.
+    package var lacksTopicConfig: Bool { failures.contains { $0.operation == .enable } }
+
     /// The sizes and the upload lag as part of a sentence.
     var summary: String {
         guard isMetadataLoaded else { return "\(localSize) bytes local, remote size unknown" }
@@ -126,6 +129,14 @@ extension [BrokerTieredPartitions] {
         Dictionary(flatMap { $0.result.value ?? [] }.map { ($0.partition, $0) }) {
             $1.describesRemoteLog ? $1 : $0
         }
+    }
+}
+
+extension Admin {
+    /// Returns true if the cluster has the topic `__remote_log_metadata`. In such a cluster, a topic that has lost its
+    /// configs can have remote records although the topic does not enable tiered storage (decision 0298).
+    package func hasRemoteLogMetadataTopic() async throws(ClientError) -> Bool {
+        try await describeTopics(["__remote_log_metadata"]).contains { $0.1.value != nil }
     }
 }
 

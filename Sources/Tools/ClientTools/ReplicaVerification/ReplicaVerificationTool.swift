@@ -90,16 +90,28 @@ package enum ReplicaVerificationTool: Tool {
         }
         let configs = try await requireSuccess(
             await admin.describeConfigs(topics.map { ConfigResource(.topic, $0.name) }))
+        let withoutConfig = try await partitionsWithRemoteRecordsButNoConfig(in: topics, admin)
         var targets: [ReplicaVerification.PartitionTarget] = []
         for (topic, (_, entries)) in zip(topics, configs) {
             let policy = entries.first { $0.name == "cleanup.policy" }?.value ?? ""
             targets += topic.partitions.map { partition in
-                ReplicaVerification.PartitionTarget(
-                    partition: TopicPartition(topic.name, partition.partition),
-                    topicID: topic.id, replicas: partition.replicas,
-                    isCompacted: policy.contains("compact"), isTiered: entries.enablesTieredStorage)
+                let name = TopicPartition(topic.name, partition.partition)
+                return ReplicaVerification.PartitionTarget(
+                    partition: name, topicID: topic.id, replicas: partition.replicas,
+                    isCompacted: policy.contains("compact"),
+                    isTiered: entries.enablesTieredStorage || withoutConfig.contains(name))
             }
         }
         return targets
+    }
+
+    /// Returns the partitions whose leaders report remote records although the topic does not enable tiered storage.
+    private static func partitionsWithRemoteRecordsButNoConfig(
+        in topics: [TopicDescription], _ admin: Admin
+    ) async throws(ToolFailure) -> Set<TopicPartition> {
+        guard try await requireSuccess(await admin.hasRemoteLogMetadataTopic()) else { return [] }
+        let leaders = topics.flatMap(\.partitions).map(\.leader)
+        let reports = await BrokerTieredPartitions.fetch([], from: leaders, using: admin)
+        return Set(reports.byPartition.values.filter(\.lacksTopicConfig).map(\.partition))
     }
 }
