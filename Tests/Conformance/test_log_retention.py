@@ -175,6 +175,8 @@ class LogRetention(unittest.TestCase):
         topic = self.topic(retention_ms=1000, file_delete_delay_ms=100)
         self.write(topic, [b"old"] * 10)
         self.wait_for(lambda: self.offsets(topic) == (10, 10))
+        # The new record must not expire before a slow consumer has read it.
+        self.alter(topic, "retention.ms=600000")
         self.write(topic, [b"new"])
         self.assertEqual([value for _, _, value in self.read(topic, 10)], [b"new"])
 

@@ -4,7 +4,7 @@ import re
 import time
 import unittest
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 LINE = re.compile(r"(\w+)(?:\{(.*)\})? (\S+)")
 LABEL = re.compile(r'(\w+)="((?:[^"\\]|\\.)*)"')
@@ -84,5 +84,13 @@ class MetricsTestCase(unittest.TestCase):
         """Commits `offsets`, one for each partition, for a group without members."""
         consumer = self.consumer(group)
         positions = [TopicPartition(topic, partition, offset) for partition, offset in enumerate(offsets)]
-        consumer.committed(positions[:1], TIMEOUT)
+
+        def find_coordinator():
+            # The coordinator of a new __consumer_offsets partition may not know of its election yet.
+            try:
+                consumer.committed(positions[:1], TIMEOUT)
+            except KafkaException as error:
+                self.fail(str(error))
+
+        self.eventually(find_coordinator)
         self.assertFalse([each for each in consumer.commit(offsets=positions, asynchronous=False) if each.error])

@@ -34,6 +34,20 @@ def has_exited(pid):
         return True
 
 
+def freeze(pid):
+    """Stops a process, and waits until all its threads have stopped. Until then, a thread can accept a connection."""
+
+    def is_stopped(thread):
+        try:
+            with open(f"/proc/{pid}/task/{thread}/stat") as file:
+                return file.read().rpartition(")")[2].split()[0] == "T"
+        except (FileNotFoundError, ProcessLookupError):
+            return True
+
+    os.kill(pid, signal.SIGSTOP)
+    eventually(lambda: all(map(is_stopped, os.listdir(f"/proc/{pid}/task"))), "the stop of all threads")
+
+
 class Traffic:
     """A producer and a consumer that run in the background, and that fail the test after any error or lost record."""
 
@@ -158,7 +172,7 @@ class Faults(ChildProcessTest):
                 child = self.running_child(replacing=child)
             self.assertEqual(self.restarts("exited"), 2)
 
-            os.kill(child, signal.SIGSTOP)
+            freeze(child)
             self.assert_probes_work()
             status, body = self.console.send("GET", "/api/cluster")
             self.assertEqual((status, self.console.headers["Retry-After"]), (503, "5"))
@@ -224,7 +238,7 @@ class Faults(ChildProcessTest):
     def test_a_pending_connection_is_served_by_the_new_child_process_after_the_old_child_process_is_killed(self):
         self.start()
         child = self.running_child()
-        os.kill(child, signal.SIGSTOP)
+        freeze(child)
         connection = http.client.HTTPConnection("127.0.0.1", self.registry.port, timeout=90)
         self.addCleanup(connection.close)
         connection.request("GET", "/subjects")
@@ -252,7 +266,7 @@ class Faults(ChildProcessTest):
         )
         self.cluster.start(120)
         self.console.context = ssl.create_default_context(cafile=certificates.authority)
-        os.kill(self.running_child(), signal.SIGSTOP)
+        freeze(self.running_child())
         self.assertEqual(self.console.send("GET", "/")[0], 503)
         self.assertEqual(self.console.send("GET", "/ready"), (200, b"ready\n"))
 
@@ -320,7 +334,7 @@ class Lifecycle(ChildProcessTest):
         self.start()
         self.register("s", "S")
         child = self.running_child()
-        os.kill(child, signal.SIGSTOP)
+        freeze(child)
         self.node.kill()
         self.node.start()
         eventually(lambda: has_exited(child), "the exit of the child process")
@@ -333,7 +347,7 @@ class Lifecycle(ChildProcessTest):
             self.register("s", "S")
             child = self.running_child()
             if is_frozen:
-                os.kill(child, signal.SIGSTOP)
+                freeze(child)
             # A terminal sends Ctrl-C to the whole process group.
             os.killpg(self.node.process.pid, signal.SIGINT)
             self.assertEqual(self.node.process.wait(90), 0)
