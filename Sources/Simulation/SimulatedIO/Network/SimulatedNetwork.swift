@@ -145,7 +145,8 @@ public final class SimulatedNetwork: @unchecked Sendable {
         connections.filter { $0.process.host == host && $0.remoteHost == other && !$0.isClosed }
     }
 
-    func isCut(from: String, to: String) -> Bool {
+    /// Returns true if all packets from `from` to `to` are blocked.
+    public func isCut(from: String, to: String) -> Bool {
         !cuts.isEmpty && cuts.contains(Link(from: from, to: to))
     }
 

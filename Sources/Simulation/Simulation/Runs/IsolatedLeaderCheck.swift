@@ -52,7 +52,11 @@ public struct IsolatedLeaderCheck {
         let isSingleFault =
             cluster.nodes.allSatisfy(\.isRunning)
             && cluster.nodes.map(\.incarnation) == incarnations
-        if let first = stalled.first, isSingleFault, !cluster.time.isHalted {
+        // The end of an earlier network fault can restore one of the leader's links.
+        let isStillIsolated = cluster.nodes.allSatisfy {
+            $0 === leader || cluster.network.isCut(from: leader.host, to: $0.host)
+        }
+        if let first = stalled.first, isSingleFault, isStillIsolated, !cluster.time.isHalted {
             let isWritable = history.end(of: first.partition) > first.end
             checker.report(
                 .clientsLeaveIsolatedLeaders,
