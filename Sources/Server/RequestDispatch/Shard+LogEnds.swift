@@ -1,7 +1,9 @@
 package import Controller
+internal import Metadata
 internal import Model
 internal import Replicas
 internal import Replication
+internal import ServerCore
 
 extension Shard {
     /// Returns the end of a replica's log for the controller's comparison (decision 0138).
@@ -10,6 +12,10 @@ extension Shard {
         guard let partition = replicaManager.partitions[request.key], !partition.isOffline,
             partition.assigned.leaderEpoch == request.leaderEpoch
         else { return nil }
+        // A replica outside the ELR may have committed records that it has never synced or acknowledged. The report can
+        // make that replica the leader, so those records must be durable first. The controller repeats its request.
+        let eligible = context.image.partition(request.key)?.eligibleLeaderReplicas ?? []
+        if !eligible.contains(context.nodeID), partition.startSyncOfUnsyncedRecords() { return nil }
         let log = partition.logSummary(epochCount: ReplicaLogEnd.epochsMax)
         return ReplicaLogEnd(
             request: request, endOffset: log.endOffset,

@@ -25,4 +25,12 @@ extension Partition {
         }
         return (trustedEnd, epochEnds.reversed())
     }
+
+    /// Starts a sync and returns true if the log has unsynced records although its topic requires a sync before an
+    /// acknowledgement. After a process crash, a log can have such records in the page cache.
+    package func startSyncOfUnsyncedRecords() -> Bool {
+        guard settings.flushBeforeAck, log.durableOffset < log.logEndOffset else { return false }
+        replicaManager.groupCommit.add(self)
+        return true
+    }
 }

@@ -109,6 +109,8 @@ public enum RegressionSeeds {
         (26_123_046, "the check of a cut-off leader applied its limit after a second fault"),
         (700_247, "a new controller fenced its running predecessor after a mere connection reset"),
         (17_982_951, "an older recovery point checkpoint overwrote a newer one after a truncation"),
+        (15_787_648_198, "the check of a cut-off leader applied its limit to a reconnected leader"),
+        (15_787_649_670, "a replica outside the ELR won an election with unsynced records"),
     ]
 
     private static let ofGroups: [(seed: UInt64, bug: String)] = [
