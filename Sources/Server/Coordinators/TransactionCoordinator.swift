@@ -21,7 +21,8 @@ package final class TransactionCoordinator: Coordinator {
     package private(set) var stateMachine: TransactionCoordinatorShard
     /// The requests for transactional IDs whose previous transaction is still completing, in arrival order.
     private var held: [Identifier: [HeldRequest]] = [:]
-    /// The undeleted topics whose open transactions this coordinator must still abort, because a write has failed.
+    /// The undeleted topics for which this coordinator has failed to abort the transactions that were open when the
+    /// topic was deleted. The write to `__transaction_state` has failed, and must be retried.
     private var topicsWithPendingAborts: [TopicID] = []
 
     /// A request that waits for the previous transaction's markers to be written.
@@ -98,8 +99,9 @@ package final class TransactionCoordinator: Coordinator {
         }
     }
 
-    /// Repeats the aborts whose writes have failed. The coordinator calls this method before each request, so a
-    /// producer cannot commit such a transaction when writes succeed again.
+    /// Retries the abort of each transaction that was open when its topic was deleted, if the earlier write to
+    /// `__transaction_state` has failed. The restored topic discards the records of such a transaction, so the
+    /// transaction must not commit. The coordinator therefore calls this method before it handles each request.
     private func retryPendingAborts() {
         guard !topicsWithPendingAborts.isEmpty else { return }
         let topics = topicsWithPendingAborts

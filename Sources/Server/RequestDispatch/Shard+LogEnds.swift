@@ -12,8 +12,9 @@ extension Shard {
         guard let partition = replicaManager.partitions[request.key], !partition.isOffline,
             partition.assigned.leaderEpoch == request.leaderEpoch
         else { return nil }
-        // A replica outside the ELR may have committed records that it has never synced or acknowledged. The report can
-        // make that replica the leader, so those records must be durable first. The controller repeats its request.
+        // A replica outside the ELR may have committed records that it has never synced to disk. The controller can
+        // elect that replica because of the reported log end offset, so the replica syncs its log before it reports.
+        // The controller repeats its request in the next heartbeat response.
         let eligible = context.image.partition(request.key)?.eligibleLeaderReplicas ?? []
         if !eligible.contains(context.nodeID), partition.startSyncOfUnsyncedRecords() { return nil }
         let log = partition.logSummary(epochCount: ReplicaLogEnd.epochsMax)

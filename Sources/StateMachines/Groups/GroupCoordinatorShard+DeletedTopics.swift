@@ -36,19 +36,22 @@ extension GroupCoordinatorShard {
         handle(now, time) { shard, context in shard.restoreOffsets(in: image, &context) }
     }
 
-    /// Schedules both steps again after a write has failed, for example because the ISR of this coordinator's partition
-    /// was too small. No client waits for these writes, so no client would repeat them.
+    /// Schedules `retryRetainedOffsets` after a write to `__consumer_offsets` has failed, for example because the ISR
+    /// was too small. No client request waits for the writes that retain or restore offsets, so the coordinator must
+    /// retry these writes itself.
     mutating func scheduleRetryOfRetainedOffsets(_ context: inout GroupEventContext) {
         guard !isRetryOfRetainedOffsetsScheduled else { return }
         isRetryOfRetainedOffsetsScheduled = true
         context.setTimer(.retainedOffsets, at: context.now + Self.retainedOffsetsRetryBackoff)
     }
 
-    /// Repeats both steps with the latest metadata image.
+    /// Retains the committed offsets of deleted topics and restores the committed offsets of undeleted topics,
+    /// according to the latest metadata image.
     mutating func retryRetainedOffsets(_ context: inout GroupEventContext) {
         isRetryOfRetainedOffsetsScheduled = false
         retainOffsets(ofDeletedTopicsIn: image, deleted: [:], &context)
-        // The second step must see the records of the first step, which the driver has not appended yet.
+        // `restoreOffsets` must see the records that `retainOffsets` has just produced, but the driver has not appended
+        // these records yet. The restoration therefore waits for the next retry.
         if context.hasWritten {
             scheduleRetryOfRetainedOffsets(&context)
         } else {

@@ -26,7 +26,8 @@ public struct GroupCoordinatorShard: Sendable {
     var offsets = OffsetTable()
     /// The committed offsets of deleted topics that can still be undeleted.
     var retainedOffsets = RetainedOffsetTable()
-    /// True while the timer that repeats a failed write of retained offsets is set.
+    /// True if a write that retains or restores the committed offsets of a deleted topic has failed, and the
+    /// coordinator has scheduled a retry of that write.
     var isRetryOfRetainedOffsetsScheduled = false
     private var histories: [Identifier: RebalanceHistory] = [:]
     var random: PRNG

@@ -26,8 +26,9 @@ extension Partition {
         return (trustedEnd, epochEnds.reversed())
     }
 
-    /// Starts a sync and returns true if the log has unsynced records although its topic requires a sync before an
-    /// acknowledgement. After a process crash, a log can have such records in the page cache.
+    /// Starts to sync the log to disk if the log has unsynced records, and returns true in that case. Returns false if
+    /// all records are synced, or if the topic disables `flush.before.ack`. After a broker was killed, its log can have
+    /// records that are only in the page cache.
     package func startSyncOfUnsyncedRecords() -> Bool {
         guard settings.flushBeforeAck, log.durableOffset < log.logEndOffset else { return false }
         replicaManager.groupCommit.add(self)

@@ -168,10 +168,10 @@ extension TieredPartition {
     func segmentsToDelete() -> [RemoteSegmentMetadata] {
         let (log, remote) = (partition.log, remoteLog())
         if let segments = segmentsOfDisabledTopic {
-            // Tiered storage may have been enabled again before the withdrawal was committed. This broker has applied
-            // such a config change if its metadata was current at a later time. An Apache Kafka controller does not
-            // confirm that the metadata is current, so the leader also waits for one task interval. The log start
-            // offset must also have durably advanced to the local segments.
+            // Tiered storage may have been enabled again before the withdrawal was committed. The leader therefore
+            // waits until a heartbeat that was sent after the withdrawal confirms that this broker has applied all
+            // cluster metadata. An Apache Kafka controller gives no such confirmation, so the leader also waits for one
+            // task interval. The log start offset must also have durably advanced to the local segments.
             let interval = context.brokerSettings.duration("remote.log.manager.task.interval.ms")
             guard let withdrawalTime, context.loop.now >= withdrawalTime + interval,
                 let currentAsOf = context.node.health.heartbeatState.metadataCurrentAsOf,

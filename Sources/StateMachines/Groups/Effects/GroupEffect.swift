@@ -47,8 +47,8 @@ public enum GroupWriteCompletion: Equatable, Sendable {
     case downgraded(group: Identifier)
     /// Asks the share coordinators to initialize or delete share state, now that the intended change is in the log.
     case shareStates(ShareStateTask)
-    /// Completes a write that retains or restores the offsets of a deleted topic. If the write fails, the coordinator
-    /// repeats it.
+    /// Marks a write that saves the committed offsets of a deleted topic, or restores these offsets after the topic is
+    /// undeleted. If the write fails, the coordinator retries the write.
     case retainedOffsets
 }
 

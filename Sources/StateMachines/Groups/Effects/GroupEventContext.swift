@@ -100,7 +100,8 @@ enum GroupTimer: Hashable, Sendable {
     case patterns
     /// The periodic check for expired offsets.
     case expiry
-    /// The retry of a failed write that retains or restores the offsets of deleted topics.
+    /// The backoff after the coordinator has failed to save the committed offsets of a deleted topic, or to restore
+    /// these offsets after the topic was undeleted.
     case retainedOffsets
 }
 
