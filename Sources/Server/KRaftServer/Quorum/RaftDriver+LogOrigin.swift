@@ -29,11 +29,15 @@ extension RaftDriver {
 
     /// Returns the error response for a Fetch from a replica whose log has a different origin, or nil for any other
     /// request. Only the leader compares origins, because only the leader is certain to have all committed records.
+    ///
+    /// A leader whose first batch is not committed returns a retriable error. That leader may have been replaced during
+    /// a network partition, and its successor may have committed a different first batch in the same cluster.
     func logOriginRejection(of request: Raft.Request) -> Raft.Response? {
         guard case .fetch(let fetch) = request, let origin = fetch.logOrigin, raft.isLeader,
             store.log.logStartOffset == .zero,
             let ownOrigin = committedLogOrigin() ?? leadingBatches().first?.crc, ownOrigin != origin
         else { return nil }
+        guard committedLogOrigin() != nil else { return Self.unavailableResponse(of: request) }
         return .fetch(
             .init(error: .inconsistentTopicId, knownLeader: .init(term: .zero, leader: nil)))
     }

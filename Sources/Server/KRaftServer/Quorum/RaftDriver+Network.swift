@@ -190,7 +190,7 @@ extension RaftDriver {
     }
 
     /// Returns a BROKER_NOT_AVAILABLE response, which makes the peer back off and retry.
-    private static func unavailableResponse(of request: Raft.Request) -> Raft.Response {
+    static func unavailableResponse(of request: Raft.Request) -> Raft.Response {
         let error = ErrorCode.brokerNotAvailable
         let knownLeader = Raft.Response.KnownLeader(term: .zero, leader: nil)
         return switch request {

@@ -111,6 +111,7 @@ public enum RegressionSeeds {
         (17_982_951, "an older recovery point checkpoint overwrote a newer one after a truncation"),
         (15_787_648_198, "the check of a cut-off leader applied its limit to a reconnected leader"),
         (15_787_649_670, "a replica outside the ELR won an election with unsynced records"),
+        (31_143_561_702, "a replaced first leader compared log origins, which stopped a broker"),
     ]
 
     private static let ofGroups: [(seed: UInt64, bug: String)] = [

@@ -239,6 +239,34 @@ struct RaftDriverTests {
         #expect(driver.clusterIDMismatch == nil)
     }
 
+    @Test
+    func `a different log origin is a fatal error only after the leader has committed a batch`()
+        throws
+    {
+        let quorum = try VirtualQuorum(3)
+        for index in 0..<3 { try quorum.start(index) }
+        let drivers = quorum.members.compactMap(\.driver)
+        quorum.loop.run(.seconds(5)) {
+            drivers.contains { $0.raft.isLeader && $0.logEndOffset > .zero }
+        }
+        let leader = try #require(drivers.first { $0.raft.isLeader })
+        func fetchError() -> ErrorCode? {
+            var fetch = Raft.Request.FetchRequest(
+                term: leader.raft.term, replica: ReplicaKey(BrokerID(4)), offset: Offset(1),
+                lastEpoch: LeaderEpoch(1), highWatermark: nil, maxWait: .zero, maxBytes: 1_024)
+            fetch.logOrigin = 1
+            var error: ErrorCode?
+            leader.received(.fetch(fetch), clusterID: quorum.clusterID) { response, _ in
+                error = response.error
+            }
+            return error
+        }
+        #expect(leader.committedLogOrigin() == nil)
+        #expect(fetchError() == .brokerNotAvailable)
+        quorum.loop.run(.seconds(1)) { quorum.leader != nil }
+        #expect(fetchError() == .inconsistentTopicId)
+    }
+
     @Test func `a leader that shuts down hands over leadership within 100 ms`() throws {
         let quorum = try VirtualQuorum(3)
         for index in 0..<3 { try quorum.start(index) }
