@@ -156,11 +156,11 @@ extension TieredPartition {
     func withdrawSegments() {
         guard mayLead, deleting.mayStart(at: context.loop.now),
             let segments = segmentsOfDisabledTopic, !segments.isEmpty,
-            withdrawalTime == nil || !segments.allSatisfy(remoteLog().list.isWithdrawn)
+            withdrawal == nil || !segments.allSatisfy(remoteLog().list.isWithdrawn)
         else { return }
         deleting.isRunning = true
         service.metadata.append([.withdrawal], of: name, in: context) { [self] failure in
-            withdrawalTime = failure == nil ? context.loop.now : nil
+            withdrawal = failure == nil ? SegmentWithdrawal(committedAt: context.loop.now) : nil
             deletionEnded(failure)
         }
     }
@@ -168,14 +168,12 @@ extension TieredPartition {
     func segmentsToDelete() -> [RemoteSegmentMetadata] {
         let (log, remote) = (partition.log, remoteLog())
         if let segments = segmentsOfDisabledTopic {
-            // Tiered storage may have been enabled again before the withdrawal was committed. The leader therefore
-            // waits until a heartbeat that was sent after the withdrawal confirms that this broker has applied all
-            // cluster metadata. An Apache Kafka controller gives no such confirmation, so the leader also waits for one
-            // task interval. The log start offset must also have durably advanced to the local segments.
             let interval = context.brokerSettings.duration("remote.log.manager.task.interval.ms")
-            guard let withdrawalTime, context.loop.now >= withdrawalTime + interval,
-                let currentAsOf = context.node.health.heartbeatState.metadataCurrentAsOf,
-                currentAsOf > withdrawalTime,
+            let currentAsOf = context.node.health.heartbeatState.metadataCurrentAsOf
+            guard let withdrawal,
+                withdrawal.allowsDeletion(
+                    at: context.loop.now, taskInterval: interval, metadataCurrentAsOf: currentAsOf),
+                // The log start offset must have durably advanced to the local segments.
                 log.durableLogStartOffset == log.logStartOffset
             else { return [] }
             return segments.filter(remote.list.isWithdrawn)

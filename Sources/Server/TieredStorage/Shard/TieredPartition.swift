@@ -50,8 +50,8 @@ final class TieredPartition {
     private var hasTriedToSkip = false
     /// The time at which each unfinished copy first became due for deletion.
     var unfinishedCopyTimes: [UUID: Instant] = [:]
-    /// The time at which this leader last withdrew the remote segments, or nil if it has not withdrawn them.
-    var withdrawalTime: Instant?
+    /// This leader's latest withdrawal of the remote segments, or nil if the leader has not withdrawn them.
+    var withdrawal: SegmentWithdrawal?
     /// The values of the gauges, as the last run of the periodic tasks computed them.
     var gaugeSamples: [(metric: MetricDefinition, value: Int64)] = []
 
