@@ -96,6 +96,30 @@ class Platform(ComposeTest):
         self.assertIn("MartletNodeDown", self.request(9090, "/api/v1/rules"))
 
 
+class TieredStorage(ComposeTest):
+    """The walkthrough of docs/operations/tiered-storage.md with docker/compose.tiered.yaml. The test pulls SeaweedFS."""
+
+    def martlet(self, tool, options):
+        return self.execute("kafka-1", f"martlet {tool} --bootstrap-server localhost:9092 {options}").stdout
+
+    def test_records_that_exist_only_in_the_bucket_are_consumed_and_verified(self):
+        files = [os.path.join(ROOT, "docker", name) for name in ("compose.yaml", "compose.tiered.yaml")]
+        self.up(COMPOSE_FILE=os.pathsep.join(files))
+        self.wait_until("healthy", *BROKERS)
+        self.wait_until("exited 0", "create-bucket")
+        configs = "--config remote.storage.enable=true --config segment.bytes=1048576 --config local.retention.ms=1000"
+        self.martlet("topics", f"--create --topic events --partitions 1 {configs}")
+        self.martlet("producer-perf-test", "--topic events --num-records 10000 --record-size 1000 --throughput -1")
+        self.wait_for(
+            "the deletion of the local segments",
+            lambda: self.martlet("get-offsets", "--topic events --time earliest-local").strip() == "events:0:10000",
+        )
+        consumed = self.martlet("console-consumer", "--topic events --from-beginning --max-messages 10000")
+        self.assertEqual(len(consumed.splitlines()), 10_000)
+        verification = self.martlet("verify", "--topic events --config /opt/kafka/config/server.properties")
+        self.assertIn("The bucket has the remote segments of all 1 tiered partitions.", verification)
+
+
 class Failover(ComposeTest):
     @classmethod
     def setUpClass(cls):
