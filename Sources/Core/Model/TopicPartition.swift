@@ -20,6 +20,11 @@ public struct TopicPartition: Hashable, Comparable, Sendable, CustomStringConver
     public static let metadata = TopicPartition("__cluster_metadata", 0)
 }
 
+extension Identifier {
+    /// The name of the topic that stores the metadata of all remote segments (KIP-405).
+    package static let remoteLogMetadataTopic: Identifier = "__remote_log_metadata"
+}
+
 /// A partition, identified by topic id and partition number. The broker uses it as the key of its tables.
 public struct PartitionKey: Hashable, Sendable, CustomStringConvertible {
     public let topicID: TopicID

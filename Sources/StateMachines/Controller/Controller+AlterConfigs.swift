@@ -102,7 +102,7 @@ extension Controller {
         if touched.contains(Self.remoteStorageConfig) {
             try checkRemoteStorageDisabling(of: alteration.resource, checked, draft.image)
         }
-        if alteration.resource == ConfigResource(.topic, "__remote_log_metadata"),
+        if alteration.resource == ConfigResource(.topic, .remoteLogMetadataTopic),
             draft.image.isProtectedFromDeletion(alteration.resource.name),
             let name = ["cleanup.policy", "retention.bytes", "retention.ms"].first(where: {
                 checked[$0] != present[$0]

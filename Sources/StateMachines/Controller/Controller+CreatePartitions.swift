@@ -53,7 +53,7 @@ extension Controller {
         guard let topic = draft.image.topic(named: growth.topic) else {
             throw ControllerError(.unknownTopicOrPartition)
         }
-        guard growth.topic != "__remote_log_metadata" else {
+        guard growth.topic != .remoteLogMetadataTopic else {
             throw ControllerError(
                 .policyViolation,
                 "Partitions cannot be added to \(growth.topic), because its partition count determines "

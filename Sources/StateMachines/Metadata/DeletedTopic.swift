@@ -163,7 +163,7 @@ extension MetadataImage {
     /// unless its config is set to false, because Apache Kafka creates that topic without the config.
     public func isProtectedFromDeletion(_ topic: Identifier) -> Bool {
         let value = canonicalConfig("deletion.protection.enable", of: ConfigResource(.topic, topic))
-        return value.map { $0 == "true" } ?? (topic == "__remote_log_metadata")
+        return value.map { $0 == "true" } ?? (topic == .remoteLogMetadataTopic)
     }
 }
 

@@ -4,7 +4,7 @@ public import Model
 
 /// The topic that stores the metadata of all remote segments.
 public enum RemoteLogMetadataTopic {
-    public static let name: Identifier = "__remote_log_metadata"
+    public static let name: Identifier = .remoteLogMetadataTopic
 
     /// Returns the key whose Murmur2 hash selects the partition of the metadata topic for the segments of `partition`.
     /// The key consists of the four bytes of the hash code that Kafka's `RemoteLogMetadataTopicPartitioner` computes.

@@ -38,7 +38,7 @@ package struct TopicSelection {
     package static let transactionsTopic: Identifier = "__transaction_state"
     /// The topics whose records refer to the brokers or the remote storage of the source cluster.
     private static let clusterSpecificTopics: Set<Identifier> = [
-        "__share_group_state", "__remote_log_metadata", "__cluster_metadata",
+        "__share_group_state", .remoteLogMetadataTopic, "__cluster_metadata",
     ]
 
     private let matches: (Identifier) -> Bool

@@ -130,7 +130,7 @@ package struct ClusterInspector: Sendable {
             "remote.storage.enable", of: snapshot.topics.map(\.description.name))
         // A topic that has lost its configs can still have remote records.
         let hasMetadataTopic = snapshot.topics.contains {
-            $0.description.name == "__remote_log_metadata"
+            $0.description.name == .remoteLogMetadataTopic
         }
         guard tiering.values.contains("true") || hasMetadataTopic else { return [] }
         return await BrokerTieredPartitions.fetch(

@@ -130,13 +130,23 @@ extension [BrokerTieredPartitions] {
             $1.describesRemoteLog ? $1 : $0
         }
     }
+
+    /// The brokers whose queries failed, except for the brokers that denied the user access.
+    package var failedQueries: [(broker: BrokerID, error: ClientError)] {
+        compactMap { report in
+            switch report.result {
+            case .success, .failure(.rejected(.clusterAuthorizationFailed, _)): nil
+            case .failure(let error): (report.broker, error)
+            }
+        }
+    }
 }
 
 extension Admin {
     /// Returns true if the cluster has the topic `__remote_log_metadata`. In such a cluster, a topic that has lost its
     /// configs can have remote records although the topic does not enable tiered storage (decision 0298).
     package func hasRemoteLogMetadataTopic() async throws(ClientError) -> Bool {
-        try await describeTopics(["__remote_log_metadata"]).contains { $0.1.value != nil }
+        try await describeTopics([.remoteLogMetadataTopic]).contains { $0.1.value != nil }
     }
 }
 

@@ -112,7 +112,7 @@ extension Partition {
     func needsRemoteEndCheck(toLead state: ReplicaAssignmentState) -> Bool {
         guard settings.tiering != nil, replicaManager.remoteLogs != nil,
             remoteEndCheck != .finished(state.leaderEpoch),
-            context.image.topicID(named: "__remote_log_metadata") != nil
+            context.image.topicID(named: .remoteLogMetadataTopic) != nil
         else { return false }
         let isNewPartition = state.leaderEpoch == .zero && !replicaManager.placement.isFirstImage
         return !isNewPartition && (!isLogEndConfirmed || state.isRecovering)

@@ -30,7 +30,7 @@ package final class TopicSettingsCache {
                 configuration.schemaValidation, topic: topic,
                 directory: context.node.world.schemaDirectory))
         // As in Kafka, internal topics are never tiered.
-        if InternalTopics.contains(topic) || topic == "__remote_log_metadata" {
+        if InternalTopics.contains(topic) || topic == .remoteLogMetadataTopic {
             topicSettings.tiering = nil
         }
         if topicSettings.tiering != nil, !context.brokerSettings.isTieredStorageEnabled {

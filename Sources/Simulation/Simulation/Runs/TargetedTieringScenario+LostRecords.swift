@@ -36,7 +36,7 @@ extension TargetedTieringScenario {
     /// last round, the replica is paused instead of killed.
     func enableDuringDeletion() {
         let (replicas, outsider) = moveReplicasOffOneBroker()
-        let (admin, metadataTopic) = (workload.admin, TieredCluster.metadataTopic)
+        let (admin, metadataTopic) = (workload.admin, Identifier.remoteLogMetadataTopic)
         for (delaysWithdrawal, pauses) in [(true, false), (false, false), (false, true)] {
             uploadSegmentsThatStayLocal()
             // The outsider is a replica of the metadata topic, and the last replica is not.

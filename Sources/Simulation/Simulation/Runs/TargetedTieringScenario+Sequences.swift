@@ -169,9 +169,9 @@ extension TargetedTieringScenario {
     /// Deletes the metadata topic and restarts all brokers, which then create the topic again.
     func restartWithEmptyMetadataTopic() {
         let admin = workload.admin
-        admin.configure(TieredCluster.metadataTopic, "deletion.protection.enable", "false")
+        admin.configure(.remoteLogMetadataTopic, "deletion.protection.enable", "false")
         tiered.waitUntil("the protection is disabled") { admin.isIdle }
-        admin.deleteTopic(TieredCluster.metadataTopic)
+        admin.deleteTopic(.remoteLogMetadataTopic)
         tiered.waitUntil("the metadata topic is deleted") { admin.isIdle }
         restartBrokers { _ in }
     }

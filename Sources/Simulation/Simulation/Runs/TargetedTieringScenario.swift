@@ -63,7 +63,7 @@ final class TargetedTieringScenario {
     /// The ISR members, with the leader last.
     var inSync: [SimulatedNode] { tiered.inSync(partition) }
     var metadataPartitions: [TopicPartition] {
-        [0, 1].map { TopicPartition(TieredCluster.metadataTopic, $0) }
+        [0, 1].map { TopicPartition(.remoteLogMetadataTopic, $0) }
     }
     var committedEnd: Offset { cluster.checker.committedEnd(of: partition) }
 
@@ -108,7 +108,7 @@ final class TargetedTieringScenario {
     }
 
     private func checkMetadataTopic() {
-        let (name, image) = (TieredCluster.metadataTopic, cluster.controller?.metadata)
+        let (name, image) = (Identifier.remoteLogMetadataTopic, cluster.controller?.metadata)
         let replicaCount = image?.topic(named: name)?.partition(0)?.replicas.count ?? 0
         let minimum = image?.config("min.insync.replicas", of: ConfigResource(.topic, name))
         require(

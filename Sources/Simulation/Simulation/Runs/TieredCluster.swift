@@ -20,7 +20,6 @@ final class TieredCluster {
         case emptyDisk
     }
 
-    static let metadataTopic: Identifier = "__remote_log_metadata"
     /// The time after which a broker's request to the metadata topic fails.
     static let metadataTimeout = Duration.seconds(20)
     private static let settlingTime = Duration.seconds(90)
