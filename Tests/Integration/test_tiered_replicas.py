@@ -11,6 +11,7 @@ from confluent_kafka import Producer
 
 from cluster import PORT_BASE
 from cluster_state import read_partition
+from console_client import ConsoleClient
 from console_data import produce
 from databases import eventually
 from logins import NODE, LoginCluster
@@ -268,6 +269,10 @@ class LostLocalData(TieredTestCase):
         self.assert_doctor_reports("remote-enable", "orders-0")
         explanation = self.cluster.tool("explain", "topic", "orders", check=False).stdout
         self.assertIn("does not enable tiered storage", " ".join(explanation.split()))
+        described = self.cluster.tool("topics", "--describe", "--topic", "orders").stdout
+        self.assertIn("\tRemoteErrors: enable:topic-not-tiered", described)
+        page = ConsoleClient(self.cluster.http_port(1)).wait("topic", bool, name="orders")
+        self.assertEqual(page["partitions"][0]["remoteLog"]["errors"][0]["cause"], "topic-not-tiered")
         verification = self.cluster.bucket_tool("verify", "--topic", "orders").stdout
         self.assertIn("The bucket has the remote segments of all 1 tiered partitions.", verification)
         self.assert_reads("orders", range(100))

@@ -26,7 +26,8 @@ extension APICall {
 
     func describeTopic() async throws -> JSONValue {
         let listed = try await self.topic(named: try parameters.name("name"))
-        let topic = try await view.observedTopology().topology[listed.name] ?? listed
+        let topology = try await view.observedTopology().topology
+        let topic = topology[listed.name] ?? listed
         let name = topic.name
         let starts = await PerPartitionNumbers.offsets(.earliest, of: [topic], using: view.reader)
         let ends = await PerPartitionNumbers.offsets(.latest, of: [topic], using: view.reader)
@@ -37,8 +38,9 @@ extension APICall {
         } catch {
             guard case .rejected(.topicAuthorizationFailed, _) = error else { throw error }
         }
-        let leaders = topic.partitions.map { BrokerID($0.leader) }
-        let tiered = await tieredPartitions(of: name, from: leaders, configs)
+        let tiered = await tieredPartitions(
+            of: name, from: topic.partitions.map { BrokerID($0.leader) }, configs,
+            clusterUsesTieredStorage: topology[.remoteLogMetadataTopic] != nil)
         let partitions = zip(Int32(0)..., topic.partitions).map { number, partition in
             object([
                 "partition": number, "leader": partition.leader,
@@ -72,12 +74,14 @@ extension APICall {
         ])
     }
 
-    /// Returns the status of a tiered topic's partitions, or nothing if `configs` do not enable tiered storage.
+    /// Returns the status of the partitions that are tiered or have remote records. In a cluster that uses tiered
+    /// storage, a topic can have remote records although its `configs` do not enable tiered storage (decision 0298).
     private func tieredPartitions(
-        of topic: Identifier, from leaders: [BrokerID], _ configs: [JSONValue]?
+        of topic: Identifier, from leaders: [BrokerID], _ configs: [JSONValue]?,
+        clusterUsesTieredStorage: Bool
     ) async -> [TopicPartition: TieredPartitionStatus] {
         let tiering = configs?.first { $0["name"]?.string == "remote.storage.enable" }
-        guard tiering?["value"]?.string == "true" else { return [:] }
+        guard clusterUsesTieredStorage || tiering?["value"]?.string == "true" else { return [:] }
         return await BrokerTieredPartitions.fetch([topic], from: leaders, using: view.reader)
             .byPartition
     }

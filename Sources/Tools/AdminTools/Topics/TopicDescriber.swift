@@ -60,24 +60,21 @@ struct TopicDescriber {
         let needsConfigs =
             arguments.has("under-min-isr-partitions")
             || arguments.has("at-min-isr-partitions") || showsTopics || arguments.isJSON
-        var topics: [JSONValue] = []
+        var topics: [(description: TopicDescription, configs: [ConfigEntry])] = []
         for (name, result) in described {
-            let topic: TopicDescription
             switch result {
-            case .success(let found): topic = found
+            case .success(let topic):
+                topics.append((topic, needsConfigs ? try await configs(of: name, admin) : []))
             case .failure(.rejected(.unknownTopicOrPartition, _)): continue
             case .failure(let error): throw .failed("\(name): \(error.description)")
             }
-            let configs = needsConfigs ? try await configs(of: name, admin) : []
-            let tiered =
-                configs.enablesTieredStorage ? await tieredPartitions(of: topic, admin, host) : [:]
-            if !arguments.isJSON {
-                print(topic, configs, moves, tiered, host.output)
-            } else if let selected = json(topic, configs, moves, tiered) {
-                topics.append(selected)
-            }
         }
-        if arguments.isJSON { host.output.json(["topics": topics]) }
+        let tiered = needsConfigs ? try await tieredPartitions(of: topics, admin, host) : [:]
+        if arguments.isJSON {
+            host.output.json(["topics": topics.compactMap { json($0, $1, moves, tiered) }])
+        } else {
+            for (topic, configs) in topics { print(topic, configs, moves, tiered, host.output) }
+        }
     }
 
     /// The timeout for listing reassignments. It is short so that topics can be described without an active controller.
@@ -98,20 +95,21 @@ struct TopicDescriber {
         }
     }
 
-    /// Returns the status of the partitions whose leaders respond. The result is empty if the user is not authorized.
-    private func tieredPartitions(of topic: TopicDescription, _ admin: Admin, _ host: ToolContext)
-        async -> [TopicPartition: TieredPartitionStatus]
-    {
+    /// Returns the status of the partitions that are tiered or have remote records, if their leaders respond. The
+    /// result is empty if the user is not authorized.
+    private func tieredPartitions(
+        of topics: [(description: TopicDescription, configs: [ConfigEntry])], _ admin: Admin,
+        _ host: ToolContext
+    ) async throws(ToolFailure) -> [TopicPartition: TieredPartitionStatus] {
+        let mayHaveRemoteRecords = try await requireSuccess(await admin.hasRemoteLogMetadataTopic())
+        let queried = topics.filter { mayHaveRemoteRecords || $0.configs.enablesTieredStorage }
+            .map(\.description)
         let reports = await BrokerTieredPartitions.fetch(
-            [topic.name], from: topic.partitions.map(\.leader), using: admin)
-        for report in reports {
-            switch report.result {
-            case .success, .failure(.rejected(.clusterAuthorizationFailed, _)): break
-            case .failure(let error):
-                host.output.error(
-                    "WARN: Broker \(report.broker.rawValue) did not report the remote size of \(topic.name): "
-                        + error.description)
-            }
+            queried.map(\.name), from: queried.flatMap(\.partitions).map(\.leader), using: admin)
+        for (broker, error) in reports.failedQueries {
+            host.output.error(
+                "WARN: Broker \(broker.rawValue) did not report the status of tiered storage: "
+                    + error.description)
         }
         return reports.byPartition
     }

@@ -40,12 +40,19 @@ package enum ReplicaVerificationTool: Tool {
         let interval = try arguments.number("report-interval-ms", in: 1...1 << 31)
             .map { (milliseconds: Int64) in Duration.milliseconds(milliseconds) }
         let admin = try await host.admin(arguments)
-        let targets = try await selectPartitions(
-            arguments.identifiers("topic"), pattern, admin)
+        let topics = try await selectTopics(arguments.identifiers("topic"), pattern, admin)
+        let reports = try await tieringReports(of: topics, admin)
+        let targets = try await partitions(of: topics, reports.byPartition, admin)
         let verification = ReplicaVerification(
             admin: admin, output: host.output, fetchBytes: Int(fetchSize), interval: interval)
         let outcomes = try await verification.run(targets)
         var isIntact = outcomes.allSatisfy(\.findings.isEmpty)
+        for (broker, error) in reports.failedQueries {
+            host.output.error(
+                "The verification is incomplete, because broker \(broker.rawValue) did not report which "
+                    + "partitions have remote records: \(error.description)")
+            isIntact = false
+        }
         let tiered = zip(targets, outcomes).filter { $0.0.isTiered }.map { target, outcome in
             RemoteLogVerification.Target(
                 partition: target.partition,
@@ -66,10 +73,10 @@ package enum ReplicaVerificationTool: Tool {
         return isIntact ? ExitCode.success : ExitCode.failure
     }
 
-    /// Returns the partitions to verify, sorted by topic and partition.
-    private static func selectPartitions(
+    /// Returns the topics to verify, sorted by name.
+    private static func selectTopics(
         _ names: [Identifier], _ pattern: TopicPattern?, _ admin: Admin
-    ) async throws(ToolFailure) -> [ReplicaVerification.PartitionTarget] {
+    ) async throws(ToolFailure) -> [TopicDescription] {
         let wanted: [Identifier]
         if names.isEmpty {
             let all = try await requireSuccess(await admin.listTopics())
@@ -88,9 +95,17 @@ package enum ReplicaVerificationTool: Tool {
             case .failure(let error): throw .failed("\(name): \(error.description)")
             }
         }
+        return topics
+    }
+
+    /// Returns the partitions to verify. A partition with remote records counts as tiered even if its topic does not
+    /// enable tiered storage.
+    private static func partitions(
+        of topics: [TopicDescription], _ statuses: [TopicPartition: TieredPartitionStatus],
+        _ admin: Admin
+    ) async throws(ToolFailure) -> [ReplicaVerification.PartitionTarget] {
         let configs = try await requireSuccess(
             await admin.describeConfigs(topics.map { ConfigResource(.topic, $0.name) }))
-        let withoutConfig = try await partitionsWithRemoteRecordsButNoConfig(in: topics, admin)
         var targets: [ReplicaVerification.PartitionTarget] = []
         for (topic, (_, entries)) in zip(topics, configs) {
             let policy = entries.first { $0.name == "cleanup.policy" }?.value ?? ""
@@ -99,19 +114,19 @@ package enum ReplicaVerificationTool: Tool {
                 return ReplicaVerification.PartitionTarget(
                     partition: name, topicID: topic.id, replicas: partition.replicas,
                     isCompacted: policy.contains("compact"),
-                    isTiered: entries.enablesTieredStorage || withoutConfig.contains(name))
+                    isTiered: entries.enablesTieredStorage
+                        || statuses[name]?.lacksTopicConfig == true)
             }
         }
         return targets
     }
 
-    /// Returns the partitions whose leaders report remote records although the topic does not enable tiered storage.
-    private static func partitionsWithRemoteRecordsButNoConfig(
-        in topics: [TopicDescription], _ admin: Admin
-    ) async throws(ToolFailure) -> Set<TopicPartition> {
+    /// Returns the leaders' reports on tiered storage, or no reports if the cluster has never used tiered storage.
+    private static func tieringReports(
+        of topics: [TopicDescription], _ admin: Admin
+    ) async throws(ToolFailure) -> [BrokerTieredPartitions] {
         guard try await requireSuccess(await admin.hasRemoteLogMetadataTopic()) else { return [] }
-        let leaders = topics.flatMap(\.partitions).map(\.leader)
-        let reports = await BrokerTieredPartitions.fetch([], from: leaders, using: admin)
-        return Set(reports.byPartition.values.filter(\.lacksTopicConfig).map(\.partition))
+        return await BrokerTieredPartitions.fetch(
+            topics.map(\.name), from: topics.flatMap(\.partitions).map(\.leader), using: admin)
     }
 }

@@ -17,6 +17,8 @@ const PROBLEMS = {
   lead: 'The leader cannot start, because its log may end below the remote segments.',
   restore: 'The leader cannot restore its lost producer snapshots.',
   configure: 'The leader can neither read nor upload remote segments.',
+  follow: 'A follower cannot start its log at the end of a remote segment.',
+  enable: 'Tiered storage is not enabled for this topic, so no segments are uploaded.',
 };
 
 export const isTiered = (partitions) => partitions.some(({ remoteLog }) => remoteLog);
