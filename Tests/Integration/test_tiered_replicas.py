@@ -494,6 +494,8 @@ class LostReplicas(TieredTestCase):
         self.wait_until_in_sync()
         self.nodes[self.cluster.leader("orders", 0)].terminate(TIMEOUT)
         self.assert_reads("orders", range(30, 140))
+        under_replicated = ["topics", "--describe", "--topic", "orders", "--under-replicated-partitions"]
+        eventually(lambda: "\tRemoteSize: " in self.cluster.tool(*under_replicated).stdout, "the remote size")
 
     def test_doctor_reports_a_follower_without_tiered_storage(self):
         self.cluster.create_tiered_topic("orders")

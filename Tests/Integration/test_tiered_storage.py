@@ -213,6 +213,7 @@ class RetentionAndDisabling(OneBrokerTestCase):
         self.cluster.fill("frozen", range(100, 160))
         self.let_tasks_run()
         self.assertEqual(len(objects_in(self.bucket, "frozen", "log")), 3)
+        self.assertEqual(self.cluster.remote_log("frozen")["uploadLagBytes"], 0)
         self.assert_reads("frozen", range(160))
         self.cluster.alter_topic("frozen", "remote.log.copy.disable=false")
         self.wait_for_uploads("frozen", 6)

@@ -259,7 +259,8 @@ extension TieredPartition {
     func status() -> RemoteLogStatus {
         let remote = remoteLog()
         let parts = remote.parts()
-        let awaiting = remote.segmentsAwaitingCopy(among: sealedSegments)
+        let isCopyDisabled = partition.settings.tiering?.isCopyDisabled == true
+        let awaiting = isCopyDisabled ? [] : remote.segmentsAwaitingCopy(among: sealedSegments)
         var status = RemoteLogStatus()
         status.isMetadataLoaded = isLoaded || wasLoaded && loading.failure == nil
         status.remoteBytes = parts.reduce(0) { $0 + Int64($1.segment.size) }

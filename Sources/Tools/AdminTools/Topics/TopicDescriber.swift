@@ -69,7 +69,7 @@ struct TopicDescriber {
             case .failure(let error): throw .failed("\(name): \(error.description)")
             }
         }
-        let tiered = needsConfigs ? try await tieredPartitions(of: topics, admin, host) : [:]
+        let tiered = try await tieredPartitions(of: topics, admin, host)
         if arguments.isJSON {
             host.output.json(["topics": topics.compactMap { json($0, $1, moves, tiered) }])
         } else {
