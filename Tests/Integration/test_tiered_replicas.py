@@ -497,6 +497,18 @@ class LostReplicas(TieredTestCase):
         under_replicated = ["topics", "--describe", "--topic", "orders", "--under-replicated-partitions"]
         eventually(lambda: "\tRemoteSize: " in self.cluster.tool(*under_replicated).stdout, "the remote size")
 
+    def test_verify_checks_the_remaining_partitions_after_a_partition_without_a_leader(self):
+        configs = {**TIERED_TOPIC, "min_insync_replicas": 1}
+        options = [f"--config={key.replace('_', '.')}={each}" for key, each in configs.items()]
+        self.cluster.tool("topics", "--create", "--topic", "offline", "--replica-assignment", "3", *options)
+        self.cluster.create_tiered_topic("orders")
+        os.remove(objects_in(self.bucket, "orders", "log")[0])
+        self.nodes[3].terminate(TIMEOUT)
+        done = self.cluster.bucket_tool("verify", "--topic", "offline", "--topic", "orders", check=False)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("offline-0: the remote segments were not checked", done.stdout)
+        self.assertIn("orders-0: remote segment with offsets 0 to 25", done.stdout)
+
     def test_doctor_reports_a_follower_without_tiered_storage(self):
         self.cluster.create_tiered_topic("orders")
         follower = self.nodes[self.cluster.leader("orders", 0) % 3 + 1]

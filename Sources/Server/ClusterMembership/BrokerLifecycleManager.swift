@@ -274,7 +274,8 @@ package final class BrokerLifecycleManager {
             failed?(
                 "The broker did not register within initial.broker.registration.timeout.ms. "
                     + "Last error: \(quorumFailureCause() ?? cause). "
-                    + "Check that a majority of the controllers is running and reachable.")
+                    + "Check that a majority of the controllers is running and reachable. If the "
+                    + "controllers are running, see this node's quorumUnavailable warnings.")
             return
         }
         if cause != lastFailureCause { node.log.info("registrationRejected", ["cause": cause]) }

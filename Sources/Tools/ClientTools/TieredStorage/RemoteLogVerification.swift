@@ -46,16 +46,29 @@ struct RemoteLogVerification {
         var failed: Set<TopicPartition> = []
         var damaged: [DamagedSegment] = []
         for (target, (_, start)) in zip(targets, starts) {
-            let logStart = try await mapClientError("\(target.partition): ") {
-                () throws(ClientError) in try start.get().offset
-            }
-            let segments = catalog.readableSegments(of: target.key).filter {
-                $0.endOffset >= logStart
+            let logStart: Offset
+            let segments: [RemoteSegmentMetadata]
+            let ends: [LeaderEpoch: Offset]
+            do throws(ClientError) {
+                let offset = try start.get().offset
+                logStart = offset
+                segments = catalog.readableSegments(of: target.key).filter {
+                    $0.endOffset >= offset
+                }
+                ends = try await epochEnds(of: segments, in: target.partition)
+            } catch {
+                // A partition without a leader must not hide the damage in the remaining partitions.
+                failed.insert(target.partition)
+                progress.advance(by: 1)
+                progress.clear()
+                host.output.line(
+                    "\(target.partition): the remote segments were not checked: \(error.description)"
+                )
+                continue
             }
             let found = try await findDamage(in: segments, of: target, &progress)
             let gaps = Self.gaps(
-                between: segments, in: logStart..<max(logStart, target.localStart),
-                epochEnds: try await epochEnds(of: segments, in: target.partition))
+                between: segments, in: logStart..<max(logStart, target.localStart), epochEnds: ends)
             progress.advance(by: 1)
             progress.clear()
             for gap in gaps {
@@ -113,16 +126,13 @@ struct RemoteLogVerification {
 
     /// Requests the end offset of each of the segments' epochs from the partition's leader.
     private func epochEnds(of segments: [RemoteSegmentMetadata], in partition: TopicPartition)
-        async throws(ToolFailure) -> [LeaderEpoch: Offset]
+        async throws(ClientError) -> [LeaderEpoch: Offset]
     {
         var ends: [LeaderEpoch: Offset] = [:]
         for epoch in Set(segments.flatMap(\.leaderEpochs).map(\.epoch)).sorted() {
-            let found = try await requireSuccess(
-                await admin.sendToLeaders(.endOffset(of: epoch, in: partition)))
+            let found = try await admin.sendToLeaders(.endOffset(of: epoch, in: partition))
             guard let result = found[partition] else { continue }
-            ends[epoch] = try await mapClientError("\(partition): ") { () throws(ClientError) in
-                try result.get()
-            }
+            ends[epoch] = try result.get()
         }
         return ends
     }
