@@ -20,6 +20,9 @@ class Case:
     columns: str = ""
     # The VALUES list with the rows of that table.
     initial_rows: str = ""
+    # A parameter of the JDBC URL. Debezium's default connection pool does not pass `hibernate.connection.*` settings
+    # to the driver.
+    url_parameter: str = ""
 
 
 def change(operation, fields, *values, key_count=1):
@@ -231,9 +234,9 @@ CASES = {
     "existing_mariadb": Case(rows(EXISTING), databases=(MARIADB,), columns=MARIADB_COLUMNS),
     "session_zone": Case(
         rows({"zoned": TIMES["zoned_timestamp"]}),
-        {"hibernate.connection.sessionVariables": "time_zone='+05:30'"},
         databases=(MARIADB,),
         columns="id int PRIMARY KEY, zoned timestamp(6) NULL",
+        url_parameter="sessionVariables=time_zone='%2B05:30'",
     ),
     "zoned_column": Case(
         rows(

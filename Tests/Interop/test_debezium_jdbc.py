@@ -155,6 +155,9 @@ class SinkComparison(SQLConnectorFixture, WorkerTestCase):
                 target.server.sql(f"INSERT INTO shop_{name} VALUES {case.initial_rows}", sink)
             connection = target.connection(sink)
             connection["connection.username"] = connection.pop("connection.user")
+            if case.url_parameter:
+                separator = "&" if "?" in connection["connection.url"] else "?"
+                connection["connection.url"] += separator + case.url_parameter
             self.workers[sink].create(connector, SETTINGS | connection | {"topics": f"shop.{name}"} | case.settings)
         for sink, connector in connectors.items():
             worker = self.workers[sink]
