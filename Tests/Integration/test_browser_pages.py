@@ -4,6 +4,7 @@ import csv
 import glob
 import json
 import os
+import shutil
 import tempfile
 import time
 
@@ -12,7 +13,7 @@ from confluent_kafka import Producer
 from browser import LIMIT, BrowserTestCase
 from cluster import Cluster, run
 from console_data import SINGLE_NODE, Member, client_settings, commit, committed, produce
-from tiering import TieredCluster, objects_in
+from tiering import TIMEOUT, TieredCluster, objects_in
 
 
 class SingleNodeCase(BrowserTestCase):
@@ -50,6 +51,32 @@ class TieredTopics(BrowserTestCase):
         os.remove(objects_in(bucket, "orders", "log")[0])
         cluster.fetch("orders", 0)
         self.browser.shows("The latest read of a remote segment failed.")
+
+
+class LostTieredStorageConfigs(BrowserTestCase):
+    def test_the_page_of_a_topic_that_has_lost_its_tiered_storage_configs_shows_a_warning(self):
+        bucket = self.enterContext(tempfile.TemporaryDirectory(prefix="martlet-bucket-"))
+        cluster = self.start(TieredCluster(1, f"file://{bucket}"))
+        node = cluster.nodes[1]
+        metadata = os.path.join(node.properties["log.dirs"], "__cluster_metadata-0")
+        old_metadata = os.path.join(cluster.directory, "old-metadata")
+        cluster.create_topic("orders", segment_bytes=1 << 20)
+        cluster.fill("orders", range(100))
+        # The old metadata must contain __remote_log_metadata, which the first tiered topic creates.
+        cluster.create_tiered_topic("other", 30)
+        node.terminate(TIMEOUT)
+        shutil.copytree(metadata, old_metadata)
+        node.start()
+        node.wait_ready(TIMEOUT)
+        cluster.alter_topic("orders", "remote.storage.enable=true,local.retention.bytes=1")
+        cluster.wait_until_tiered("orders")
+        node.terminate(TIMEOUT)
+        shutil.rmtree(metadata)
+        shutil.copytree(old_metadata, metadata)
+        node.start()
+        node.wait_ready(TIMEOUT)
+        self.open(cluster, "topics", "orders")
+        self.browser.shows("Tiered storage is not enabled for this topic, so no segments are uploaded.")
 
 
 class Topics(SingleNodeCase):

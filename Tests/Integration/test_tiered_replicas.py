@@ -621,12 +621,23 @@ class Authentication(TieredTestCase):
             done = self.cluster.tool(*words, "--topic", "secret", user="bob", check=False)
             return done.stdout + done.stderr
 
+        def verify_plain_topic(*options):
+            return self.cluster.tool("verify", "--topic", "plain", *options, user="bob", check=False)
+
         describe, verify = ("topics", "--describe"), ("verify", "--config", self.node.config)
+        self.cluster.tool("topics", "--create", "--topic", "plain")
+        allow("All", "--topic", "plain")
         allow("All", "--topic", "secret")
         eventually(lambda: "Partition: 0" in output(*describe), "the permission for the topic")
         self.assertNotIn("RemoteSize", output(*describe))
+        # Only the leader knows whether a topic that does not enable tiered storage has remote records.
+        self.assertEqual(verify_plain_topic().returncode, 0)
+        denied = verify_plain_topic("--config", self.node.config)
+        self.assertEqual(denied.returncode, 1)
+        self.assertIn("broker 1 did not report which partitions have remote records", denied.stderr)
         allow("Describe", "--cluster")
         eventually(lambda: "RemoteSize" in output(*describe), "the remote size")
+        self.assertEqual(verify_plain_topic("--config", self.node.config).returncode, 0)
         self.assertIn("__remote_log_metadata", output(*verify))
         allow("Read", "--topic", "__remote_log_metadata")
         eventually(lambda: " intact, " in output(*verify), lambda: output(*verify))

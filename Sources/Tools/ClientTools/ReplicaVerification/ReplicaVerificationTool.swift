@@ -41,13 +41,18 @@ package enum ReplicaVerificationTool: Tool {
             .map { (milliseconds: Int64) in Duration.milliseconds(milliseconds) }
         let admin = try await host.admin(arguments)
         let topics = try await selectTopics(arguments.identifiers("topic"), pattern, admin)
-        let reports = try await tieringReports(of: topics, admin)
-        let targets = try await partitions(of: topics, reports.byPartition, admin)
+        let configs = try await requireSuccess(
+            await admin.describeConfigs(topics.map { ConfigResource(.topic, $0.name) })
+        ).map(\.1)
+        let (statuses, failedQueries) = try await queryRemoteRecords(
+            of: zip(topics, configs).filter { !$0.1.enablesTieredStorage }.map(\.0),
+            checksBucket: arguments.value("config") != nil, admin)
+        let targets = partitions(of: topics, configs: configs, statuses: statuses)
         let verification = ReplicaVerification(
             admin: admin, output: host.output, fetchBytes: Int(fetchSize), interval: interval)
         let outcomes = try await verification.run(targets)
         var isIntact = outcomes.allSatisfy(\.findings.isEmpty)
-        for (broker, error) in reports.failedQueries {
+        for (broker, error) in failedQueries {
             host.output.error(
                 "The verification is incomplete, because broker \(broker.rawValue) did not report which "
                     + "partitions have remote records: \(error.description)")
@@ -101,13 +106,11 @@ package enum ReplicaVerificationTool: Tool {
     /// Returns the partitions to verify. A partition with remote records counts as tiered even if its topic does not
     /// enable tiered storage.
     private static func partitions(
-        of topics: [TopicDescription], _ statuses: [TopicPartition: TieredPartitionStatus],
-        _ admin: Admin
-    ) async throws(ToolFailure) -> [ReplicaVerification.PartitionTarget] {
-        let configs = try await requireSuccess(
-            await admin.describeConfigs(topics.map { ConfigResource(.topic, $0.name) }))
+        of topics: [TopicDescription], configs: [[ConfigEntry]],
+        statuses: [TopicPartition: TieredPartitionStatus]
+    ) -> [ReplicaVerification.PartitionTarget] {
         var targets: [ReplicaVerification.PartitionTarget] = []
-        for (topic, (_, entries)) in zip(topics, configs) {
+        for (topic, entries) in zip(topics, configs) {
             let policy = entries.first { $0.name == "cleanup.policy" }?.value ?? ""
             targets += topic.partitions.map { partition in
                 let name = TopicPartition(topic.name, partition.partition)
@@ -121,12 +124,27 @@ package enum ReplicaVerificationTool: Tool {
         return targets
     }
 
-    /// Returns the leaders' reports on tiered storage, or no reports if the cluster has never used tiered storage.
-    private static func tieringReports(
-        of topics: [TopicDescription], _ admin: Admin
-    ) async throws(ToolFailure) -> [BrokerTieredPartitions] {
-        guard try await requireSuccess(await admin.hasRemoteLogMetadataTopic()) else { return [] }
-        return await BrokerTieredPartitions.fetch(
+    /// Queries the leaders for remote records in the partitions of topics that do not enable tiered storage.
+    ///
+    /// - Parameter checksBucket: If true, a query that a broker denies counts as failed, because the tool would
+    ///   otherwise skip the remote segments of a topic that has lost its configs. If false, a denial is ignored,
+    ///   and a cluster that has never used tiered storage is not queried.
+    private static func queryRemoteRecords(
+        of topics: [TopicDescription], checksBucket: Bool, _ admin: Admin
+    ) async throws(ToolFailure) -> (
+        statuses: [TopicPartition: TieredPartitionStatus],
+        failedQueries: [(broker: BrokerID, error: ClientError)]
+    ) {
+        if !checksBucket, try await !requireSuccess(await admin.hasRemoteLogMetadataTopic()) {
+            return ([:], [])
+        }
+        let reports = await BrokerTieredPartitions.fetch(
             topics.map(\.name), from: topics.flatMap(\.partitions).map(\.leader), using: admin)
+        guard checksBucket else { return (reports.byPartition, reports.failedQueries) }
+        let failedOrDenied = reports.compactMap { report -> (BrokerID, ClientError)? in
+            guard case .failure(let error) = report.result else { return nil }
+            return (report.broker, error)
+        }
+        return (reports.byPartition, failedOrDenied)
     }
 }
