@@ -33,6 +33,8 @@ class TransactionProtocol(GroupCase):
         self.producer, self.epoch, self.sequence = -1, -1, 0
         for node in self.cluster.nodes:
             self.until(lambda node=node: self.has_topic(node), "every node has the topic's metadata")
+        # A node that an earlier test has killed or paused coordinates no transactions until a preferred election.
+        self.restore_coordinators()
 
     def has_topic(self, node):
         """Returns True if the node has the topic in its metadata."""
@@ -216,18 +218,29 @@ class TransactionProtocol(GroupCase):
             self.transaction += "-"
         return node
 
-    def restore(self, node):
-        """Runs preferred leader elections until `node` is the transaction coordinator again after a fault."""
+    def restore_coordinators(self):
+        """Runs preferred leader elections until each partition of `__transaction_state` has its preferred leader."""
         from confluent_kafka import ElectionType
         from confluent_kafka.admin import AdminClient
 
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
 
-        def is_back():
-            admin.elect_leaders(ElectionType.PREFERRED, None).result()
-            return self.coordinator() == node
+        def has_preferred_leaders(node):
+            topic = metadata.MetadataRequest.MetadataRequestTopic(name="__transaction_state", topic_id=NO_TOPIC_ID)
+            request = metadata.MetadataRequest(topics=[topic], allow_auto_topic_creation=False)
+            partitions = self.call(node, request, metadata.MetadataResponse, 9).topics[0].partitions
+            return all(
+                partition.leader_id == partition.replica_nodes[0] and len(partition.isr_nodes) == 3
+                for partition in partitions
+            )
 
-        self.until(is_back, "the node coordinates again")
+        def is_restored():
+            if all(map(has_preferred_leaders, self.cluster.nodes)):
+                return True
+            admin.elect_leaders(ElectionType.PREFERRED, None).result()
+            return False
+
+        self.until(is_restored, "every transaction coordinator is on its preferred node")
 
     def leader_add_partitions_request(self):
         """Builds the AddPartitionsToTxn request that a partition leader sends."""
@@ -351,7 +364,6 @@ class TransactionProtocol(GroupCase):
         connection.close()
         self.assertEqual(self.end(version=4), NONE)
         self.assertEqual(self.read(2), [b"first", b"second"])
-        self.restore(coordinator)
 
     def test_pipelined_batches_get_a_retriable_error_while_the_transaction_coordinator_is_down(self):
         """A producer that received OUT_OF_ORDER_SEQUENCE_NUMBER would abort its transaction."""
@@ -377,7 +389,6 @@ class TransactionProtocol(GroupCase):
         finally:
             self.cluster.nodes[coordinator].start()
             self.cluster.nodes[coordinator].wait_ready()
-            self.restore(coordinator)
         connection.close()
 
     def test_add_partitions_to_txn_rejects_internal_topics(self):
