@@ -234,10 +234,16 @@ extension TransactionMetadata {
         guard !isNextProducerID(id) else { return .rejected(.concurrentTransactions) }
         let isPresent = isHeld(by: request.producer)
         let isBumped = self.epoch < .max || nextProducerID != .none
-        let isRetry =
+        let hasPreviousEpoch =
             id == producerID && epoch < .max && epoch + 1 == self.epoch && isBumped
             || id == previousProducerID && epoch == Self.epochMax && self.epoch == 0
-        guard id == producerID || isRetry else { return .rejected(.invalidProducerIdMapping) }
+        // If the last transaction ended without an epoch bump, the previous epoch belongs to a fenced producer. That
+        // producer must not learn its successor's epoch, because partitions would then drop one producer's batches as
+        // duplicates of the other producer's batches.
+        let isRetry = hasPreviousEpoch && clientVersion >= 2
+        guard id == producerID || hasPreviousEpoch else {
+            return .rejected(.invalidProducerIdMapping)
+        }
         let isCommit = request.isCommit
         switch state {
         case .ongoing: return isPresent ? .accepted : .rejected(.producerFenced)

@@ -314,6 +314,26 @@ struct EpochBumpTests {
         }
     }
 
+    @Test(arguments: [true, false], [0, TransactionMetadata.epochMax])
+    func `a fenced producer's EndTxn is not a retry if its successor does not bump the epoch`(
+        _ isCommit: Bool, _ fencedEpoch: Int16
+    ) {
+        var settings = TransactionSettings()
+        settings.recordVersion = 1
+        let fixture = TransactionCoordinatorFixture(settings)
+        for _ in 0...Int(fencedEpoch) { fixture.initProducerID() }
+        let (id, epoch): (Int64, Int16) = fencedEpoch == 0 ? (100, 1) : (101, 0)
+        #expect(fixture.initProducerID() == .producer(ProducerID(id), epoch: epoch))
+        fixture.add([0], id, epoch)
+        fixture.end(commit: isCommit, id, epoch)
+        let fenced = TransactionReply.error(.producerFenced)
+        #expect(fixture.end(commit: isCommit, 100, fencedEpoch, bumpsEpoch: true) == fenced)
+        fixture.completeMarkers()
+        for side in [fixture, fixture.failOver()] {
+            #expect(side.end(commit: isCommit, 100, fencedEpoch, bumpsEpoch: true) == fenced)
+        }
+    }
+
     @Test func `an empty transaction can be aborted but not committed`() {
         let fixture = TransactionCoordinatorFixture()
         fixture.initProducerID()

@@ -9,6 +9,7 @@ public enum RegressionSeeds {
         + ofGroups.map { (SimulationConfig($0.seed, .groups), $0.bug) }
         + ofLongFaults.map { (SimulationConfig($0.seed, .faults, long), $0.bug) }
         + ofTiered.map { (SimulationConfig($0.seed, .tiered), $0.bug) }
+        + ofTransactions.map { (SimulationConfig($0.seed, .transactions), $0.bug) }
 
     private static let long = FaultInjectionScenario.Size(nodeCount: 5, faultTime: .seconds(40))
 
@@ -128,6 +129,10 @@ public enum RegressionSeeds {
             "a member connected only to an isolated broker retried FindCoordinator there forever"
         ),
         (17_982_992, "the checker assumed that no outage outlasts a member's session"),
+    ]
+
+    private static let ofTransactions: [(seed: UInt64, bug: String)] = [
+        (340, "a fenced producer's EndTxn counted as a retry, and returned its successor's epoch")
     ]
 
     private static let ofTiered: [(seed: UInt64, bug: String)] = [
