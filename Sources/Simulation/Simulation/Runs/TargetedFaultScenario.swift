@@ -16,12 +16,17 @@ public final class TargetedFaultScenario {
         case failedDirectory = "the directory of an eligible replica fails"
         case corruptLeader = "a consumer reads a corrupt batch of the leader"
         case recreatedTopic = "a topic is recreated while a broker is paused"
+        case tornBatches = "a replica loses power while it writes large batches"
+        case missingSegment = "a stopped replica loses a segment in the middle of its log"
+        case unknownEpoch = "two brokers lead in turn without replicating"
     }
 
     /// The time within which each step of a sequence must take effect.
     private static let stepTimeout = Duration.seconds(60)
     /// The number of times that the sequence `recreatedTopic` creates its topic.
     private static let topicCreationCount = 4
+    /// The number of power losses in the sequence `tornBatches`. About one in ten tears a batch behind its header.
+    private static let powerLossCount = 16
 
     public let cluster: SimulatedCluster
     private let sequence: FaultSequence
@@ -48,15 +53,16 @@ public final class TargetedFaultScenario {
                 ("cleanup.policy", "compact"), ("internal.segment.bytes", "2048"),
                 ("min.cleanable.dirty.ratio", "0.01"),
             ]
-        case .corruptLeader:
+        case .corruptLeader, .missingSegment:
             plan.settings = ["log.flush.offset.checkpoint.interval.ms=500"]
             settings = [("internal.segment.bytes", "2048")]
-        case .recreatedTopic: break
+        case .recreatedTopic, .tornBatches, .unknownEpoch: break
         }
         cluster = SimulatedCluster(seed: seed, plan)
         workload = Workload(
             on: cluster, partitionCount: 1, settings: settings,
-            keyCount: sequence == .staleRecoveryPoint ? 7 : nil)
+            keyCount: sequence == .staleRecoveryPoint ? 7 : nil,
+            paddingBytes: sequence == .tornBatches ? 2_000 : 0)
         cluster.beginRun(recordsTimeline: recordsTimeline)
     }
 
@@ -87,6 +93,9 @@ public final class TargetedFaultScenario {
         case .staleRecoveryPoint: compactWhileCheckpointsFail()
         case .corruptLeader: readCorruptBatchOfLeader()
         case .recreatedTopic: recreateTopicWhileBrokerIsPaused()
+        case .tornBatches: losePowerDuringLargeWrites()
+        case .missingSegment: loseSegmentOfStoppedReplica()
+        case .unknownEpoch: alternateLeadersWithoutReplication()
         }
     }
 
@@ -249,6 +258,67 @@ public final class TargetedFaultScenario {
             waitUntil("the records are acknowledged") { events.isIdle }
             events.check()
         }
+    }
+
+    /// Cuts the power of the preferred leader repeatedly while batches of several sectors are not durable. Log recovery
+    /// must remove each torn batch. The same broker leads at the end, so the final read gets that broker's batches.
+    private func losePowerDuringLargeWrites() {
+        let victim = inSync[2]
+        for _ in 0..<Self.powerLossCount {
+            victim.disk.stall(for: .milliseconds(100))
+            advance(milliseconds: 60...90)
+            victim.losePower()
+            waitUntil("the broker has left the ISR") { inSync.count == 2 }
+            victim.start()
+            waitUntil("the broker has joined the ISR") { inSync.count == 3 }
+        }
+        workload.admin.electPreferredLeaders()
+        waitUntil("the restarted broker leads") { inSync.last === victim }
+    }
+
+    /// Deletes a closed segment of a stopped follower, between two other segments. The follower must detect the gap at
+    /// startup, and copy the missing records from another replica (decision 0220).
+    private func loseSegmentOfStoppedReplica() {
+        let (victim, checker) = (inSync[cluster.randomInt(0...1)], cluster.checker)
+        advance(milliseconds: 5_000...6_000)
+        let paths = Set(checker.repairableBatches(topicPartition, on: victim.id).map(\.path))
+            .sorted()
+        // The marker that lists a segment becomes durable with a later segment.
+        guard paths.count >= 4 else {
+            return checker.report(
+                .clusterRecovers, "the follower has fewer than four closed segments")
+        }
+        victim.kill()
+        cluster.timeline.add("disk of node \(victim.id.rawValue) loses \(paths[1])")
+        checker.recordCorruption(of: topicPartition, on: victim.id)
+        victim.disk.remove(paths[1])
+        victim.start()
+        waitUntil("the segment is repaired") {
+            checker.unrepairedCorruption(of: [topicPartition]) == nil
+        }
+    }
+
+    /// Moves the leadership to a follower and back while the brokers cannot reach each other. The follower then has
+    /// records of an epoch that the leader's log lacks, and must truncate all these records (KIP-279).
+    private func alternateLeadersWithoutReplication() {
+        let brokers = inSync
+        workload.start(1, every: .milliseconds(20), kind: .acksOne)
+        for source in brokers {
+            for target in brokers where target !== source {
+                cluster.cutBrokerPort(of: target, from: source)
+            }
+        }
+        for leader in [brokers[cluster.randomInt(0...1)], brokers[2]] {
+            advance(milliseconds: 200...300)
+            let replicas = [leader] + brokers.filter { $0 !== leader }
+            workload.admin.assign(replicas.map(\.id), to: topicPartition)
+            waitUntil("the replicas are reordered") { workload.admin.isIdle }
+            workload.admin.electPreferredLeaders()
+            waitUntil("broker \(leader.id.rawValue) leads") { inSync.last === leader }
+        }
+        advance(milliseconds: 200...300)
+        cluster.heal()
+        advance(milliseconds: 1_000...2_000)
     }
 
     // MARK: Steps
