@@ -137,18 +137,26 @@ struct ConsumerGroupTests {
         #expect(try harness.respondToConsumerGroupHeartbeat(epoch: 1).subscribedTopicNames == nil)
     }
 
-    @Test func `a fenced member rejoins with the same member ID at epoch 0`() throws {
+    @Test(arguments: [ErrorCode.fencedMemberEpoch, .unknownMemberId, .groupIdNotFound])
+    func `a removed member rejoins with the same member ID at epoch 0`(_ code: ErrorCode) throws {
         var harness = try makeHarness()
         let joined = try harness.respondToConsumerGroupHeartbeat(epoch: 7, assigned: [0])
         try harness.respondToConsumerGroupHeartbeat(epoch: 7)
         try harness.respondToOffsetFetch(5)
         try harness.advanceTime(by: .milliseconds(5_100))
-        try harness.respondToConsumerGroupHeartbeat(.fencedMemberEpoch)
+        try harness.respondToConsumerGroupHeartbeat(code)
         #expect(harness.rebalances.suffix(1) == [.lost([Self.t0])])
         let again = try harness.respondToConsumerGroupHeartbeat(epoch: 9, assigned: [])
         #expect(again.memberID == joined.memberID)
         #expect(again.memberEpoch == 0)
         #expect(again.subscribedTopicNames == ["t"])
+    }
+
+    @Test func `a joining member stops heartbeating if the group is not a consumer group`() throws {
+        var harness = try makeHarness()
+        try harness.respondToConsumerGroupHeartbeat(.groupIdNotFound)
+        try harness.advanceTime(by: .seconds(10))
+        #expect(!harness.hasPendingRequest(.consumerGroupHeartbeat))
     }
 
     @Test func `a commit with a stale member epoch is retried with the new epoch`() throws {

@@ -48,7 +48,7 @@ struct ShareConsumerTests {
         #expect(try harness.respondToShareGroupHeartbeat(epoch: 1).subscribedTopicNames == ["t"])
     }
 
-    @Test(arguments: [ErrorCode.unknownMemberId, .fencedMemberEpoch])
+    @Test(arguments: [ErrorCode.unknownMemberId, .fencedMemberEpoch, .groupIdNotFound])
     func `a fenced or unknown share group member rejoins at epoch 0`(_ code: ErrorCode) throws {
         var harness = ClientTestHarness.share()
         try harness.joinAndPoll()
@@ -58,14 +58,17 @@ struct ShareConsumerTests {
         #expect((again.memberEpoch, again.subscribedTopicNames) == (0, ["t"]))
     }
 
-    @Test func `poll throws a fatal share group error and the member stops heartbeating`() throws {
+    @Test(arguments: [ErrorCode.groupMaxSizeReached, .groupIdNotFound])
+    func `poll throws a fatal share group error and the member stops heartbeating`(
+        _ code: ErrorCode
+    ) throws {
         var harness = ClientTestHarness.share()
         try harness.core.subscribeShareGroup(["t"], now: harness.now)
         try harness.run()
         try harness.respondToFindCoordinator()
-        try harness.respondToShareGroupHeartbeat(.groupMaxSizeReached)
+        try harness.respondToShareGroupHeartbeat(code)
         #expect(harness.notifications == ["records"])
-        #expect(throws: ClientError.rejected(.groupMaxSizeReached, message: nil)) {
+        #expect(throws: ClientError.rejected(code, message: nil)) {
             try harness.core.takeShareRecords()
         }
         try harness.advanceTime(by: .seconds(60))

@@ -156,6 +156,10 @@ extension MembershipStateMachine {
         switch code {
         case .unknownMemberId, .fencedMemberEpoch:
             handleRemoval(code, &consumer, &metadata, now: now)
+        case .groupIdNotFound where epoch > 0:
+            // The session expired, and the group was then deleted or converted to a classic group. At epoch 0, the
+            // same error means that the member cannot join the group, which is fatal.
+            handleRemoval(.unknownMemberId, &consumer, &metadata, now: now)
         case _ where handleCoordinatorError(code, &network, now: now):
             heartbeatState.needsFullHeartbeat = true
             nextHeartbeat = now + retry.initial

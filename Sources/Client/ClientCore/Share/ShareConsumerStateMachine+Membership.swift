@@ -127,6 +127,11 @@ extension ShareConsumerStateMachine {
         case .unknownMemberId, .fencedMemberEpoch:
             if epoch > 0 { reportDeparture(code == .unknownMemberId ? .sessionExpired : .fenced) }
             restart(at: now)
+        case .groupIdNotFound where epoch > 0:
+            // The session expired, and the group was then deleted. At epoch 0, the same error means that the group
+            // is not a share group, which is fatal.
+            reportDeparture(.sessionExpired)
+            restart(at: now)
         case .notCoordinator, .coordinatorNotAvailable:
             discovery.markUnknown(now: now, random: &random)
             heartbeatLost(now: now)

@@ -129,6 +129,10 @@ public enum RegressionSeeds {
             "a member connected only to an isolated broker retried FindCoordinator there forever"
         ),
         (17_982_992, "the checker assumed that no outage outlasts a member's session"),
+        (
+            23_326_416_304,
+            "an expired member did not rejoin after its group had become a classic group"
+        ),
     ]
 
     private static let ofTransactions: [(seed: UInt64, bug: String)] = [
