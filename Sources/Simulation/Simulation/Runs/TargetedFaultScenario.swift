@@ -25,7 +25,8 @@ public final class TargetedFaultScenario {
     private static let stepTimeout = Duration.seconds(60)
     /// The number of times that the sequence `recreatedTopic` creates its topic.
     private static let topicCreationCount = 4
-    /// The number of power losses in the sequence `tornBatches`. About one in ten tears a batch behind its header.
+    /// The number of power losses in the sequence `tornBatches`. The sequence needs many power losses, because only
+    /// some power losses keep the header of a batch and lose the batch's records.
     private static let powerLossCount = 16
 
     public let cluster: SimulatedCluster
@@ -283,7 +284,8 @@ public final class TargetedFaultScenario {
         advance(milliseconds: 5_000...6_000)
         let paths = Set(checker.repairableBatches(topicPartition, on: victim.id).map(\.path))
             .sorted()
-        // The marker that lists a segment becomes durable with a later segment.
+        // The broker detects a missing segment only within the offset range of its segment marker file. The broker
+        // extends that range after a flush, so the sequence removes a segment that has later closed segments.
         guard paths.count >= 4 else {
             return checker.report(
                 .clusterRecovers, "the follower has fewer than four closed segments")
