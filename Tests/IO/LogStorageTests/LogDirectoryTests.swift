@@ -131,6 +131,22 @@ struct LogDirectoryTests {
         #expect(try directory.takeContents().logStarts == offsets)
     }
 
+    @Test func `every truncation of a checkpoint file is detected`() throws {
+        let system = try makeSystem()
+        let directory = try LogDirectory("/data", on: system)
+        try directory.write(.logStart, [TopicPartition("orders", 0): 1234])
+        let path = "/data/log-start-offset-checkpoint"
+        let withChecksum = try #require(system.contents(path))
+        for whole in [withChecksum, Array("0\n1\norders 0 1234\n".utf8)] {
+            for length in 1..<whole.count {
+                system.write(Array(whole.prefix(length)), to: path)
+                let contents = try directory.takeContents()
+                #expect(contents.checkpointErrors.count == 1, "length \(length)")
+                #expect(contents.logStarts.isEmpty, "length \(length)")
+            }
+        }
+    }
+
     @Test
     func `a checkpoint file without a checksum marks the log directory as last written by Kafka`()
         throws

@@ -6,17 +6,22 @@ package import Bytes
 /// The format has no checksum field, yet a flipped bit in a log start offset would hide records permanently. All
 /// readers, including Kafka, ignore trailing whitespace. The last line therefore ends with a checksum: the CRC-32C of
 /// all preceding bytes, encoded as 32 tabs (1) and spaces (0). A file without a checksum, as Kafka writes it, is
-/// accepted unverified.
+/// accepted unverified. Kafka ends every line with a line feed, so a file without a final line feed is truncated.
 package enum CheckpointFileFormat {
     static let version = 0
     private static let checksumLength = 32
     private static let (space, tab) = (UInt8(0x20), UInt8(0x09))
     private static let (lineFeed, carriageReturn) = (UInt8(0x0A), UInt8(0x0D))
 
-    /// Returns the fields of each entry. Throws `corruptFile` if the checksum, the version or a count is wrong.
+    /// Returns the fields of each entry. Throws `corruptFile` if the file is truncated, or if the checksum, the version
+    /// or a count is wrong.
     package static func parse(
         _ bytes: SharedBytes, fieldCount: Int, path: String
     ) throws(LogError) -> [[Substring]] {
+        // A power failure can truncate an unsynced file within its last number. Such a file has also lost its checksum.
+        guard bytes.count > 0, bytes[bytes.count - 1] == lineFeed else {
+            throw .corruptFile(path: path, reason: "the file does not end with a line feed")
+        }
         try verifyChecksum(of: bytes, path: path)
         guard let text = bytes.utf8 else { throw .corruptFile(path: path, reason: "not UTF-8") }
         // Split on bytes. Splitting on characters is ten times slower, and startup parses one file per log.
@@ -73,8 +78,7 @@ package enum CheckpointFileFormat {
     }
 
     private static func verifyChecksum(of bytes: SharedBytes, path: String) throws(LogError) {
-        let isEnded = bytes.count > 0 && bytes[bytes.count - 1] == lineFeed
-        let end = isEnded ? bytes.count - 1 : bytes.count
+        let end = bytes.count - 1
         var start = end
         while start > 0, isBlank(bytes[start - 1]) { start -= 1 }
         // Zero or one trailing whitespace byte is another writer's line ending, not a checksum.
