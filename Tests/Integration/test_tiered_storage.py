@@ -1,8 +1,10 @@
 """Tiered storage with the directory back end: uploads, retention, reads, replicas and damaged objects."""
 
+import glob
 import json
 import os
 import struct
+import subprocess
 import time
 
 from confluent_kafka import Consumer, TopicPartition
@@ -151,10 +153,6 @@ class UploadsAndReads(OneBrokerTestCase):
             time.sleep(2)
             self.assertLessEqual(len(objects_in(self.bucket, "limited", "log")), 1)
         self.wait_for_uploads("limited", 3)
-
-    def test_a_dynamic_number_of_reader_threads_causes_a_warning(self):
-        with self.cluster.broker_config("remote.log.reader.threads", 11):
-            eventually(lambda: "remote.log.reader.threads=11 has no effect" in self.node.tail(1000), self.node.tail)
 
     def test_the_fetch_quota_delays_remote_reads_but_not_local_reads(self):
         self.cluster.create_tiered_topic("throttled")
@@ -339,6 +337,29 @@ class SmallCache(TieredTestCase):
         self.cluster.alter_topic("long", "remote.storage.enable=true,local.retention.ms=1")
         self.cluster.wait_until_tiered("long")
         self.assertEqual(read_numbers(self.cluster.client, "long"), {0: 0})
+
+
+class ReaderThreads(TieredTestCase):
+    def test_a_dynamic_config_adds_and_removes_reader_threads(self):
+        self.cluster = self.enterContext(TieredCluster(1, f"file://{self.new_bucket()}", remote_log_reader_threads=1))
+        node = self.cluster.start(TIMEOUT).nodes[1]
+        partitions = range(8)
+        self.cluster.create_topic("orders", partitions=len(partitions), **TIERED_TOPIC)
+        for partition in partitions:
+            self.cluster.fill("orders", range(100), partition=partition)
+        for partition in partitions:
+            self.cluster.wait_until_tiered("orders", partition)
+
+        def reader_count():
+            paths = glob.glob(f"/proc/{node.process.pid}/task/*/comm")
+            return subprocess.run(["cat", *paths], capture_output=True, text=True).stdout.split().count("object-read")
+
+        with self.cluster.broker_config("remote.log.reader.threads", 2):
+            for offset in 0, 26, 52:
+                self.cluster.fetch("orders", offset, partitions)
+            eventually(lambda: reader_count() == 2, "a second reader thread")
+        eventually(lambda: reader_count() == 1, "the second reader thread to exit")
+        self.assertIn(value(26), self.cluster.fetch("orders", 26)[0]["Records"])
 
 
 class SharedBucket(OneBrokerTestCase):

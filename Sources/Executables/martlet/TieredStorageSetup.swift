@@ -83,7 +83,9 @@ struct TieredStorageSetup {
         let runtime = try ClientThread.startPermanently(
             name: "remote-metadata", identityProvider: identityProvider)
         let isS3 = if case .s3 = storage.location { true } else { false }
-        return TieredStorageBackend(storage: manager, prefersLargeReads: isS3) { [metadata] node in
+        return TieredStorageBackend(
+            storage: manager, prefersLargeReads: isS3, resizeThreadPools: store.resizeThreadPools
+        ) { [metadata] node in
             MetadataTopicClient(node: node, settings: metadata, runtime: runtime) {
                 // The warnings for these properties were logged at startup.
                 try Self.configure(&$0, with: metadata.clientProperties) { _ in }

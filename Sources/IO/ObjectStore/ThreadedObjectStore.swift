@@ -143,6 +143,12 @@ public final class ThreadedObjectStore: ObjectStorage {
         }
     }
 
+    /// Changes the maximum numbers of concurrent reads and uploads. Running requests continue.
+    public func resizeThreadPools(readThreads: Int, writeThreads: Int) {
+        readers.resize(threadsMax: readThreads)
+        writers.resize(threadsMax: writeThreads)
+    }
+
     /// Fails all queued, running and later requests with `unavailable`, without waiting for the store.
     ///
     /// A running request may still take effect. Its thread does not keep the process alive.

@@ -12,6 +12,9 @@ public final class BoundedWorkerPool: Sendable {
         pool = WorkerPool(name: name, threadsMax: threadsMax, hasLowPriority: hasLowPriority)
     }
 
+    /// Changes the maximum number of threads, as `WorkerPool.resize` does. `pendingMax` does not change.
+    public func resize(threadsMax: Int) { pool.resize(threadsMax: threadsMax) }
+
     /// Submits `work` without blocking. Returns false, and does not run it, if the limit is reached.
     public func submit(_ work: @escaping @Sendable () -> Void) -> Bool {
         let isAdmitted = pending.withLock { count in

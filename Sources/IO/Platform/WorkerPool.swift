@@ -2,23 +2,25 @@
 /// limit and keeps them. Tasks are queued while all threads are busy.
 public final class WorkerPool: Sendable {
     private struct State {
+        var threadsMax: Int
         var work: [@Sendable () -> Void] = []
         var idle = 0
         var started = 0
         var isEnding = false
     }
 
-    let threadsMax: Int
     private let name: String
     private let hasLowPriority: Bool
-    private let monitor = ConditionMonitor(State())
+    private let monitor: ConditionMonitor<State>
+
+    var threadsMax: Int { monitor.withLock { $0.threadsMax } }
 
     /// - Parameter hasLowPriority: Whether the threads have a lower scheduling priority than the rest of the process.
     public init(name: String, threadsMax: Int, hasLowPriority: Bool = false) {
         precondition(threadsMax > 0, "a worker pool needs at least one thread")
         self.name = name
-        self.threadsMax = threadsMax
         self.hasLowPriority = hasLowPriority
+        monitor = ConditionMonitor(State(threadsMax: threadsMax))
     }
 
     /// Stops the pool. Its threads exit after they finish the queued tasks.
@@ -28,11 +30,27 @@ public final class WorkerPool: Sendable {
     public func run(_ work: @escaping @Sendable () -> Void) {
         let needsThread = monitor.changeAndWakeOne { state in
             state.work.append(work)
-            guard state.work.count > state.idle, state.started < threadsMax else { return false }
+            guard state.work.count > state.idle, state.started < state.threadsMax else {
+                return false
+            }
             state.started += 1
             return true
         }
         if needsThread { startThread() }
+    }
+
+    /// Changes the maximum number of threads. After an increase, queued tasks start on new threads. After a decrease,
+    /// surplus threads exit when they have finished their current tasks. This method is thread-safe and does not block.
+    public func resize(threadsMax: Int) {
+        precondition(threadsMax > 0, "a worker pool needs at least one thread")
+        guard threadsMax != self.threadsMax else { return }
+        var newThreadCount = 0
+        monitor.changeAndWakeAll { state in
+            state.threadsMax = threadsMax
+            newThreadCount = max(min(state.work.count - state.idle, threadsMax - state.started), 0)
+            state.started += newThreadCount
+        }
+        for _ in 0..<newThreadCount { startThread() }
     }
 
     private func startThread() {
@@ -57,6 +75,11 @@ public final class WorkerPool: Sendable {
         monitor.changeAndWakeOne { $0.idle += 1 }
         while true {
             let work = monitor.wait { state -> (@Sendable () -> Void)?? in
+                if state.started > state.threadsMax {
+                    state.started -= 1
+                    state.idle -= 1
+                    return .some(nil)
+                }
                 if !state.work.isEmpty {
                     state.idle -= 1
                     return .some(state.work.removeFirst())

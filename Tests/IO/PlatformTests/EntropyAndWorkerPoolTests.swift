@@ -47,4 +47,31 @@ struct EntropyAndWorkerPoolTests {
         for _ in 0..<3 { release.put(()) }
         #expect(try done.take(20).sorted() == Array(0..<20))
     }
+
+    @Test func `a resized worker pool starts threads for queued tasks and ends surplus threads`()
+        throws
+    {
+        let pool = WorkerPool(name: "test", threadsMax: 1)
+        let events = BlockingTestQueue<String>()
+        let release = BlockingTestQueue<Void>()
+        for _ in 0..<3 {
+            pool.run {
+                events.put("started")
+                _ = try? release.take()
+                events.put("finished")
+            }
+        }
+        #expect(try events.take() == "started")
+        pool.resize(threadsMax: 3)
+        #expect(try events.take(2) == ["started", "started"])
+
+        // The first two threads that finish must exit, so the new task has to wait for the third thread.
+        pool.resize(threadsMax: 1)
+        pool.run { events.put("new task") }
+        for _ in 0..<3 {
+            release.put(())
+            #expect(try events.take() == "finished")
+        }
+        #expect(try events.take() == "new task")
+    }
 }

@@ -33,7 +33,7 @@ extension SettingTables {
             .int(
                 "remote.log.manager.copier.thread.pool.size", 10, valid: .atLeast(1),
                 update: .clusterWide,
-                "Number of segments that are uploaded at the same time. The configuration file's value is the maximum."
+                "Number of segments that are uploaded at the same time."
             ),
             .long(
                 "remote.log.manager.copy.max.bytes.per.second", .max, valid: .atLeast(1),
@@ -108,7 +108,7 @@ extension SettingTables {
                 "Maximum number of queued reads from tiered storage."),
             .int(
                 "remote.log.reader.threads", 10, valid: .atLeast(1), update: .clusterWide,
-                "Number of threads that read from tiered storage. Only the configuration file's value has an effect."
+                "Number of threads that read from tiered storage."
             ),
             .string(
                 "remote.log.storage.manager.class.name", nil, valid: .notBlank,

@@ -21,9 +21,11 @@ package final class RemoteLogService: Sendable {
     /// `remote.log.manager.fetch.max.bytes.per.second`.
     let copyQuota = IOThrottler()
     let fetchQuota = IOThrottler()
+    private let resizeThreadPools: @Sendable (_ readThreads: Int, _ writeThreads: Int) -> Void
 
     package init(_ backend: TieredStorageBackend, node: Node) {
         storage = backend.storage
+        resizeThreadPools = backend.resizeThreadPools
         readAheadGroupBlocks = backend.prefersLargeReads ? 4 : 1
         metadata = RemoteMetadataStore(backend.makeMetadataClient(node), log: node.log)
         ownership = BucketOwnership(
@@ -36,6 +38,13 @@ package final class RemoteLogService: Sendable {
             readerCount: settings.int("remote.log.reader.threads"),
             queuedLoadsMax: settings.int("remote.log.reader.max.pending.tasks"),
             gauge: node.metrics.gauge(MetricCatalog.remoteReadCacheBytes))
+    }
+
+    /// Applies the thread counts of the broker's current settings, which include the dynamic configs.
+    func applyThreadCounts(of settings: BrokerSettings) {
+        let readerCount = settings.int("remote.log.reader.threads")
+        readCache.setReaderCount(readerCount)
+        resizeThreadPools(readerCount, settings.int("remote.log.manager.copier.thread.pool.size"))
     }
 
     /// Closes the connections of the metadata topic's client.

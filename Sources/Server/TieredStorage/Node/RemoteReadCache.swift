@@ -68,6 +68,8 @@ final class RemoteReadCache: Sendable {
     }
 
     private struct State {
+        /// The number of threads that download from the store.
+        var readerCount: Int
         var entries: [Key: Entry] = [:]
         var bytes = 0
         var loadCount = 0
@@ -107,16 +109,19 @@ final class RemoteReadCache: Sendable {
     /// The buffers of downloaded records. The pool can refer to all buffers of a cache of the default size, and keeps
     /// the buffers that one eviction frees in such a cache.
     let piecePool = BufferPool(buffersMax: 640, freeBuffersMax: 64)
-    private let readerCount: Int
     private let queuedLoadsMax: Int
     private let gauge: Gauge
-    private let state = Mutex(State())
+    private let state: Mutex<State>
 
     init(bytesMax: Int, blockBytesMax: Int, readerCount: Int, queuedLoadsMax: Int, gauge: Gauge) {
         blockBytes = min(bytesMax / 128, blockBytesMax)
-        (self.bytesMax, self.readerCount) = (bytesMax, readerCount)
+        self.bytesMax = bytesMax
         (self.queuedLoadsMax, self.gauge) = (queuedLoadsMax, gauge)
+        state = Mutex(State(readerCount: readerCount))
     }
+
+    /// Adapts the limit of concurrent downloads to a new number of reader threads.
+    func setReaderCount(_ count: Int) { state.withLock { $0.readerCount = count } }
 
     /// The number of bytes that are downloaded ahead of a sequential reader.
     var readAheadBytes: Int { min(bytesMax / 4, 64 << 20) }
@@ -187,7 +192,7 @@ final class RemoteReadCache: Sendable {
         // Read-ahead may use only three quarters of the memory and a small part of the download queue. The rest is
         // reserved for readers that are waiting.
         let limit = isReadAhead ? bytesMax / 4 * 3 : bytesMax
-        let loadsMax = readerCount + (isReadAhead ? readerCount : queuedLoadsMax)
+        let loadsMax = state.readerCount + (isReadAhead ? state.readerCount : queuedLoadsMax)
         guard state.loadCount < loadsMax else { return false }
         if state.bytes + size > limit { state.evict(downTo: limit - limit / 8 - size, now: now) }
         guard state.bytes + size <= limit || !isReadAhead && state.entries.count < Self.entriesMin

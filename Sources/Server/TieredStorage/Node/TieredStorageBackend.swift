@@ -48,15 +48,19 @@ public struct TieredStorageBackend: Sendable {
     /// The maximum size in bytes of a block of the read cache. The simulator uses a lower value, because simulated
     /// segments are small.
     let blockBytesMax: Int
+    /// Sets the numbers of the store's threads that read and that upload. A store without threads does nothing.
+    let resizeThreadPools: @Sendable (_ readThreads: Int, _ writeThreads: Int) -> Void
     let makeMetadataClient: @Sendable (Node) -> any RemoteLogMetadataClient
 
     public init(
         storage: RemoteStorageManager, prefersLargeReads: Bool = false,
         blockBytesMax: Int = 2 << 20,
+        resizeThreadPools: (@Sendable (_ readThreads: Int, _ writeThreads: Int) -> Void)? = nil,
         makeMetadataClient: @escaping @Sendable (Node) -> any RemoteLogMetadataClient
     ) {
         (self.storage, self.makeMetadataClient) = (storage, makeMetadataClient)
         self.prefersLargeReads = prefersLargeReads
         self.blockBytesMax = blockBytesMax
+        self.resizeThreadPools = resizeThreadPools ?? { _, _ in }
     }
 }

@@ -31,8 +31,6 @@ package final class RemoteLogManager: RemoteLogAccess {
     private let deletedTopicSizes: DeletedTopicSizes
     private var iterationBytes = 0
     private var hasStarted = false
-    /// The dynamic thread counts for which a warning has been logged, by the name of their setting.
-    private var ignoredThreadCounts: [String: Int] = [:]
 
     package init(_ replicaManager: ReplicaManager, service: RemoteLogService) {
         (self.replicaManager, self.service) = (replicaManager, service)
@@ -47,29 +45,10 @@ package final class RemoteLogManager: RemoteLogAccess {
 
     package func metadataChanged(_ delta: MetadataDelta) {
         cleaner?.metadataChanged(delta)
-        if context.index == 0 { warnOfIgnoredThreadCounts() }
+        if context.index == 0 { service.applyThreadCounts(of: context.brokerSettings) }
         guard !hasStarted else { return }
         hasStarted = true
         runTasks()
-    }
-
-    /// Logs each dynamic thread count that has no effect, because the store's thread pools are sized at startup.
-    private func warnOfIgnoredThreadCounts() {
-        let copierSetting = "remote.log.manager.copier.thread.pool.size"
-        for name in ["remote.log.reader.threads", copierSetting] {
-            let (count, initial) = (
-                context.brokerSettings.int(name), context.node.configuration.settings.int(name)
-            )
-            // The queue of uploads applies a lower number of copier threads.
-            let isIgnored = name == copierSetting ? count > initial : count != initial
-            guard isIgnored, ignoredThreadCounts.updateValue(count, forKey: name) != count else {
-                continue
-            }
-            let warning =
-                "The dynamic config \(name)=\(count) has no effect, and the broker keeps \(initial) threads. "
-                + "Change the setting in the configuration file, and restart the broker."
-            context.node.log.warn("configuration", ["warning": warning])
-        }
     }
 
     private func runTasks() {
