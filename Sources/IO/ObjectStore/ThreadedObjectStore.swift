@@ -143,7 +143,7 @@ public final class ThreadedObjectStore: ObjectStorage {
         }
     }
 
-    /// Changes the maximum numbers of concurrent reads and uploads. Running requests continue.
+    /// Resizes the reader thread pool and the upload thread pool. Requests in progress are not interrupted.
     public func resizeThreadPools(readThreads: Int, writeThreads: Int) {
         readers.resize(threadsMax: readThreads)
         writers.resize(threadsMax: writeThreads)

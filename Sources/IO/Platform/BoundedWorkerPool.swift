@@ -12,7 +12,7 @@ public final class BoundedWorkerPool: Sendable {
         pool = WorkerPool(name: name, threadsMax: threadsMax, hasLowPriority: hasLowPriority)
     }
 
-    /// Changes the maximum number of threads, as `WorkerPool.resize` does. `pendingMax` does not change.
+    /// Changes the maximum number of worker threads. The limit on queued and running tasks stays the same.
     public func resize(threadsMax: Int) { pool.resize(threadsMax: threadsMax) }
 
     /// Submits `work` without blocking. Returns false, and does not run it, if the limit is reached.

@@ -1,5 +1,5 @@
 /// A thread pool for blocking work, such as uncached reads and name resolution. It starts threads on demand up to a
-/// limit and keeps them. Tasks are queued while all threads are busy.
+/// limit, and keeps idle threads unless `resize` lowers the limit. Tasks are queued while all threads are busy.
 public final class WorkerPool: Sendable {
     private struct State {
         var threadsMax: Int

@@ -33,7 +33,7 @@ extension SettingTables {
             .int(
                 "remote.log.manager.copier.thread.pool.size", 10, valid: .atLeast(1),
                 update: .clusterWide,
-                "Number of segments that are uploaded at the same time."
+                "Maximum number of threads that upload segments to tiered storage."
             ),
             .long(
                 "remote.log.manager.copy.max.bytes.per.second", .max, valid: .atLeast(1),

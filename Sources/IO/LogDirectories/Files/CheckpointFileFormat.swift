@@ -18,7 +18,8 @@ package enum CheckpointFileFormat {
     package static func parse(
         _ bytes: SharedBytes, fieldCount: Int, path: String
     ) throws(LogError) -> [[Substring]] {
-        // A power failure can truncate an unsynced file within its last number. Such a file has also lost its checksum.
+        // A power failure can truncate an unsynced file in the middle of its last offset, for example from 50 to 5.
+        // The truncation also removes the checksum, so only the missing line feed reveals the damage.
         guard bytes.count > 0, bytes[bytes.count - 1] == lineFeed else {
             throw .corruptFile(path: path, reason: "the file does not end with a line feed")
         }

@@ -40,7 +40,8 @@ package final class RemoteLogService: Sendable {
             gauge: node.metrics.gauge(MetricCatalog.remoteReadCacheBytes))
     }
 
-    /// Applies the thread counts of the broker's current settings, which include the dynamic configs.
+    /// Resizes the object store's thread pools to the current values of `remote.log.reader.threads` and
+    /// `remote.log.manager.copier.thread.pool.size`. Both settings are dynamic broker configs.
     func applyThreadCounts(of settings: BrokerSettings) {
         let readerCount = settings.int("remote.log.reader.threads")
         readCache.setReaderCount(readerCount)

@@ -68,7 +68,7 @@ final class RemoteReadCache: Sendable {
     }
 
     private struct State {
-        /// The number of threads that download from the store.
+        /// The current value of `remote.log.reader.threads`, which is the number of concurrent object store reads.
         var readerCount: Int
         var entries: [Key: Entry] = [:]
         var bytes = 0
@@ -120,7 +120,8 @@ final class RemoteReadCache: Sendable {
         state = Mutex(State(readerCount: readerCount))
     }
 
-    /// Adapts the limit of concurrent downloads to a new number of reader threads.
+    /// Stores a new value of `remote.log.reader.threads`. The cache derives its limit of pending downloads from
+    /// this value.
     func setReaderCount(_ count: Int) { state.withLock { $0.readerCount = count } }
 
     /// The number of bytes that are downloaded ahead of a sequential reader.

@@ -48,7 +48,8 @@ public struct TieredStorageBackend: Sendable {
     /// The maximum size in bytes of a block of the read cache. The simulator uses a lower value, because simulated
     /// segments are small.
     let blockBytesMax: Int
-    /// Sets the numbers of the store's threads that read and that upload. A store without threads does nothing.
+    /// Resizes the object store's reader thread pool and upload thread pool. The simulator's object store has no
+    /// threads, so the simulator does not provide this function.
     let resizeThreadPools: @Sendable (_ readThreads: Int, _ writeThreads: Int) -> Void
     let makeMetadataClient: @Sendable (Node) -> any RemoteLogMetadataClient
 
