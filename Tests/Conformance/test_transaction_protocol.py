@@ -23,6 +23,8 @@ TOPIC_DENIED, INVALID_REQUEST = 29, 42
 OUT_OF_ORDER, BAD_EPOCH, BAD_STATE, BAD_PRODUCER, CONCURRENT = 45, 47, 48, 49, 51
 NO_TRANSACTIONAL_ID, FENCED, ABORTABLE = 53, 90, 120
 RETRIABLE_ERRORS = (15, NOT_LEADER, LOADING, NOT_COORDINATOR, NOT_ENOUGH_REPLICAS, CONCURRENT)
+# The time for which the coordinator delays a request while the markers of the previous transaction are written.
+MARKER_TIMEOUT_SECONDS = 0.2
 
 
 class TransactionProtocol(GroupCase):
@@ -265,17 +267,32 @@ class TransactionProtocol(GroupCase):
         return reply.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
 
     def test_request_pipelined_after_end_txn_waits_for_the_transaction_markers(self):
-        """A request pipelined after EndTxn waits for the markers instead of failing with CONCURRENT_TRANSACTIONS."""
+        """A request pipelined after EndTxn waits for the markers instead of failing with CONCURRENT_TRANSACTIONS.
+
+        The wait has a limit, which a slow marker write can exceed. The error is valid only after the whole wait.
+        """
         self.begin()
         coordinator = self.coordinator()
         connection = RawClient(self.cluster.port(coordinator))
-        self.assertEqual(self.partition_error(connection.call_spec(self.add_partitions_request(), 3)), NONE)
+
+        def is_partition_added():
+            return self.partition_error(connection.call_spec(self.add_partitions_request(), 3)) == NONE
+
+        self.assertTrue(is_partition_added())
+        timeouts = 0
         for commit in (True, False) * 10:
-            questions = [(self.legacy_end_request(commit), 4), (self.add_partitions_request(), 3)]
-            for spec, version in questions:
+            requests = [(self.legacy_end_request(commit), 4), (self.add_partitions_request(), 3)]
+            started = time.monotonic()
+            for spec, version in requests:
                 connection.send_spec(spec, version)
-            ended, begun = [connection.receive_spec(spec, version) for spec, version in questions]
-            self.assertEqual((ended.error_code, self.partition_error(begun)), (NONE, NONE))
+            ended, begun = [connection.receive_spec(spec, version) for spec, version in requests]
+            self.assertEqual(ended.error_code, NONE)
+            if self.partition_error(begun) != NONE:
+                self.assertEqual(self.partition_error(begun), CONCURRENT)
+                self.assertGreaterEqual(time.monotonic() - started, MARKER_TIMEOUT_SECONDS)
+                timeouts += 1
+                self.until(is_partition_added, "the next transaction begins")
+        self.assertLess(timeouts, 10, "most requests must succeed without a retry")
         connection.close()
         self.assertEqual(self.end(version=4), NONE)
 
