@@ -193,21 +193,33 @@ public class ShareConsumers {
         }
     }
 
-    /** The group's delivery count limit is 2. */
+    /**
+     * Releases records 0 to 6 on every delivery, and accepts the other records. The group's delivery count limit is 2.
+     *
+     * <p>If a ShareFetch response arrives just as a poll begins, the Java client sends one additional ShareFetch
+     * request. That request can acquire records 7 to 13 before the application has released any record.
+     */
     private void limit() {
         write(0, 20);
+        String first = "0x1 1x1 2x1 3x1 4x1 5x1 6x1";
+        String redelivered = "0x2 1x2 2x2 3x2 4x2 5x2 6x2";
+        String middle = "7x1 8x1 9x1 10x1 11x1 12x1 13x1";
+        String last = "14x1 15x1 16x1 17x1 18x1 19x1";
         try (var member = explicit("max.poll.records", 7, "share.acquire.mode", "record_limit")) {
-            var given = next(member);
-            Main.expect(given.size() == 7, "not one more than asked for, though they are one batch: " + values(given));
-            given.forEach(it -> member.acknowledge(it, AcknowledgeType.RELEASE));
-            committed(member);
-            given = next(member);
-            Main.expect(values(given).equals("0x2 1x2 2x2 3x2 4x2 5x2 6x2"), values(given));
-            given.forEach(it -> member.acknowledge(it, AcknowledgeType.RELEASE));
-            committed(member);
-            given = next(member);
-            Main.expect(given.get(0).value().equals("7"), "what failed twice is given up: " + values(given));
-            given.forEach(member::acknowledge);
+            List<String> polls = new ArrayList<>();
+            while (polls.size() < 4) {
+                var records = next(member);
+                polls.add(values(records));
+                for (var record : records) {
+                    member.acknowledge(record, record.offset() < 7 ? AcknowledgeType.RELEASE : AcknowledgeType.ACCEPT);
+                }
+                committed(member);
+            }
+            Main.expect(
+                polls.equals(List.of(first, redelivered, middle, last))
+                    || polls.equals(List.of(first, middle, redelivered, last)),
+                "each poll has at most 7 records, and the released records are delivered twice: " + polls);
+            expectNothing(member);
         }
     }
 
