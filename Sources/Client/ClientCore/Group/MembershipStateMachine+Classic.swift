@@ -205,7 +205,9 @@ extension MembershipStateMachine {
         nextHeartbeat = now + configuration.heartbeatInterval
         // A member that revokes partitions rejoins immediately, so that they can be assigned to new owners (KIP-429).
         let revokesPartitions = owned.contains { !target.contains($0) }
-        if rebalance.isStale || (revokesPartitions && isCooperative) { rebalance.isStale = true }
+        if revokesPartitions && isCooperative { rebalance.isStale = true }
+        // The metadata may have changed while the JoinGroup or SyncGroup request was in flight.
+        metadataChanged(metadata)
         beginReconciliation(Reconciliation(target: target))
     }
 
