@@ -99,6 +99,12 @@ extension Raft {
                 "Voter \(newVoter) does not support kraft.version \(level) or is not a controller",
                 &effects)
         }
+        if let replacement = replacement(of: newVoter) {
+            return failVoterChange(
+                .requestTimedOut,
+                "Voter \(newVoter) no longer fetches, and the node now fetches as \(replacement). "
+                    + "Use the node's current directory id", &effects)
+        }
         guard isCaughtUp(newVoter, now: now) else {
             return failVoterChange(
                 .requestTimedOut, "Voter \(newVoter) is lagging behind", &effects)
@@ -106,6 +112,18 @@ extension Raft {
         let voter = VoterSet.Voter(newVoter, endpoints: endpoints, supportedVersions: levels)
         let record = VotersRecord(voters: voters.adding(voter), kraftVersion: nil)
         withLeaderState { $0.change?.step = .proposed(record) }
+    }
+
+    /// Returns the key with which the same node has fetched more recently than with `newVoter`, if any. The node's disk
+    /// was then replaced, and `newVoter` would count towards the size of the quorum without ever voting.
+    private func replacement(of newVoter: ReplicaKey) -> ReplicaKey? {
+        guard case .leader(let state) = role,
+            let progress = state.replicas.first(where: { $0.key == newVoter })
+        else { return nil }
+        let newer = state.replicas.first {
+            $0.key.id == newVoter.id && $0.lastFetch > progress.lastFetch
+        }
+        return newer?.key
     }
 
     /// Returns whether the new voter has reached the log end offset at some point and has fetched recently. Such a

@@ -89,6 +89,26 @@ struct NewVoterTests {
         #expect(quorum.leader == nil)
     }
 
+    @Test func `the leader does not add a voter with the directory id of a replaced disk`() throws {
+        var (quorum, leader) = try quorumWithRecords(isDynamic: true, seed: 1)
+        let replaced = (leader + 1) % 3
+        let former = quorum.key(replaced)
+        quorum.crash(replaced)
+        quorum.wipe(replaced)
+        quorum.start(replaced)
+        quorum.remove(former, at: leader)
+        quorum.run(for: .seconds(2))
+        let endpoints = TestQuorum.voter(replaced + 1).endpoints
+        let rejected = quorum.request(
+            .addVoter(.init(voter: former, endpoints: endpoints, waitsForCommit: true)), of: leader)
+        quorum.run(for: .seconds(2))
+        #expect(quorum.adminResponses[rejected]?.message?.contains("no longer fetches") == true)
+        #expect(quorum.nodes[leader].raft?.voters.contains(former) == false)
+        quorum.add(replaced, at: leader)
+        quorum.run(for: .seconds(2))
+        #expect(quorum.nodes[leader].raft?.voters.contains(quorum.key(replaced)) == true)
+    }
+
     @Test func `a new voter has caught up only when its log is durable up to the high watermark`()
         throws
     {
