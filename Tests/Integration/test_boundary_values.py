@@ -102,6 +102,8 @@ class BoundaryValues(unittest.TestCase):
         self.assertEqual(self.errors("ListGroups", 4), set())
 
     def test_leave_group_reason_of_maximum_length_is_truncated_in_the_rebalance_history(self):
+        # The node deletes an empty group within a second unless the group has a committed offset.
+        self.assertEqual(self.commit("leaving", [0]), set())
         member = self.join("leaving")["MemberId"]
         self.assertEqual(self.errors("SyncGroup", 3, GroupId="leaving", GenerationId=1, MemberId=member), set())
         self.assertEqual(
