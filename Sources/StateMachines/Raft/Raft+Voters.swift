@@ -114,8 +114,10 @@ extension Raft {
         withLeaderState { $0.change?.step = .proposed(record) }
     }
 
-    /// Returns the key with which the same node has fetched more recently than with `newVoter`, if any. The node's disk
-    /// was then replaced, and `newVoter` would count towards the size of the quorum without ever voting.
+    /// Returns the replica that has replaced `newVoter`, or nil if there is no such replica.
+    ///
+    /// A replica has replaced `newVoter` if it has the same node id, another directory id and a more recent Fetch. The
+    /// node then has a new disk, so `newVoter` would increase the size of the quorum but could never vote.
     private func replacement(of newVoter: ReplicaKey) -> ReplicaKey? {
         guard case .leader(let state) = role,
             let progress = state.replicas.first(where: { $0.key == newVoter })
