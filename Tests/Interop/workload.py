@@ -22,10 +22,13 @@ class Client:
     def __init__(self, name):
         self.name = name
         self.problems = []
+        # The errors that a client recovers from are not problems, but they can explain a timeout.
+        self.latest_errors = collections.deque(maxlen=10)
         self.stopping = threading.Event()
         self.thread = threading.Thread(target=self.run_and_report, daemon=True)
 
     def on_error(self, error):
+        self.latest_errors.append(f"{time.strftime('%H:%M:%S')} {error}")
         if error.fatal():
             self.problems.append(f"{self.name}: fatal error: {error}")
 
@@ -194,6 +197,17 @@ class Group(Client):
             if result.error is None:
                 self.committed[result.partition] = max(self.committed[result.partition], result.offset)
 
+    def wait_until_read(self, end_offsets):
+        """Waits until the group has read up to `end_offsets`, which is a Counter by partition, or has a problem."""
+        try:
+            wait_until(f"{self.name} to read all records", lambda: self.problems or self.read == end_offsets)
+        except AssertionError as error:
+            error.add_note(
+                f"End offsets: {dict(end_offsets)}. Read: {dict(self.read)}. Committed: {dict(self.committed)}. "
+                f"Latest errors: {list(self.latest_errors)}."
+            )
+            raise
+
 
 class ShareGroup(Client):
     """A member of a share group, which must receive every record at least once."""
@@ -285,10 +299,11 @@ class Workload:
         """Stops the load, and compares what the clients were told with what the cluster stores."""
         self.wait_for_progress()
         self.idempotent.stop(TIMEOUT)
+        self.assert_no_client_failed()
+        # The log is checked before the groups, so that a lost or duplicated record is not reported as a stalled group.
+        counts = checker.check(self.cluster.bootstrap, [self.idempotent], TIMEOUT, **self.cluster.client)
         for group in self.groups:
-            wait_until(
-                f"{group.name} to read all records", lambda: group.problems or group.read == self.idempotent.sent
-            )
+            group.wait_until_read(self.idempotent.sent)
         for group in self.share_groups:
             wait_until(
                 f"{group.name} to receive all records",
@@ -297,7 +312,6 @@ class Workload:
         for client in self.clients:
             client.stop()
         self.assert_no_client_failed()
-        counts = checker.check(self.cluster.bootstrap, [self.idempotent], TIMEOUT, **self.cluster.client)
         for client in self.transactions:
             for partition in range(PARTITIONS):
                 records = read_partition(self.cluster.client, client.name, partition, "read_uncommitted")
