@@ -404,12 +404,13 @@ class OnACluster(unittest.TestCase):
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         self.addCleanup(os.close, typing)
-        os.write(typing, b"one\ntwo\n")
-        # Once the pipe is empty, the producer has read both lines.
+        # The producer reads the unfinished third line only after it has buffered the records of the first two lines.
         deadline = time.monotonic() + LIMIT
-        while select.select([intake], [], [], 0)[0]:
-            self.assertLess(time.monotonic(), deadline)
-            time.sleep(0.01)
+        for text in b"one\ntwo\n", b"thr":
+            os.write(typing, text)
+            while select.select([intake], [], [], 0)[0]:
+                self.assertLess(time.monotonic(), deadline)
+                time.sleep(0.01)
         os.close(intake)
         process.send_signal(signal.SIGINT)
         self.assertEqual(process.wait(LIMIT), 130)
