@@ -41,6 +41,8 @@ package final class ControllerDriver {
     private var isUnwritable = false
     /// The time at which this node became the quorum leader. Reset to nil once the controller is active.
     private var electedAt: Instant?
+    /// The time of the last append in this term. The first append is the LeaderChange record of the election.
+    private var lastAppendAt = Instant.zero
     /// True if the controller confirms its leadership on demand, because periodic no-op records are too rare to reveal
     /// that it was deposed. Raft's check-quorum is no substitute, because its timeout backs off (decision 0077).
     package var confirmsLeadershipOnDemand = false
@@ -115,6 +117,7 @@ extension ControllerDriver {
         guard !controller.isActive else { return }
         self.term = term
         isUnwritable = false
+        lastAppendAt = electedAt ?? loop.now
         let first = controller.becomeActive(term: term, now: loop.now, bootstrap: bootstrap)
         log.info("controllerActive", ["term": term.rawValue, "firstRecords": first.count])
         metrics.activityChanged(controller)
@@ -184,6 +187,7 @@ extension ControllerDriver {
             throw Self.notController
         }
         isUnwritable = false
+        lastAppendAt = loop.now
         controller.applyAppendedRecords(
             validated,
             endingAt: MetadataPosition(lastOffset: last, term: term, timestamp: loop.wallTime),
@@ -258,9 +262,7 @@ extension ControllerDriver {
         _ heartbeatRequest: BrokerHeartbeat,
         completion: @escaping (Result<BrokerHeartbeatReply, ControllerError>) -> Void
     ) {
-        let needsNoOp =
-            confirmsLeadershipOnDemand && controller.lastPendingOffset == nil
-            && records?.hasMajorityContact != true
+        let needsNoOp = mustConfirmLeadership
         var isComplete = false
         var isDelayed = false
         execute { controller, now throws(ControllerError) in
@@ -279,6 +281,17 @@ extension ControllerDriver {
         guard !isComplete else { return }
         isDelayed = true
         controller.heartbeatResponseDelayed(to: heartbeatRequest.broker)
+    }
+
+    /// True if the controller must commit a no-op record before it sends a heartbeat response, which grants a lease.
+    ///
+    /// A commit proves the leadership only for the time of the append. A process that was paused can learn of the
+    /// commit much later, and can handle a heartbeat before its no-op timer expires (decision 0010).
+    private var mustConfirmLeadership: Bool {
+        guard controller.lastPendingOffset == nil else { return false }
+        if confirmsLeadershipOnDemand { return records?.hasMajorityContact != true }
+        guard !isUnwritable, let interval = controller.settings.noOpInterval else { return false }
+        return loop.now - lastAppendAt > interval
     }
 
     /// The offset that the next appended record will get.

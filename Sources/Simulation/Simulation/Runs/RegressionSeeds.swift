@@ -114,6 +114,7 @@ public enum RegressionSeeds {
         (15_787_649_670, "a replica outside the ELR won an election with unsynced records"),
         (31_143_561_702, "a replaced first leader compared log origins, which stopped a broker"),
         (18_899_033_115, "a truncated epoch checkpoint made recovery rewrite intact batch headers"),
+        (9_068_905_325, "a controller that was paused before its activation granted a stale lease"),
     ]
 
     private static let ofGroups: [(seed: UInt64, bug: String)] = [

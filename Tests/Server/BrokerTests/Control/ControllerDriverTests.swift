@@ -16,10 +16,12 @@ struct ControllerDriverTests {
     private let log = MemoryRecordLog()
     private let driver: ControllerDriver
 
-    init() {
+    init() { self.init(noOpInterval: nil) }
+
+    private init(noOpInterval: Duration?) {
         var settings = ControllerSettings(
             nodeID: BrokerID(1), clusterID: "cluster", broker: BrokerSettings())
-        settings.noOpInterval = nil
+        settings.noOpInterval = noOpInterval
         driver = ControllerDriver(
             settings, bootstrap: BootstrapRecords.standard, loop: loop,
             logging: Logging(level: .error, clock: { Timestamp(0) }, sink: { _ in }),
@@ -109,6 +111,45 @@ struct ControllerDriverTests {
             heartbeat(5, epoch: epoch) { errors.append($0.errorCode) }
         }
         #expect(errors == [.none, .notController])
+    }
+
+    /// Sends a heartbeat of broker 5, commits the log, and returns whether the response waited for that commit.
+    private func heartbeatWaitsForCommit(epoch: Int64) -> Bool {
+        var errors: [ErrorCode] = []
+        heartbeat(5, epoch: epoch) { errors.append($0.errorCode) }
+        let hasWaited = errors.isEmpty
+        log.commit(to: driver)
+        #expect(errors == [.none])
+        return hasWaited
+    }
+
+    @Test(arguments: [(100, false), (4_000, true)])
+    func `a heartbeat response after a late activation waits for a commit`(
+        delayMs: Int, waits: Bool
+    ) throws {
+        let test = Self(noOpInterval: .milliseconds(500))
+        test.lead()
+        test.log.commit(to: test.driver)
+        let epoch = try test.start(5)
+        test.loseLeadership()
+        test.log.leadingTerm = Term(10)
+        test.driver.leadershipChanged(to: BrokerID(1), in: Term(10))
+        test.loop.pause(for: .milliseconds(delayMs))
+        test.driver.leadershipActive(in: Term(10))
+        #expect(test.heartbeatWaitsForCommit(epoch: epoch) == waits)
+        #expect(!test.heartbeatWaitsForCommit(epoch: epoch))
+    }
+
+    @Test(arguments: [(100, false), (4_000, true)])
+    func `a heartbeat response waits for a commit if the no-op record is overdue`(
+        pauseMs: Int, waits: Bool
+    ) throws {
+        let test = Self(noOpInterval: .milliseconds(500))
+        test.lead()
+        test.log.commit(to: test.driver)
+        let epoch = try test.start(5)
+        test.loop.pause(for: .milliseconds(pauseMs))
+        #expect(test.heartbeatWaitsForCommit(epoch: epoch) == waits)
     }
 
     @Test func `the controller responds only after the records are committed`() throws {

@@ -25,6 +25,9 @@ final class ManualLoop: EventLoop, @unchecked Sendable {
 
     func cancelTimer(_ timer: TimerID) { timers.removeAll { $0.id == timer } }
 
+    /// Advances the clock by `duration` without running timers, as in a paused process.
+    func pause(for duration: Duration) { now = now + duration }
+
     /// Advances the clock by `duration` and runs the timers that become due.
     func advance(_ duration: Duration) {
         let end = now + duration
