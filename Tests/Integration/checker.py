@@ -138,6 +138,22 @@ def watermarks(consumer, partition, timeout):
             refresh_metadata(consumer, partition.topic)
 
 
+def cluster_metadata(client, timeout=60):
+    """Returns the metadata of all topics, retrying on retriable errors. `client` is any librdkafka client.
+
+    librdkafka can keep a Metadata request queued for a broker that has just died, and does not send the request to
+    another broker. Each attempt therefore has a short timeout.
+    """
+    deadline = time.monotonic() + timeout
+    while True:
+        try:
+            return client.list_topics(timeout=min(timeout, 5))
+        except KafkaException as error:
+            if error.args[0].code() not in RETRIABLE_ERRORS + (KafkaError._TRANSPORT,) or time.monotonic() > deadline:
+                raise
+            time.sleep(0.05)
+
+
 def refresh_metadata(consumer, topic):
     """Forces a metadata refresh. Without an assignment, librdkafka keeps using a leader that has died."""
     try:

@@ -12,6 +12,7 @@ import urllib.request
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
+from checker import cluster_metadata
 from cluster import BINARY, decode_binary_at
 from cluster_state import read_partition
 from databases import eventually
@@ -125,7 +126,7 @@ class Site:
 
     def topics(self):
         """Returns the partition count of each topic."""
-        return {name: len(topic.partitions) for name, topic in self.admin.list_topics(timeout=60).topics.items()}
+        return {name: len(topic.partitions) for name, topic in cluster_metadata(self.admin).topics.items()}
 
     def produce(self, topic, numbers, partition=0):
         producer = Producer({**self.client, "enable.idempotence": True})

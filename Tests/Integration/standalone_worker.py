@@ -11,6 +11,7 @@ import urllib.request
 
 from confluent_kafka import Consumer, TopicPartition
 
+from checker import cluster_metadata
 from cluster import BINARY, Cluster
 from databases import eventually
 
@@ -144,7 +145,7 @@ class TopicReader:
         self.consumer.close()
 
     def topics(self, prefix):
-        return sorted(name for name in self.consumer.list_topics(timeout=60).topics if name.startswith(prefix))
+        return sorted(name for name in cluster_metadata(self.consumer).topics if name.startswith(prefix))
 
     def end(self, topic):
         return self.consumer.get_watermark_offsets(TopicPartition(topic, 0), timeout=60)[1]

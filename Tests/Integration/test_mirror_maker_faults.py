@@ -8,6 +8,7 @@ from confluent_kafka import Producer
 
 import test_mirror_maker as base
 from certificates import encrypt
+from checker import cluster_metadata
 from cluster import Cluster
 from databases import eventually
 from logins import PASSWORDS, LoginCluster, scram
@@ -206,7 +207,7 @@ class LeaderFailover(base.ContinuousLoad):
         )
         for cluster, site, topic in (self.source, self.a, "orders"), (self.target, self.b, "A.orders"):
             self.wait_for_progress(mirror)
-            leader = cluster.nodes[site.admin.list_topics(timeout=60).topics[topic].partitions[0].leader]
+            leader = cluster.nodes[cluster_metadata(site.admin).topics[topic].partitions[0].leader]
             leader.kill()
             self.wait_for_progress(mirror)
             leader.start()
