@@ -10,9 +10,16 @@ DIST ?= $(BUILD)/dist
 PREFIX ?= /usr/local
 IMAGE ?= martlet
 BASE_IMAGE ?= debian:bookworm-slim
-SWIFT_BUILD := Tests/Runner/swift-build $(BUILD)/build.log
+BUILD_LOG := $(BUILD)/build.log
+SWIFT_BUILD = Tests/Runner/swift-build $(BUILD_LOG)
 # Line tables are enough for backtraces. Omitting the other debug information shortens every debug build.
 DEBUG_FLAGS := -Xswiftc -use-ld=lld $(if $(DEBUG_INFO),,-Xswiftc -gline-tables-only)
+# WHOLE_MODULE=1 compiles each module of a debug build in one process. This option shortens a clean build, and lengthens
+# the build after a small change, so only CI sets it. The code remains unoptimized, and assertions remain enabled.
+ifdef WHOLE_MODULE
+DEBUG_FLAGS += $(addprefix -Xswiftc ,-whole-module-optimization -no-emit-module-separately-wmo -num-threads 1 \
+	-Xfrontend -enable-single-module-llvm-emission -Xfrontend -disable-llvm-verify)
+endif
 # With a static standard library, the binary starts in a millisecond and runs without a Swift installation.
 # The packages and the image are stripped, so debug information is generated only with DEBUG_INFO=1.
 RELEASE_FLAGS := -c release --static-swift-stdlib $(if $(DEBUG_INFO),,-debug-info-format none)
@@ -173,6 +180,8 @@ build: packages ## build the fully optimized release profile, .build/release/mar
 	@$(SWIFT_BUILD) $(RELEASE_FLAGS) --product martlet
 
 # The compiler runs about 6 % faster with the mimalloc allocator. The binary does not use mimalloc.
+# The quick build has its own log, because CI runs the quick build and the debug build at the same time.
+quick: BUILD_LOG := $(BUILD)/quick.log
 quick: packages ## build the quick profile, .build/quick/martlet, which optimizes only the path of Produce and Fetch
 	@MARTLET_PROFILE=quick LD_PRELOAD=libmimalloc.so \
 	  $(SWIFT_BUILD) $(RELEASE_FLAGS) --scratch-path $(QUICK_BUILD) --product martlet
@@ -180,7 +189,7 @@ quick: packages ## build the quick profile, .build/quick/martlet, which optimize
 
 # One debug build serves `make lint` and all test stages. It contains the Swift tests and the executables.
 debug-build: packages
-	@$(SWIFT_BUILD) $(DEBUG_FLAGS) --build-tests
+	@LD_PRELOAD=libmimalloc.so $(SWIFT_BUILD) $(DEBUG_FLAGS) --build-tests
 
 test: deps debug-build ## run the Swift tests, the codec check and the core integration and conformance tests
 	@$(STAGES) $(CORE_STAGES)

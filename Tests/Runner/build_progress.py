@@ -18,6 +18,10 @@ import typing
 
 INTERVAL_SECONDS = 20
 STEP = re.compile(r"\[\d+/\d+\] (?:Compiling (?P<module>\S+))?|Building for ")
+# The compiler prints these notices for every module of a debug build with WHOLE_MODULE=1.
+WHOLE_MODULE_NOTICE = re.compile(
+    r"warning: ignoring '-enable-batch-mode' because|remark: Incremental compilation has been disabled"
+)
 # The unit of work is one byte of source code that is compiled without optimization.
 WORK_PER_MODULE = 20_000
 OPTIMIZED_WORK_PER_BYTE = 4
@@ -116,7 +120,7 @@ def main():
                 return
             *lines, incomplete_line = (incomplete_line + data).split(b"\n")
             for line in (line.decode(errors="replace") for line in lines):
-                if not progress.consume(line):
+                if not progress.consume(line) and not WHOLE_MODULE_NOTICE.match(line):
                     print(line, flush=True)
         if time.monotonic() >= next_report:
             print(progress.describe(read_modules(sys.argv[1:]), time.monotonic() - started), flush=True)

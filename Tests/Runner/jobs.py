@@ -20,6 +20,9 @@ FAILURE_LINES_MAX = 60
 # A command that runs longer than this is stuck. The runner stops the command and reports it as failed.
 JOB_SECONDS_MAX = 60 * 60
 STOP_SECONDS_MAX = 20
+# Unoptimized simulations allocate heavily, and run faster with the mimalloc allocator. Other tests use the C library's
+# allocator, as the shipped binary does.
+SIMULATION_ENVIRONMENT = {"LD_PRELOAD": "libmimalloc.so"}
 # Private network and process namespaces let jobs use the same ports, and end all processes of a job together with it.
 # The shell is the first process of the namespace, so it reaps orphaned processes.
 ISOLATION = [
@@ -118,13 +121,14 @@ class Job:
 class SwiftTests(Job):
     """A run of the Swift tests. `arguments` select the tests."""
 
-    def __init__(self, name, arguments):
+    def __init__(self, name, arguments, **environment):
         super().__init__(
             name,
             ["swift", "test", "--skip-build", *arguments],
             r"Test run with (?P<count>\d+) tests?\b.*",
             "Swift tests",
             MARTLET_WIRE_DUMP=os.path.abspath(WIRE_DUMP),
+            **environment,
         )
 
     def finish(self):
@@ -150,6 +154,7 @@ class Seeds(Job):
             [SIMULATE, *selection.split()],
             r"^\d+ of (?P<count>\d+) seeds failed.*",
             "seeds",
+            **SIMULATION_ENVIRONMENT,
         )
 
     def failed_seeds(self):

@@ -17,7 +17,7 @@ import time
 
 import priorities
 import scheduler
-from jobs import WIRE_DUMP, Counts, Job, ProcessTests, Seeds, SwiftTests, suite_command
+from jobs import SIMULATION_ENVIRONMENT, WIRE_DUMP, Counts, Job, ProcessTests, Seeds, SwiftTests, suite_command
 from scheduler import duration, say
 
 SUITES = ("integration", "conformance")
@@ -91,7 +91,7 @@ def phases(options):
     elif "unit" in options.stages:
         # Some of these tests use real sockets and timers, so they do not compete with other jobs.
         yield [SwiftTests("unit", ["--skip", SIMULATING_TESTS])]
-        concurrent.append(SwiftTests("unit-simulation", ["--filter", SIMULATING_TESTS]))
+        concurrent.append(SwiftTests("unit-simulation", ["--filter", SIMULATING_TESTS], **SIMULATION_ENVIRONMENT))
         concurrent[-1].is_background = True
     if "codec" in options.stages:
         command = ["python3", "Tests/Formats/WireMessagesTests/independent_codec.py", "check", WIRE_DUMP]
