@@ -106,8 +106,15 @@ class Results(unittest.TestCase):
     def test_a_failed_command_fails_the_run_and_its_output_is_shown(self):
         failing = job(command="echo the cause; exit 3")
         scheduler.run([failing], math.inf)
+        self.output.seek(0)
+        self.output.truncate()
         self.assertEqual(stages.report([failing], 0, skips_fail=False), 1)
         self.assertIn("the cause", self.output.getvalue())
+
+    def test_the_end_of_a_failure_is_shown_before_the_final_report(self):
+        scheduler.run([job(command="seq -f 'line %g.' 100; exit 3")], math.inf)
+        self.assertIn("line 100.", self.output.getvalue())
+        self.assertNotIn("line 90.", self.output.getvalue())
 
     def test_a_command_that_runs_no_test_fails(self):
         empty = jobs.Job("empty", ["echo", "Ran 0 tests"], r"Ran (?P<count>\d+) tests")
@@ -171,6 +178,15 @@ class BuildProgress(unittest.TestCase):
     def test_an_incomplete_build_description_does_not_fail_the_build(self):
         self.description.write_text('{"swiftCommands": {')
         self.assertEqual(self.line_after(seconds=20), "0:20 elapsed, planning the build")
+
+    def test_the_notices_of_a_whole_module_build_are_hidden_but_other_warnings_are_shown(self):
+        output = (
+            "warning: ignoring '-enable-batch-mode' because '-whole-module-optimization' was also specified\n"
+            "remark: Incremental compilation has been disabled: it is not compatible with whole module optimization\n"
+            "warning: another warning\n"
+        )
+        shown = subprocess.check_output([sys.executable, build_progress.__file__], input=output, text=True, timeout=60)
+        self.assertEqual(shown, "warning: another warning\n")
 
     def test_a_failed_build_shows_its_errors_but_not_its_steps(self):
         swift = self.directory / "swift"

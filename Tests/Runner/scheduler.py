@@ -14,6 +14,9 @@ UTILIZATION_MAX = 0.75
 # The period over which the scheduler measures the utilization. At most one additional job starts in each period.
 SAMPLE_SECONDS = 2
 PROGRESS_SECONDS = 1 if sys.stdout.isatty() else 120
+# The complete failures appear at the end of a run. An excerpt appears immediately, because the run may be interrupted.
+FAILURE_EXCERPT_LINES = 6
+FAILURE_EXCERPT_COLUMNS = 300
 
 
 def say(text):
@@ -68,6 +71,11 @@ def show_progress(jobs, running, started):
         say(text)
 
 
+def show_failure_excerpt(job):
+    for line in job.failure_details().rstrip().splitlines()[-FAILURE_EXCERPT_LINES:]:
+        say(f"        {line[:FAILURE_EXCERPT_COLUMNS]}")
+
+
 def run(jobs, deadline):
     """Starts the jobs in the given order, and waits for them. No deferrable job starts after the Unix time `deadline`."""
     waiting, running, utilization = list(jobs), [], Utilization()
@@ -95,6 +103,8 @@ def run(jobs, deadline):
                 running.remove(job)
                 summary = job.finish()
                 say(f"{job.status:7} {job.name:44} {duration(job.seconds):>11}  {summary}".rstrip())
+                if job.status == "FAILED":
+                    show_failure_excerpt(job)
             if running and time.monotonic() > next_progress:
                 show_progress(jobs, running, started)
                 next_progress = time.monotonic() + PROGRESS_SECONDS
