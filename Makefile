@@ -262,12 +262,13 @@ fuzz: tested-binary python ## fuzz real nodes and a Connect worker for MINUTES=2
 	  $(if $(ROUND),--round $(ROUND)) $(if $(PASSES),--passes $(PASSES)) $(if $(ONLY),--only $(ONLY)) \
 	  $(if $(REPEATS),--repeats-max $(REPEATS)) $(if $(KIND),--kind $(KIND))
 
-lint: debug-build python $(ACTIONLINT) $(BIOME) ## check the Swift, Python and JavaScript code and the workflow files, and run the architecture tests
+lint: debug-build python $(ACTIONLINT) $(BIOME) ## check the Swift, Python and JavaScript code, the workflow files and the mutants, and run the architecture tests
 	$(PYTHON) -m ruff check --quiet Tests docs/site
 	$(PYTHON) -m ruff format --quiet --check Tests docs/site
 	$(BIOME) check --error-on-warnings
 	swift format lint --strict --parallel --recursive Package.swift Sources Tests docs/examples/streams
 	$(ACTIONLINT) .github/workflows/*.yml
+	Tests/Mutants/mutants.py --check
 	@$(STAGES) unit --filter ArchitectureTests
 
 api: debug-build ## record the public API of the libraries in docs/api, which `make lint` compares with the sources

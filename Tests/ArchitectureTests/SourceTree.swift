@@ -99,7 +99,7 @@ struct SourceTree: Sendable {
     static var isRegenerating: Bool { unsafe getenv("MARTLET_REGENERATE") != nil }
 
     private static let readSuffixes = [
-        ".swift", ".md", ".py", ".sh", ".properties", ".yml", ".schema", ".c", ".h", ".patch",
+        ".swift", ".md", ".py", ".sh", ".properties", ".yml", ".schema", ".c", ".h", ".mutant",
     ]
     private static let readNames: Set<String> = ["Makefile", "run", "LICENSE", "NOTICE"]
 

@@ -265,7 +265,7 @@ class MutantBuilds(unittest.TestCase):
     def setUp(self):
         work = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.tree, self.patched = work / "tree", work / "patched"
-        self.enterContext(unittest.mock.patch.multiple(mutants, TREE=self.tree, PATCHED=self.patched))
+        self.enterContext(unittest.mock.patch.multiple(mutants, TREE=self.tree, MUTATED=self.patched))
         self.tree.mkdir()
         self.patched.mkdir()
         (self.tree / "Counter.swift").write_text(self.SOURCE)

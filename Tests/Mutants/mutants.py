@@ -1,19 +1,20 @@
 #!/usr/bin/env python3
 """Mutation testing for the simulator: mutants.py [MUTANT...] [options]
 
-Each NN-name.patch in this directory introduces one bug into Martlet. The script builds the `simulate` executable once,
-in release mode, from a copy of the source tree. For each mutant, it recompiles only the patched modules, links them
+Each NN-name.mutant in this directory introduces one bug into Martlet. The script builds the `simulate` executable once,
+in release mode, from a copy of the source tree. For each mutant, it recompiles only the mutated modules, links them
 with the other modules of that base build, and runs seeds from 1 upward until a seed catches the mutant through an
 invariant violation or a crash. Mutants run with the clusters, workload and faults of `make simulate`. Finally, the
 unmodified tree runs all the seeds that were needed, and must pass.
 
-MUTANT is a substring of a patch name. By default, all mutants run. Results are cached in .build/mutants/found.json,
-keyed by the sources and the patch, so the next run resumes one that was interrupted or reached its `--minutes` limit.
-The exit code is 1 if a mutant survives or is not finished, if a patch does not apply or build, if a patch changes a
-declaration or inlinable code, or if the unmodified tree fails.
+MUTANT is a substring of a mutant's name. By default, all mutants run. Results are cached in .build/mutants/found.json,
+keyed by the sources and the mutant, so the next run resumes a run that was interrupted or reached its `--minutes` limit.
+The exit code is 1 if a mutant survives or is not finished, if a mutant does not match the sources or does not build, if
+a mutant changes a declaration or inlinable code, or if the unmodified tree fails.
 """
 
 import argparse
+import difflib
 import hashlib
 import json
 import os
@@ -28,19 +29,22 @@ import threading
 import time
 from pathlib import Path
 
+import mutant_files
+
 HERE = Path(__file__).resolve().parent
 TOP = HERE.parent.parent
 WORK = TOP / ".build" / "mutants"
 TREE = WORK / "tree"
 BUILD = WORK / "build"
-# The patched sources and the objects of the mutant that is being built.
-PATCHED = WORK / "patched"
+# The mutated sources and the objects of the mutant that is being built.
+MUTATED = WORK / "mutated"
 FOUND = WORK / "found.json"
+CATALOG = HERE / "catalog.md"
 # The interval at which a mutant's progress is printed and saved.
 REPORT_SECONDS = 20
 # Line tables are enough for the backtraces that `trap` reads.
 BASE_FLAGS = ["-c", "release", "--static-swift-stdlib", "-Xswiftc", "-use-ld=lld", "-Xswiftc", "-gline-tables-only"]
-# Optimizing a patched module takes longer than it saves in the seeds. `assert` stays disabled, as in the base build.
+# Optimizing a mutated module takes longer than it saves in the seeds. `assert` stays disabled, as in the base build.
 MUTANT_FLAGS = ["-Onone", "-assert-config", "Release"]
 # The base build emits the .swiftmodule file of a mutated module with these flags.
 INTERFACE_FLAGS = ["-emit-module", "-Xfrontend", "-experimental-skip-non-inlinable-function-bodies-without-types"]
@@ -60,7 +64,7 @@ FILE_OPTIONS = {
 
 
 class Failure(Exception):
-    """The mutant could not be applied, built or run."""
+    """The mutant could not be built or run."""
 
 
 class TimeLimitReached(Exception):
@@ -68,12 +72,17 @@ class TimeLimitReached(Exception):
 
 
 class Mutant:
-    def __init__(self, patch):
-        self.patch = patch
-        self.name = patch.stem if patch else "unmodified tree"
-        self.binary = WORK / "binaries" / (patch.stem if patch else "tree")
-        # A line such as "Seeds: --slow" selects another kind of seed than the default mix.
-        self.kind = re.findall(r"^Seeds: (--[\w-]+)$", patch.read_text(), re.MULTILINE) if patch else []
+    """A mutant and its results. Without a file, it stands for the unmodified tree."""
+
+    def __init__(self, file=None):
+        self.file = file
+        self.name = file.stem if file else "unmodified tree"
+        self.binary = WORK / "binaries" / (file.stem if file else "tree")
+        self.headers = {}
+        # The simulator's options that select another kind of seed than the default mix.
+        self.kind = []
+        # The text of each source file that the mutant changes, by its path in the repository.
+        self.mutated_texts = {}
         self.seed = None
         self.rule = ""
         # All seeds up to and including this one have passed.
@@ -81,23 +90,23 @@ class Mutant:
         self.seconds = 0.0
         self.failure = None
 
+    def load(self, sources):
+        """Reads the mutant's file and applies its edits in memory. An error is recorded in `failure`."""
+        try:
+            definition = mutant_files.parse(self.file.read_text())
+            self.headers = definition.headers
+            self.kind = self.headers.get("Seeds", "").split()
+            self.mutated_texts = sources.mutate(definition.edits)
+        except mutant_files.InvalidMutant as error:
+            self.failure = str(error)
+
     def is_done(self, last):
         return self.seed is not None or self.passed >= last
 
     @property
     def modules(self):
-        """The folders of the modules that the patch changes, such as `Sources/Server/Replicas`."""
-        text = self.patch.read_text() if self.patch else ""
-        return sorted({Path(path) for path in re.findall(r"^\+\+\+ b/(Sources/\w+/\w+)/", text, re.MULTILINE)})
-
-    def apply(self):
-        # Require only one line of context, so that the patch survives unrelated changes to the file.
-        command = ["git", "apply", "-C1", str(self.patch)]
-        # Keep git from treating the copy as part of the enclosing repository.
-        environment = dict(os.environ, GIT_CEILING_DIRECTORIES=str(WORK))
-        done = subprocess.run(command, cwd=PATCHED, capture_output=True, text=True, env=environment)
-        if done.returncode != 0:
-            raise Failure("the patch does not apply:\n" + done.stderr.strip())
+        """The folders of the modules that the mutant changes, such as `Sources/Server/Replicas`."""
+        return sorted({Path(*path.parts[:3]) for path in self.mutated_texts})
 
 
 def copy_tree():
@@ -142,9 +151,10 @@ class Builder:
     A mutant's build only reads the base build and its sources, so no mutant's code can reach a later binary.
     """
 
-    def __init__(self, prefix):
+    def __init__(self, prefix, mutants=()):
+        """`mutants` are all mutants, so that the base build does not depend on which mutants a run selects."""
         self.prefix = prefix
-        modules = {folder.name for patch in HERE.glob("*.patch") for folder in Mutant(patch).modules}
+        modules = {folder.name for mutant in mutants for folder in mutant.modules}
         # Package.swift disables cross-module optimization for these modules.
         self.environment = dict(os.environ, MARTLET_MUTATED_MODULES=",".join(sorted(modules)))
         self.commands = None
@@ -172,11 +182,11 @@ class Builder:
     def build(self, mutant):
         if self.commands is None:
             self.build_base()
-        shutil.rmtree(PATCHED, ignore_errors=True)
+        shutil.rmtree(MUTATED, ignore_errors=True)
         for folder in mutant.modules:
-            shutil.copytree(TREE / folder, PATCHED / folder)
-        if mutant.patch:
-            mutant.apply()
+            shutil.copytree(TREE / folder, MUTATED / folder)
+        for path, text in mutant.mutated_texts.items():
+            (MUTATED / path).write_text(text)
         link = self.base_command("-o", ".*/release/simulate")
         response_file = next(argument for argument in link if argument.startswith("@"))
         objects = read_response_file(response_file)
@@ -192,19 +202,19 @@ class Builder:
         self.run(*link[:position], *objects, *link[position + 1 :])
 
     def compile(self, base_command):
-        """Compiles the patched sources of a module, and returns the path of the object file.
+        """Compiles the mutated sources of a module, and returns the path of the object file.
 
         The other modules were compiled against the module's .swiftmodule file in the base build. Their objects are
-        valid for the mutant only if the patched sources produce the same file, so any difference is a `Failure`.
+        valid for the mutant only if the mutated sources produce the same file, so any difference is a `Failure`.
         """
-        sources = [path.replace(str(TREE), str(PATCHED)) for path in read_response_file(value_of("-c", base_command))]
+        sources = [path.replace(str(TREE), str(MUTATED)) for path in read_response_file(value_of("-c", base_command))]
         command = [*without_inputs_and_outputs(base_command), *sources]
         base_interface = Path(value_of("-emit-module-path", base_command))
-        interface = PATCHED / base_interface.name
+        interface = MUTATED / base_interface.name
         self.run(*command, *INTERFACE_FLAGS, "-emit-module-path", interface)
         if interface.read_bytes() != base_interface.read_bytes():
             raise Failure(
-                f"the patch changes a declaration or inlinable code of {interface.stem}.\n"
+                f"the mutant changes a declaration or inlinable code of {interface.stem}.\n"
                 "The modules that import it are not recompiled. Change only the bodies of non-inlinable functions."
             )
         self.run(*command, *MUTANT_FLAGS, "-c", "-o", interface.with_suffix(".o"))
@@ -233,7 +243,7 @@ def without_inputs_and_outputs(command):
 
 
 class ResultCache:
-    """A persistent cache of each mutant's results, keyed by a hash of the sources and the patch."""
+    """A persistent cache of each mutant's results, keyed by a hash of the sources and the mutant's file."""
 
     def __init__(self, is_fresh):
         self.lock = threading.Lock()
@@ -247,8 +257,8 @@ class ResultCache:
             self.known = json.loads(FOUND.read_text())
 
     def key(self, mutant):
-        patch = mutant.patch.read_bytes() if mutant.patch else " ".join(mutant.kind).encode()
-        return hashlib.sha256(self.sources.encode() + patch).hexdigest()
+        content = mutant.file.read_bytes() if mutant.file else " ".join(mutant.kind).encode()
+        return hashlib.sha256(self.sources.encode() + content).hexdigest()
 
     def restore(self, mutant):
         note = self.known.get(self.key(mutant), {})
@@ -358,7 +368,7 @@ def print_result(mutant, last):
         log(f"{mutant.name}: seed {mutant.seed}, {mutant.seconds:.0f} s: {mutant.rule}")
     elif mutant.passed < last:
         log(f"{mutant.name}: not done, {mutant.passed} of {last} seeds passed")
-    elif mutant.patch:
+    elif mutant.file:
         log(f"{mutant.name}: SURVIVES ({mutant.seconds:.0f} s)")
     else:
         log(f"{mutant.name}: passes 1-{last} ({mutant.seconds:.0f} s)")
@@ -390,7 +400,8 @@ def run_all(mutants, last, order, builder, notes, clock):
             if clock.is_over:
                 break
             try:
-                builder.build(mutant)
+                if not mutant.failure:
+                    builder.build(mutant)
             except Failure as failure:
                 mutant.failure = str(failure)
             built.put(mutant)
@@ -412,7 +423,7 @@ def check_tree(mutants, last, builder, notes, clock):
 def check_tree_with(mutants, last, builder, notes, clock):
     """Checks the unchanged tree with the seeds of mutants that all use the same kind of seed."""
     needed = max(mutant.seed or last for mutant in mutants)
-    tree = Mutant(None)
+    tree = Mutant()
     tree.kind = mutants[0].kind
     tree.name = " ".join([tree.name, *tree.kind])
     notes.restore(tree)
@@ -437,6 +448,62 @@ def table(mutants):
     return "\n".join(lines)
 
 
+def load_all(root):
+    """Returns all mutants in the order of their numbers, applied in memory to the sources below `root`."""
+    sources = mutant_files.Sources.read(root)
+    mutants = [Mutant(file) for file in sorted(HERE.glob("*.mutant"), key=lambda f: (int(f.stem.split("-")[0]), f))]
+    for mutant in mutants:
+        mutant.load(sources)
+    return mutants
+
+
+def catalog(mutants):
+    """Returns the text of catalog.md."""
+    lines = [
+        "# Catalog of the mutants",
+        "",
+        "This page is generated from the headers of the [mutants](README.md). Do not edit it.",
+        "",
+        "| Mutant | Bug | Seeds | Caught by |",
+        "|---|---|---|---|",
+    ]
+    for mutant in mutants:
+        link = f"[{mutant.name.split('-')[0]}]({mutant.file.name})"
+        seeds = f"`{' '.join(mutant.kind)}`" if mutant.kind else "default"
+        cells = [link, mutant.headers["Breaks"], seeds, mutant.headers["Caught by"]]
+        lines.append("| " + " | ".join(cell.replace("|", "\\|") for cell in cells) + " |")
+    return "\n".join(lines) + "\n"
+
+
+def problems(mutants):
+    """Returns a message for each mutant that is invalid or would not run, and for an outdated catalog."""
+    found = [f"{mutant.file}: {mutant.failure}" for mutant in mutants if mutant.failure]
+    if not found and CATALOG.read_text() != catalog(mutants):
+        found.append(f"{CATALOG} is out of date. Run MARTLET_REGENERATE=1 Tests/Mutants/mutants.py --check.")
+    for file in sorted(HERE.glob("[0-9]*")):
+        if file.suffix != ".mutant":
+            found.append(f"{file} would never run, because it is not a .mutant file. README.md describes the format.")
+    return found
+
+
+def check(mutants):
+    if "MARTLET_REGENERATE" in os.environ and not any(mutant.failure for mutant in mutants):
+        CATALOG.write_text(catalog(mutants))
+    found = problems(mutants)
+    for problem in found:
+        log(problem)
+    return 1 if found else 0
+
+
+def print_diffs(mutants):
+    for mutant in mutants:
+        log(f"{mutant.name}: {mutant.failure or mutant.headers['Breaks']}")
+        for path, text in mutant.mutated_texts.items():
+            old, new = (TOP / path).read_text().splitlines(True), text.splitlines(True)
+            log("".join(difflib.unified_diff(old, new, f"a/{path}", f"b/{path}")))
+    return 1 if any(mutant.failure for mutant in mutants) else 0
+
+
 def options():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("mutants", nargs="*", metavar="MUTANT")
@@ -444,7 +511,8 @@ def options():
     parser.add_argument("--minutes", type=float, help="stop after this time; the next run resumes from there")
     parser.add_argument("--again", action="store_true", help="ignore cached results")
     parser.add_argument("--jobs", type=int, choices=(1, 2), default=2, help="1: do not build while seeds are running")
-    parser.add_argument("--list", action="store_true", help="describe each mutant and exit")
+    parser.add_argument("--check", action="store_true", help="only check that the mutants match the sources")
+    parser.add_argument("--diff", action="store_true", help="only print the change that each mutant makes")
     parser.add_argument("--without-tree", action="store_true", help="do not run the unmodified tree")
     parser.add_argument("--prefix", default="", help="a prefix for every command, such as 'nice -n 19'")
     return parser.parse_args()
@@ -452,20 +520,19 @@ def options():
 
 def main():
     order = options()
-    patches = sorted(HERE.glob("*.patch"))
-    if order.mutants:
-        patches = [p for p in patches if any(part in p.stem for part in order.mutants)]
-    if not patches:
+    if order.check:
+        return check(load_all(TOP))
+    if not order.diff:
+        TREE.mkdir(parents=True, exist_ok=True)
+        copy_tree()
+    all_mutants = load_all(TOP if order.diff else TREE)
+    mutants = [m for m in all_mutants if not order.mutants or any(part in m.name for part in order.mutants)]
+    if not mutants:
         log("no such mutant")
         return 1
-    mutants = [Mutant(patch) for patch in patches]
-    if order.list:
-        for mutant in mutants:
-            log(f"{mutant.name}\n{mutant.patch.read_text().split('--- ')[0]}")
-        return 0
-    builder = Builder(shlex.split(order.prefix))
-    TREE.mkdir(parents=True, exist_ok=True)
-    copy_tree()
+    if order.diff:
+        return print_diffs(mutants)
+    builder = Builder(shlex.split(order.prefix), all_mutants)
     notes = ResultCache(order.again)
     for mutant in mutants:
         notes.restore(mutant)
