@@ -1,4 +1,4 @@
-"""A fuzzer of Kafka's protocol and of the HTTP services. docs/testing.md describes it."""
+"""A fuzzer of Kafka's protocol and of the HTTP services. README.md describes it."""
 
 import argparse
 import collections
