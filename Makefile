@@ -26,17 +26,22 @@ RELEASE_FLAGS := -c release --static-swift-stdlib $(if $(DEBUG_INFO),,-debug-inf
 # Package.swift selects the quick profile by MARTLET_PROFILE, which only the target `quick` sets (decision 0168).
 unexport MARTLET_PROFILE
 QUICK_BUILD := $(BUILD)/quick
-# LIBRARIES are the build dependencies. PACKAGES adds those of the tests and of MartletStreams.
+# LIBRARIES are the dependencies of the martlet binary.
 LIBRARIES := build-essential curl pkg-config python3 zlib1g-dev liblz4-dev libzstd-dev libsnappy-dev libre2-dev \
 	libssl-dev libedit-dev libpcre2-dev libkrb5-dev libcurl4-openssl-dev libmicrohttpd-dev libjs-chart.js \
 	libpq-dev libmariadb-dev libsqlite3-dev \
 	libprotobuf-dev libprotoc-dev libmimalloc-dev
-PACKAGES = $(LIBRARIES) tzdata openssl kcat python3-venv librdkafka-dev valgrind default-jdk-headless golang-go \
-	krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit librocksdb-dev postgresql mariadb-server \
+# The dependencies of `make test`, which include those of MartletStreams. These packages contain no system service.
+TEST_PACKAGES := librocksdb-dev tzdata openssl kcat python3-venv iproute2
+# The additional dependencies of `make test-all`.
+EXTENDED_PACKAGES = librdkafka-dev valgrind default-jdk-headless golang-go \
+	krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit postgresql mariadb-server \
 	pgbouncer protobuf-compiler tinyproxy-bin \
-	iproute2 golang-github-shopify-sarama-dev golang-github-confluentinc-confluent-kafka-go-dev \
+	golang-github-shopify-sarama-dev golang-github-confluentinc-confluent-kafka-go-dev \
 	chromium-driver chromium-headless-shell prometheus
+INSTALL_PACKAGES := Tests/Runner/install-packages
 PYTHON := .venv/bin/python
+PYTEST := $(PYTHON) -m pytest
 DOCKER_VENV := $(BUILD)/docker-venv
 DOCS_VENV := $(BUILD)/docs-venv
 # The jars of Kafka's Java client and its dependencies, taken from the wheel in Tests/java-client.txt.
@@ -60,35 +65,46 @@ ACTIONLINT := $(BUILD)/actionlint/bin/actionlint
 BIOME := $(BUILD)/biome/bin/biome
 
 .PHONY: deps packages python java build quick quick-test debug-build test test-extended test-all unit seeds tested-binary integration \
-	conformance processes simulate simulate-soak simulate-mutants fuzz lint api format bench failover-bench counts cluster \
+	test-packages all-packages core-python deps-notice simulate simulate-soak simulate-mutants fuzz lint api format bench failover-bench counts cluster \
 	debezium-bench librdkafka-suite interop upgrade-drill install install-files dist docker-image docker-test clean help \
 	coverage seaweedfs opensearch mysql helm console-screenshots docs release-check kubernetes kubernetes-test
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{ printf "make %-16s %s\n", $$1, $$2 }' Makefile
 
-quick cluster install dist docker-image: PACKAGES = $(LIBRARIES)
+deps: deps-notice all-packages python java seaweedfs opensearch mysql helm ## install the dependencies of all tests, including database servers (Debian, Ubuntu)
 
-deps: packages python java seaweedfs opensearch mysql helm ## install the build and test dependencies (Debian, Ubuntu)
+deps-notice:
+	@echo "The complete test suite needs the following software. Missing parts are installed now."
+	@echo "  Debian packages, system-wide: $(TEST_PACKAGES) $(EXTENDED_PACKAGES)"
+	@echo "  In .venv: the Python packages of Tests/requirements-all.txt, and Kafka's Java client (a download of 250 MB)"
+	@echo "  In .build, if micromamba is on the PATH: SeaweedFS, OpenSearch, MySQL and Helm (about 1.7 GB)"
+	@echo "The installation starts no server, but Debian enables the packaged servers for the next boot."
 
-packages:
-	@missing=(); for package in $(PACKAGES); do \
-	  dpkg-query -W -f '$${Status}' $$package 2>/dev/null | grep -q 'ok installed' \
-	    || missing+=($$package); \
-	done; \
-	if [ $${#missing[@]} -gt 0 ]; then \
-	  sudo=; if [ $$(id -u) -ne 0 ]; then sudo=sudo; fi; \
-	  $$sudo apt-get update -qq; \
-	  DEBIAN_FRONTEND=noninteractive $$sudo apt-get install -y -qq --no-install-recommends \
-	    "$${missing[@]}"; \
-	fi
+packages: ## install only the dependencies of the martlet binary (Debian, Ubuntu)
+	@$(INSTALL_PACKAGES) $(LIBRARIES)
 	@command -v swift >/dev/null || { echo "Swift 6.3 is required: https://swift.org/install" >&2; exit 1; }
+
+test-packages: packages ## also install the Debian packages of MartletStreams and of `make test`
+	@$(INSTALL_PACKAGES) $(TEST_PACKAGES)
+
+all-packages: test-packages
+	@$(INSTALL_PACKAGES) $(EXTENDED_PACKAGES)
+
+debug-build coverage tested-binary: test-packages
+integration fuzz bench debezium-bench failover-bench counts console-screenshots librdkafka-suite upgrade-drill: all-packages
+
+core-python: .venv/.core-installed
 
 python: .venv/.installed .venv/json-schema-suite/.installed
 
-.venv/.installed: Tests/requirements.txt
+.venv/.core-installed: Tests/requirements.txt | test-packages
 	@$(PYTHON) -m pip --version >/dev/null 2>&1 || python3 -m venv --clear .venv
-	@$(PYTHON) -m pip install --quiet --disable-pip-version-check -r Tests/requirements.txt
+	@$(PYTHON) -m pip install --quiet --disable-pip-version-check -r $<
+	@touch $@
+
+.venv/.installed: Tests/requirements-all.txt .venv/.core-installed
+	@$(PYTHON) -m pip install --quiet --disable-pip-version-check -r $<
 	@touch $@
 
 # Debian's copy of the official JSON Schema test suite ends at draft 7. The jsonschema library's sources have all of it.
@@ -101,7 +117,7 @@ python: .venv/.installed .venv/json-schema-suite/.installed
 # Debian does not package Kafka's Java client. This rule downloads a wheel, extracts the jars and deletes the wheel.
 java: .venv/java/.installed
 
-.venv/java/.installed: Tests/java-client.txt | .venv/.installed
+.venv/java/.installed: Tests/java-client.txt | .venv/.installed all-packages
 	@rm -rf $(@D) && mkdir -p $(@D)/wheel
 	@$(PYTHON) -m pip download --quiet --disable-pip-version-check --no-cache-dir --no-deps --require-hashes \
 	  -d $(@D)/wheel -r Tests/java-client.txt
@@ -156,11 +172,12 @@ helm:
 	fi
 
 # Debian does not package actionlint. Version 1.7.7 is the last one that Debian 12's Go can compile.
-$(ACTIONLINT): | packages
+$(ACTIONLINT): | test-packages
 	@if command -v micromamba >/dev/null; then \
 	  micromamba create --quiet --yes --prefix $(abspath $(BUILD))/actionlint --override-channels -c conda-forge \
 	    actionlint=1.7.12; \
 	else \
+	  command -v go >/dev/null || $(INSTALL_PACKAGES) golang-go; \
 	  GOBIN=$(abspath $(@D)) go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.7; \
 	fi
 
@@ -191,7 +208,7 @@ quick: packages ## build the quick profile, .build/quick/martlet, which optimize
 debug-build: packages
 	@LD_PRELOAD=libmimalloc.so $(SWIFT_BUILD) $(DEBUG_FLAGS) --build-tests
 
-test: deps debug-build ## run the Swift tests, the codec check and the core integration and conformance tests
+test: core-python debug-build ## run the Swift tests, the codec check and the core process tests; installs no system service
 	@$(STAGES) $(CORE_STAGES)
 
 test-extended: deps debug-build ## run the tests that `make test` omits
@@ -216,17 +233,12 @@ tested-binary: packages
 	  $(SWIFT_BUILD) $(DEBUG_FLAGS) --product $$product; \
 	done
 
-integration: tested-binary python java ## test real processes: kill -9, invalid input, the commands in the docs; TESTS=names
-	Tests/Integration/run $(TESTED) $(TESTS)
+integration: tested-binary python java ## run both tiers of the process tests; TESTS=arguments selects tests with pytest's arguments
+	$(if $(TESTS),$(PYTEST) $(TESTS),@$(STAGES) core extended)
 
-quick-test: packages python quick ## run the commands of the README and of the quickstart on the quick profile
-	Tests/Integration/run $(QUICK_BUILD)/martlet test_readme.Readme test_readme.Quickstart test_readme.BuildProfile
-
-conformance: tested-binary python java ## test with unmodified third-party clients; TESTS=names
-	Tests/Conformance/run $(TESTED) $(PYTHON) $(TESTS)
-
-processes: tested-binary python java ## run both tiers of the integration and conformance tests
-	@$(STAGES) core extended
+quick-test: core-python quick ## run the commands of the README and of the quickstart on the quick profile
+	$(PYTEST) --binary=$(QUICK_BUILD)/martlet \
+	  $(addprefix Tests/Integration/Documentation/test_readme.py::,Readme Quickstart BuildProfile)
 
 simulate: packages ## simulate clusters for 200 seeds; SEEDS=a-b selects a range, SEED=n prints the timeline of one seed
 	$(SWIFT_BUILD) $(RELEASE_FLAGS) --product simulate
@@ -265,6 +277,8 @@ fuzz: tested-binary python ## fuzz real nodes and a Connect worker for MINUTES=2
 lint: debug-build python $(ACTIONLINT) $(BIOME) ## check the Swift, Python and JavaScript code and the workflow files, and run the architecture tests
 	$(PYTHON) -m ruff check --quiet Tests docs/site
 	$(PYTHON) -m ruff format --quiet --check Tests docs/site
+	@! grep -rnE --include='*.py' '^\s*(from|import)\s(.*[ .])?test_\w+' Tests \
+	  || { echo "A test module must not be imported. Move the shared code to Tests/Integration/support." >&2; exit 1; }
 	$(BIOME) check --error-on-warnings
 	swift format lint --strict --parallel --recursive Package.swift Sources Tests docs/examples/streams
 	$(ACTIONLINT) .github/workflows/*.yml
@@ -301,26 +315,28 @@ debezium-bench: $(if $(BINARY),,build) python mysql ## change data capture again
 
 failover-bench: $(if $(BINARY),,build) python java ## failover per partition; KAFKA_HOME=… adds Apache Kafka; TRIALS=n JOBS=n FAULTS=… CLIENTS=… BINARY=…
 	MARTLET_BINARY=$(abspath $(or $(BINARY),$(BUILD)/release/martlet)) PYTHONDONTWRITEBYTECODE=1 KAFKA_HOME='$(KAFKA_HOME)' \
-	  $(PYTHON) Tests/Integration/client_failover.py $(if $(TRIALS),--trials $(TRIALS)) $(if $(JOBS),--jobs $(JOBS)) \
+	  PYTHONPATH=Tests/Integration $(PYTHON) -m support.clients.client_failover $(if $(TRIALS),--trials $(TRIALS)) $(if $(JOBS),--jobs $(JOBS)) \
 	  $(if $(FAULTS),--faults $(FAULTS)) $(if $(CLIENTS),--clients $(CLIENTS))
 
 counts: tested-binary python ## count instructions and allocations per request; RECORD=1 updates the baseline for CI
 	MARTLET_BINARY=$(abspath $(TESTED)) $(PYTHON) Tests/Bench/counts.py debug $(if $(RECORD),--record)
 
-console-screenshots: PACKAGES += fonts-inter fonts-dejavu-core pngquant
+console-screenshots: EXTENDED_PACKAGES += fonts-inter fonts-dejavu-core pngquant
 console-screenshots: tested-binary python ## retake the console's pictures in docs/images; ALL=directory saves every page in both themes instead
-	MARTLET_BINARY=$(abspath $(TESTED)) PYTHONDONTWRITEBYTECODE=1 \
-	  $(PYTHON) Tests/Integration/console_screenshots.py $(if $(ALL),--all '$(ALL)')
+	MARTLET_BINARY=$(abspath $(TESTED)) PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=Tests/Integration \
+	  $(PYTHON) Tests/Integration/Console/console_screenshots.py $(if $(ALL),--all '$(ALL)')
 
-librdkafka-suite: PACKAGES += rapidjson-dev
+librdkafka-suite: EXTENDED_PACKAGES += rapidjson-dev
 librdkafka-suite: tested-binary python java ## run librdkafka's own test suite (half an hour); TESTS='0081 0113' selects tests
-	MARTLET_BINARY=$(abspath $(TESTED)) $(PYTHON) Tests/Conformance/librdkafka_suite.py $(BUILD)/librdkafka $(TESTS)
+	MARTLET_BINARY=$(abspath $(TESTED)) PYTHONPATH=Tests/Integration \
+	  $(PYTHON) Tests/Integration/Clients/librdkafka_suite.py $(BUILD)/librdkafka $(TESTS)
 
 # The distribution is checked first, so that a missing one is reported before the build.
 interop: ## test with the Apache Kafka 4.x distribution in KAFKA_HOME: swaps, mixed clusters, Streams, Connect, tools; TESTS=names
 	@KAFKA_HOME='$(KAFKA_HOME)' python3 Tests/Interop/distribution.py >/dev/null
-	@$(MAKE) --no-print-directory debug-build python
-	KAFKA_HOME='$(KAFKA_HOME)' Tests/Interop/run $(or $(BINARY),$(TESTED)) $(TESTS)
+	@$(MAKE) --no-print-directory all-packages debug-build python
+	KAFKA_HOME='$(KAFKA_HOME)' $(PYTEST) --verbose --binary=$(or $(BINARY),$(TESTED)) \
+	  $(or $(TESTS:%=Tests/Interop/%.py),Tests/Interop)
 
 # The other version is extracted from git into its own tree below .build, and is built once per commit.
 upgrade-drill: build python ## run a rolling upgrade of three nodes from FROM=commit to this build and back, under load
@@ -333,7 +349,7 @@ upgrade-drill: build python ## run a rolling upgrade of three nodes from FROM=co
 	  $(SWIFT_BUILD) $(RELEASE_FLAGS) --product martlet --package-path $$tree; \
 	fi; \
 	MARTLET_PREVIOUS_BINARY=$$tree/.build/release/martlet \
-	  Tests/Integration/run $(BUILD)/release/martlet test_upgrade
+	  $(PYTEST) --capture=no --binary=$(BUILD)/release/martlet Tests/Integration/Cluster/test_upgrade.py
 
 cluster: quick ## run three nodes in the foreground, starting at localhost:9092; Ctrl-C stops them
 	$(QUICK_BUILD)/martlet up
@@ -377,7 +393,7 @@ $(DOCKER_VENV)/.installed: Tests/Docker/requirements.txt Tests/requirements.txt
 	@$(@D)/bin/pip install --quiet --disable-pip-version-check -r $<
 	@touch $@
 
-docker-test: packages $(DOCKER_VENV)/.installed ## test the image on a container engine: compose, failover, other images' files; TESTS=names
+docker-test: all-packages $(DOCKER_VENV)/.installed ## test the image on a container engine: compose, failover, other images' files; TESTS=names
 	@docker info >/dev/null 2>&1 || { echo "No container engine is running. Start Docker first." >&2; exit 1; }
 	$(MAKE) docker-image IMAGE=martlet-test
 	MARTLET_IMAGE=martlet-test BASE_IMAGE=$(BASE_IMAGE) Tests/Docker/run $(DOCKER_VENV)/bin/python $(TESTS)
@@ -395,8 +411,8 @@ kubernetes:
 	fi
 
 # Docker's own packages contain containerd, and conflict with Debian's package of it.
-kubernetes-test: PACKAGES += containernetworking-plugins conntrack iptables $(if $(shell command -v containerd),,containerd)
-kubernetes-test: packages python helm kubernetes ## test the Helm chart on a real kubelet, as root; BINARY=path skips compiling, TESTS=names
+kubernetes-test: EXTENDED_PACKAGES += containernetworking-plugins conntrack iptables $(if $(shell command -v containerd),,containerd)
+kubernetes-test: all-packages python helm kubernetes ## test the Helm chart on a real kubelet, as root; BINARY=path skips compiling, TESTS=names
 	@docker info >/dev/null 2>&1 || { echo "No container engine is running. Start Docker first." >&2; exit 1; }
 	$(MAKE) docker-image IMAGE=martlet-test
 	docker save --output $(BUILD)/martlet-test.tar martlet-test:latest

@@ -23,7 +23,7 @@ RUN if [ ! -x martlet ]; then \
         *) echo "PROFILE must be quick or release, but is '$PROFILE'." >&2; exit 1 ;; \
       esac \
       && apt-get update && apt-get install -y --no-install-recommends make \
-      && make "$target" 'PACKAGES=$(LIBRARIES)' \
+      && make "$target" \
       && install -s ".build/$PROFILE/martlet" martlet \
       && rm -rf .build; \
     fi

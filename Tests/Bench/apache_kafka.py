@@ -15,13 +15,13 @@ from dataclasses import replace
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "Interop"))
 
-import client_failover  # noqa: E402
 import distribution  # noqa: E402
 from cells import KAFKA_CELLS  # noqa: E402
-from certificates import Certificates  # noqa: E402
-from cluster import PORT_BASE  # noqa: E402
 from loads import measure_on_new_topic, prepared_topic, send  # noqa: E402
 from mixed_cluster import KAFKA, MARTLET, DefaultSettingsCluster, wait_until  # noqa: E402
+from support.clients import client_failover  # noqa: E402
+from support.cluster import PORT_BASE  # noqa: E402
+from support.security.certificates import Certificates  # noqa: E402
 
 # The options with which kafka-server-start.sh starts a broker.
 JVM_OPTIONS = [

@@ -17,9 +17,9 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "Integration"))
 sys.path.insert(0, HERE)
 
-from cluster import BINARY, PORT_BASE, Cluster, run  # noqa: E402
 from programs import build  # noqa: E402
 from report import Report  # noqa: E402
+from support.cluster import BINARY, PORT_BASE, Cluster, run  # noqa: E402
 
 RECORD_BYTES, STEADY_RATE, STEADY_SECONDS = 1024, 10_000, 20
 # The age of the newest restore point at which the benchmark stops waiting for the next point.

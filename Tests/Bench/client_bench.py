@@ -9,9 +9,9 @@ import resource
 import subprocess
 import tempfile
 
-from cluster import Cluster, run
 from programs import build
-from swift_client import program
+from support.clients.swift_client import program
+from support.cluster import Cluster, run
 
 PARTITIONS, LIMIT = 6, 150
 # The number of records for each value size. MARTLET_BENCH_SCALE shortens the runs of a debug build.

@@ -12,7 +12,7 @@ import time
 os.environ["MARTLET_BINARY"] = os.path.abspath(sys.argv[1])
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "Integration"))
 
-from cluster import Cluster  # noqa: E402
+from support.cluster import Cluster  # noqa: E402
 
 LABELS = "start to serving, ms", "CPU time until then, ms", "resident memory, MiB", "of which anonymous, MiB"
 

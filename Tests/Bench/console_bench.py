@@ -5,9 +5,9 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from cells import Load
-from cluster import PORT_BASE
-from console_client import ConsoleClient
 from loads import MartletCluster, send
+from support.cluster import PORT_BASE
+from support.console.console_client import ConsoleClient
 from usage import cpu, prefault_memory, resident
 
 TOPICS, EACH, GROUPS = 100, 100, 1_000

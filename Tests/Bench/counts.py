@@ -23,8 +23,8 @@ sys.path.insert(0, os.path.join(HERE, "..", "Integration"))
 sys.path.insert(0, HERE)
 
 import frames  # noqa: E402
-from cluster import BINARY, Cluster  # noqa: E402
 from programs import build  # noqa: E402
+from support.cluster import BINARY, Cluster  # noqa: E402
 from usage import allocations  # noqa: E402
 
 RECORDED = os.path.join(HERE, "counts.tsv")

@@ -1,7 +1,7 @@
 """Measures whether the cost of a request grows with a broker's number of partitions or connections."""
 
 import frames
-from cluster import Cluster, many_descriptors
+from support.cluster import Cluster, many_descriptors
 from usage import cpu
 
 STEPS = (10, 100, 1_000, 10_000)

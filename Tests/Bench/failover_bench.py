@@ -4,12 +4,15 @@ Prints worst and median of TRIALS trials (default 20) of each kind; client_failo
 Usage: failover_bench.py [trials] [kind ...]
 """
 
+import os
 import statistics
 import sys
 import time
 
-from checker import Load, check
-from cluster import Cluster
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "Integration"))
+
+from support.checker import Load, check  # noqa: E402
+from support.cluster import Cluster  # noqa: E402
 
 
 def other(cluster):
@@ -29,7 +32,7 @@ KINDS = {
 
 def rebalance(cluster):
     """Runs a preferred leader election, so that every node leads a partition."""
-    from cluster import run
+    from support.cluster import run
 
     run(
         "leader-election",

@@ -3,8 +3,8 @@
 import time
 from typing import NamedTuple
 
-from cluster import decode_binary_at
-from raw_client import RawClient, batch, commit_fields, frame, produce_fields, record
+from support.clients.raw_client import RawClient, batch, commit_fields, frame, produce_fields, record
+from support.cluster import decode_binary_at
 
 CLIENT_ID = "bench"
 

@@ -20,10 +20,10 @@ import uuid
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "Integration"))
 
-from cluster import Cluster, run  # noqa: E402
 from frames import CLIENT_ID, Connection, find_coordinator  # noqa: E402
-from raw_client import codec, compact_string, request_header, sized  # noqa: E402
 from report import Report  # noqa: E402
+from support.clients.raw_client import codec, compact_string, request_header, sized  # noqa: E402
+from support.cluster import Cluster, run  # noqa: E402
 from usage import cpu  # noqa: E402
 
 PARTITIONS = 900

@@ -3,8 +3,8 @@
 import socket
 import time
 
-from cluster import Cluster, many_descriptors
 from failover_bench import KINDS, rebalance, trial
+from support.cluster import Cluster, many_descriptors
 from usage import cpu, resident
 
 

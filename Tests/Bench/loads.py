@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
 import frames
-from cluster import Cluster, run
+from support.cluster import Cluster, run
 from usage import (
     allocations,
     cpu,

@@ -10,9 +10,9 @@ import os
 import subprocess
 import time
 
-from cluster import Cluster, run
-from raw_client import RawClient
-from swift_client import program
+from support.clients.raw_client import RawClient
+from support.clients.swift_client import program
+from support.cluster import Cluster, run
 
 BROKERS, NEW_BROKERS, TOPICS, PARTITIONS_PER_TOPIC = 100, 10, 100, 1000
 LIMIT = 300

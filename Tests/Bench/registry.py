@@ -22,10 +22,10 @@ from confluent_kafka import Producer  # noqa: E402
 
 import counts  # noqa: E402
 import frames  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from raw_client import batch, record  # noqa: E402
 from report import Report  # noqa: E402
-from schema_registry import FAST_GROUPS, Registry, record_schema  # noqa: E402
+from support.clients.raw_client import batch, record  # noqa: E402
+from support.cluster import Cluster  # noqa: E402
+from support.schemas.schema_registry import FAST_GROUPS, Registry, record_schema  # noqa: E402
 
 SIZES, LOOKUPS = (100, 100_000), 2_000
 RATIO_MAX, OVERHEAD_PERCENT_MAX = 2, 15

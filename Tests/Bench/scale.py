@@ -3,9 +3,9 @@
 import os
 import time
 
-from cluster import Cluster
 from failover_bench import rebalance
 from lifecycle import restart_node, shown, wait_in_sync, write_everywhere
+from support.cluster import Cluster
 from usage import cpu, resident
 
 TOPICS = [f"many-{number}" for number in range(10)]

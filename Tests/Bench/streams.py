@@ -21,8 +21,8 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "Interop"))
 
 import distribution  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from streams_application import SINGLE_NODE, Instance  # noqa: E402
+from support.cluster import Cluster  # noqa: E402
+from support.streams.streams_application import SINGLE_NODE, Instance  # noqa: E402
 from usage import cpu, reset_peak, status  # noqa: E402
 
 PARTITIONS = 4

@@ -21,12 +21,12 @@ import aiven  # noqa: E402
 import distribution  # noqa: E402
 from apache_kafka import JVM_OPTIONS  # noqa: E402
 from cells import Load  # noqa: E402
-from cluster import PORT_BASE  # noqa: E402
-from databases import eventually  # noqa: E402
 from loads import send  # noqa: E402
 from mixed_cluster import KAFKA, MARTLET, DefaultSettingsCluster  # noqa: E402
-from object_store import BUCKET, CREDENTIALS, WEED, SeaweedFS  # noqa: E402
-from tiering import METADATA_TOPIC, TieredCluster, finished_segment_records, local_segments  # noqa: E402
+from support.cluster import PORT_BASE  # noqa: E402
+from support.connect.databases import eventually  # noqa: E402
+from support.storage.object_store import BUCKET, CREDENTIALS, WEED, SeaweedFS  # noqa: E402
+from support.storage.tiering import METADATA_TOPIC, TieredCluster, finished_segment_records, local_segments  # noqa: E402
 from usage import cpu, reset_peak, resident, status, value  # noqa: E402
 
 # The time that is added to each request to the S3 server, which is typical of a cloud's object store.

@@ -13,7 +13,7 @@ from confluent_kafka.admin import AdminClient
 from engine import HERE, IMAGE, ROOT, TIMEOUT, ComposeTest, run
 
 sys.path.append(os.path.join(ROOT, "Tests", "Integration"))
-from certificates import Certificates
+from support.security.certificates import Certificates
 
 # The tests remove their containers themselves, so Testcontainers need not pull its reaper.
 os.environ["TESTCONTAINERS_RYUK_DISABLED"] = "true"

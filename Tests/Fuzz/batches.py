@@ -8,7 +8,7 @@ import independent_codec as codec
 from kafka.record.util import calc_crc32c
 
 import mutation
-from raw_client import record_field, zigzag
+from support.clients.raw_client import record_field, zigzag
 
 TRANSACTIONAL = 0x10
 HEADER_TYPES = {

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 import schemas
-from raw_client import RawClient, decode, encode_request, sized
+from support.clients.raw_client import RawClient, decode, encode_request, sized
 from target import HANG_SECONDS, PASSWORD, Finding
 
 # These requests wait for other group members, so a missing response is not a hang.

@@ -5,7 +5,7 @@ import re
 from typing import NamedTuple
 
 import mutation
-from cluster import ROOT
+from support.cluster import ROOT
 
 TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP = 2, 4, 8, 16, 32
 SECTIONS = {

@@ -6,8 +6,8 @@ import re
 import socket
 
 import documents
-from cluster import ROOT
 from service_session import ENVELOPE
+from support.cluster import ROOT
 
 FILTERS = ["value.a >= 1e999 and key exists", 'value.f0 = 1.5 and headers."h" contains a', "value.0.a.b != null"]
 DECODERS = ["auto", "raw", "integer", "float", "uuid"]

@@ -9,8 +9,8 @@ import re
 import independent_codec as codec
 
 import schemas
-from raw_client import encode_request
 from session import require
+from support.clients.raw_client import encode_request
 
 METADATA_TOPIC = "__cluster_metadata"
 METADATA_TOPIC_ID = bytes(15) + b"\1"

@@ -5,7 +5,7 @@ import struct
 import independent_codec as codec
 
 import schemas
-from raw_client import is_flexible
+from support.clients.raw_client import is_flexible
 
 STRING_BYTES_MAX = 32_767
 # A lone surrogate is encoded as the byte 0xFF, which is not valid UTF-8.

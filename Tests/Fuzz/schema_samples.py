@@ -10,11 +10,8 @@ import fastavro
 import independent_codec as codec
 from google.protobuf import descriptor_pb2
 
-import avro_generator
 import documents
-import protobuf_rewrites
-import test_json_schema
-import test_protobuf_schema
+from support.schemas import avro_generator, json_schema_generator, protobuf_generator, protobuf_rewrites
 
 SCALES = [0, 2, -1, 1_000, 149_999, -149_999, 2**31 - 1]
 LONG_LOGICAL_TYPES = ["timestamp-millis", "timestamp-micros", "local-timestamp-nanos", "time-micros"]
@@ -118,8 +115,10 @@ def avro_with_expansion(rng):
 
 
 def json_schema(rng):
-    instance = test_json_schema.random_instance(rng, 3)
-    return Sample("JSON", documents.encode(test_json_schema.random_schema(rng, 3)), documents.encode(instance).encode())
+    instance = json_schema_generator.random_instance(rng, 3)
+    return Sample(
+        "JSON", documents.encode(json_schema_generator.random_schema(rng, 3)), documents.encode(instance).encode()
+    )
 
 
 def json_schema_with_references(rng):
@@ -165,9 +164,9 @@ def protobuf(rng):
         chosen = rng.choice(list(protobuf_rewrites.SCHEMAS.values()))
         return Sample("PROTOBUF", chosen["text"], payload, chosen["references"])
     texts = [
-        test_protobuf_schema.random_file(rng),
-        test_protobuf_schema.WELL_KNOWN,
-        test_protobuf_schema.EVERYTHING,
+        protobuf_generator.random_file(rng),
+        protobuf_generator.WELL_KNOWN,
+        protobuf_generator.EVERYTHING,
         PROTOBUF_LOGICAL % rng.choice(SCALES),
     ]
     return Sample("PROTOBUF", rng.choice(texts), payload)

@@ -2,7 +2,7 @@
 
 import independent_codec as codec
 
-from raw_client import MESSAGES
+from support.clients.raw_client import MESSAGES
 
 
 def request(api):

@@ -13,9 +13,10 @@ from confluent_kafka import Producer
 
 import documents
 from client import JOURNAL_ENTRIES_MAX
-from cluster import run
-from logins import plain
-from schema_registry import registry_port
+from support.cluster import run
+from support.connect.distributed import distributed_worker
+from support.schemas.schema_registry import registry_port
+from support.security.logins import plain
 from target import (
     BACKTRACE,
     CRASH,
@@ -28,7 +29,6 @@ from target import (
     crash,
     peak_resident_mb,
 )
-from test_connect_distributed import distributed_worker
 
 CONNECT_GROUP = "connect"
 # A Connect worker ends a request after 90 s by itself.

@@ -8,8 +8,8 @@ import time
 import urllib.error
 import urllib.request
 
-from cluster import Cluster, run
-from logins import PACKAGE, plain
+from support.cluster import Cluster, run
+from support.security.logins import PACKAGE, plain
 
 # `admin` is a super user. ACLs allow `alice` everything, `bob` some resources, and `mallory` nothing.
 USERS = ["admin", "alice", "bob", "mallory"]

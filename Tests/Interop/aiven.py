@@ -7,7 +7,7 @@ end.
 import os
 import unittest
 
-from tiering import aiven_settings, tiering_settings
+from support.storage.tiering import aiven_settings, tiering_settings
 
 HOME = os.environ.get("AIVEN_TIERED_STORAGE_HOME", "")
 required = unittest.skipUnless(HOME, "AIVEN_TIERED_STORAGE_HOME is not set")

@@ -10,12 +10,11 @@ import os
 import tempfile
 import unittest
 
-import debezium_cases
 import distribution
-import mysql_cases
-from cluster import Cluster
-from databases import MySQL, PostgreSQL
-from standalone_worker import StandaloneWorker, TopicReader
+from support.cluster import Cluster
+from support.connect import debezium_cases, mysql_cases
+from support.connect.databases import MySQL, PostgreSQL
+from support.connect.standalone_worker import StandaloneWorker, TopicReader
 
 HOME = os.environ.get("DEBEZIUM_HOME", "")
 MAIN_CLASS = "org.apache.kafka.connect.cli.ConnectStandalone"

@@ -15,9 +15,9 @@ from confluent_kafka import TopicPartition
 
 import debezium
 import distribution
-from cluster import Cluster, run
-from databases import MySQL, PostgreSQL, eventually
-from standalone_worker import StandaloneWorker, TopicReader, peak_mebibytes
+from support.cluster import Cluster, run
+from support.connect.databases import MySQL, PostgreSQL, eventually
+from support.connect.standalone_worker import StandaloneWorker, TopicReader, peak_mebibytes
 
 TRANSACTION_ROWS = 100
 

@@ -4,7 +4,7 @@ import base64
 import dataclasses
 import json
 
-from test_sql_connectors import KEY, ROW, SPECIAL_TEXT, field, struct
+from support.connect.sql_connectors import KEY, ROW, SPECIAL_TEXT, field, struct
 
 POSTGRESQL, MARIADB = "postgresql", "mariadb"
 

@@ -17,7 +17,7 @@ import sys
 import tempfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-HOME = os.environ.get("KAFKA_HOME", "")
+HOME = os.path.realpath(os.environ["KAFKA_HOME"]) if os.environ.get("KAFKA_HOME") else ""
 CACHE = os.path.join(HERE, "..", "..", ".build", "interop")
 # The JVMs are small and short-lived, so these options minimize their start-up time.
 JVM_OPTIONS = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xms64m", "-Xlog:disable"]

@@ -10,9 +10,9 @@ from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient
 
 import distribution
-from certificates import Certificates
-from cluster import Cluster, Node, NodeFailed, run
-from logins import scram
+from support.cluster import Cluster, Node, NodeFailed, run
+from support.security.certificates import Certificates
+from support.security.logins import scram
 
 KAFKA, MARTLET = "Kafka", "Martlet"
 # The limit of every wait, in seconds. A JVM can take a minute to start on a busy machine.

@@ -1,6 +1,6 @@
-"""Records the log directories that Tests/Integration/test_kafka_directories.py opens.
+"""Records the log directories that Tests/Integration/Storage/test_kafka_directories.py opens.
 
-    KAFKA_HOME=DIRECTORY Tests/Interop/run BINARY record_directories
+    make interop KAFKA_HOME=DIRECTORY TESTS=record_directories
 
 Kafka writes the sample data and stops. Each archive holds the files at that moment, and the state that Kafka serves
 from them after a restart.
@@ -12,10 +12,10 @@ import os
 import tarfile
 
 import distribution
-from cluster import ROOT
-from cluster_state import RECORDED_SETTINGS, read_recorded_state
 from mixed_cluster import KAFKA, InteropTest, MixedNode
 from sample_data import SampleData, SingleNode
+from support.cluster import ROOT
+from support.cluster_state import RECORDED_SETTINGS, read_recorded_state
 
 
 def without_owner(entry):
@@ -34,7 +34,7 @@ class Record(InteropTest):
         cluster = self.own(SingleNode(**RECORDED_SETTINGS, **options)).start(KAFKA)
         SampleData(cluster, "recorded")
         stop(cluster.node)
-        directory = os.path.join(ROOT, "Tests", "Integration", "KafkaDirectories")
+        directory = os.path.join(ROOT, "Tests", "Integration", "Storage", "KafkaDirectories")
         os.makedirs(directory, exist_ok=True)
         with tarfile.open(os.path.join(directory, f"{distribution.version()}-{name}.tar.xz"), "w:xz") as archive:
             for path in cluster.node.log_dirs:

@@ -5,9 +5,9 @@ import os
 
 from confluent_kafka import Consumer, Producer, ShareConsumer, TopicPartition
 
-from cluster_state import read_partition
-from logins import scram
 from mixed_cluster import TIMEOUT, MixedCluster, wait_until
+from support.cluster_state import read_partition
+from support.security.logins import scram
 
 TIMESTAMP = 1_700_000_000_000
 

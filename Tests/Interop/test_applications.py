@@ -8,10 +8,10 @@ import urllib.request
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 import distribution
-from cluster import PORT_BASE
-from cluster_state import read_partition
 from mixed_cluster import KAFKA, MARTLET, InteropTest, MixedCluster, other, wait_until, write_properties
 from sample_data import SampleData
+from support.cluster import PORT_BASE
+from support.cluster_state import read_partition
 
 
 class ApplicationTest(InteropTest):

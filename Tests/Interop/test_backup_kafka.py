@@ -8,11 +8,11 @@ import threading
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 import distribution
-from backups import LIMIT, BackupTestCase, Bank, read
-from cluster import PORT_BASE
-from console_data import client_settings, committed, produce
 from mixed_cluster import KAFKA, MARTLET, InteropTest, MixedCluster
-from object_store import needs_seaweedfs
+from support.cluster import PORT_BASE
+from support.console.console_data import client_settings, committed, produce
+from support.storage.backups import LIMIT, BackupTestCase, Bank, read
+from support.storage.object_store import needs_seaweedfs
 from zookeeper_cluster import ZooKeeperCluster, needs_kafka3
 
 

@@ -6,9 +6,9 @@ import re
 from confluent_kafka import KafkaError
 from confluent_kafka.admin import AdminClient
 
-from cluster_state import differences, read_partition, read_state
 from mixed_cluster import KAFKA, MARTLET, TIMEOUT, InteropTest, MixedNode, other, wait_until
 from sample_data import SampleData, SingleNode
+from support.cluster_state import differences, read_partition, read_state
 
 
 class ColdSwap(InteropTest):

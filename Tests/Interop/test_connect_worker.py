@@ -9,14 +9,14 @@ import urllib.parse
 from confluent_kafka import Producer
 
 import distribution
-import test_connect_distributed
-from cluster import Cluster, run
-from databases import eventually
 from mixed_cluster import KAFKA, MixedCluster
-from standalone_worker import StandaloneWorker, TopicReader
-from test_connect_check import check
-from test_connect_distributed import distributed_worker
-from test_connect_standalone import STRINGS, append, lines_of, states
+from support.cluster import Cluster, run
+from support.connect import distributed
+from support.connect.check_tool import check
+from support.connect.databases import eventually
+from support.connect.distributed import distributed_worker
+from support.connect.file_connectors import STRINGS, append, lines_of, states
+from support.connect.standalone_worker import StandaloneWorker, TopicReader
 
 
 def kafka_worker(script):
@@ -126,7 +126,7 @@ class WorkerTakeover(unittest.TestCase):
             "a b/ü%2F+?": self.source,
             "provider": {**self.source, "topic": f"${{file:{self.directory}/secrets:topic}}"},
             "misspelled": {**self.source, "batch.sice": "1"},
-            "outside": {**self.source, "file": os.path.join(distribution.HERE, "run")},
+            "outside": {**self.source, "file": os.path.join(distribution.HERE, "log4j2.properties")},
         }
         self.start(kafka)
         for name, config in connectors.items():
@@ -211,7 +211,7 @@ class WorkerTakeover(unittest.TestCase):
             eventually(lambda: states(follower, sink) == ["RUNNING"] * 2, follower.log)
 
 
-class WorkersWithKafkaAsTheBroker(test_connect_distributed.DistributedWorkerTests):
+class WorkersWithKafkaAsTheBroker(distributed.DistributedWorkerScenarios, unittest.TestCase):
     def start_cluster(self, **settings):
         return self.enterContext(MixedCluster(1, auto_create_topics_enable="true", **settings)).start(KAFKA)
 

@@ -4,22 +4,21 @@ import json
 import unittest
 
 import debezium
-import debezium_cases
-import test_postgres_capture
-from databases import eventually
+from support.connect import debezium_cases, postgres_capture
+from support.connect.databases import eventually
 
 
 @debezium.required
 class Events(unittest.TestCase):
     def test_real_debezium_produces_the_same_change_events_as_the_recorded_fixture(self):
-        """Tests/Integration/test_postgres_events.py compares Martlet with the same recording."""
+        """Tests/Integration/Connectors/test_postgres_events.py compares Martlet with the same recording."""
         with open(debezium_cases.RECORDED) as file:
             recorded = json.load(file)
         self.assertEqual(list(debezium_cases.differences(recorded, debezium.capture_all(debezium_cases))), [])
 
 
 @debezium.required
-class Takeover(test_postgres_capture.CaptureTestCase):
+class Takeover(postgres_capture.CaptureTestCase):
     def test_martlet_and_debezium_resume_from_each_others_offsets_without_a_new_snapshot(self):
         self.prepare("takeover", rows=50)
         martlet, java = self.worker, debezium.worker(self.cluster, self.directory)

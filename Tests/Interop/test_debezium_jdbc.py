@@ -4,10 +4,10 @@ import os
 import unittest.mock
 
 import debezium
-from databases import MariaDB, PostgreSQL, eventually
 from debezium_sink_cases import CASES, DIFFERENCES, MARIADB, POSTGRESQL, WIDER_TYPES
-from standalone_worker import WorkerTestCase
-from test_sql_connectors import SQLConnectorFixture
+from support.connect.databases import MariaDB, PostgreSQL, eventually
+from support.connect.sql_connectors import SQLConnectorFixture
+from support.connect.standalone_worker import WorkerTestCase
 
 SETTINGS = {
     "connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector",

@@ -5,18 +5,17 @@ import math
 import unittest
 
 import debezium
-import debezium_cases
-import mysql_cases
-from binlog_capture import BinlogTestCase, insert
-from change_capture import ITEMS
-from databases import MySQL, needs_mysql
+from support.connect import debezium_cases, mysql_cases
+from support.connect.binlog_capture import BinlogTestCase, insert
+from support.connect.change_capture import ITEMS
+from support.connect.databases import MySQL, needs_mysql
 
 
 @debezium.required
 @needs_mysql
 class Events(unittest.TestCase):
     def test_real_debezium_produces_the_same_mysql_change_events_as_the_recorded_fixture(self):
-        """Tests/Integration/test_mysql_events.py compares Martlet with the same recording."""
+        """Tests/Integration/Connectors/test_mysql_events.py compares Martlet with the same recording."""
         with open(mysql_cases.RECORDED) as file:
             recorded = json.load(file)
         self.assertEqual(list(debezium_cases.differences(recorded, debezium.capture_all(mysql_cases))), [])

@@ -2,9 +2,9 @@
 
 import os
 
-from cluster import run
-from logins import plain
 from mixed_cluster import KAFKA, MARTLET, InteropTest, MixedCluster, write_properties
+from support.cluster import run
+from support.security.logins import plain
 
 
 class DynamicConfigs(InteropTest):

@@ -1,13 +1,13 @@
 """Runs `martlet explain` against Apache Kafka, which reports no causes of rebalances."""
 
-import test_explain
 from mixed_cluster import KAFKA, InteropTest, MixedCluster
+from support import explain_scenarios
 
 
-class OnKafka(test_explain.AnyBroker, InteropTest):
+class OnKafka(explain_scenarios.AnyBroker, InteropTest):
     @classmethod
     def setUpClass(cls):
-        cls.cluster = MixedCluster(1, **test_explain.SMALL)
+        cls.cluster = MixedCluster(1, **explain_scenarios.SMALL)
         cls.addClassCleanup(cls.cluster.stop)
         cls.cluster.start(KAFKA)
 

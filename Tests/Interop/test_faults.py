@@ -6,8 +6,8 @@ import subprocess
 import sys
 import unittest
 
-from bridged_cluster import ISOLATED, BridgedCluster, missing_prerequisite
 from mixed_cluster import KAFKA, MARTLET, TIMEOUT, InteropTest, MixedCluster, other, progress, wait_until
+from support.bridged_cluster import ISOLATED, BridgedCluster, missing_prerequisite
 from workload import Workload
 
 

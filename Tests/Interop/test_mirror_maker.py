@@ -5,9 +5,9 @@ import subprocess
 from confluent_kafka import TopicPartition
 
 import distribution
-from cluster import PORT_BASE, run
-from mirror_maker import MirrorMaker, Site, flow_settings
 from mixed_cluster import KAFKA, MARTLET, InteropTest, MixedCluster
+from support.cluster import PORT_BASE, run
+from support.connect.mirror_maker import MirrorMaker, Site, flow_settings
 
 FORMATTERS = "org.apache.kafka.connect.mirror.formatters."
 

@@ -5,10 +5,10 @@ import json
 import os
 
 import distribution
-from cluster import run
-from cluster_state import differences, read_state
 from mixed_cluster import KAFKA, MARTLET, InteropTest, MixedCluster, other, wait_until
 from sample_data import SampleData
+from support.cluster import run
+from support.cluster_state import differences, read_state
 
 
 class NewNode(InteropTest):

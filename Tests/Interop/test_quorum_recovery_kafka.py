@@ -2,8 +2,8 @@
 
 import shutil
 
-from cluster import run
 from mixed_cluster import KAFKA, MARTLET, InteropTest, MixedCluster, wait_until
+from support.cluster import run
 
 
 class QuorumRecovery(InteropTest):

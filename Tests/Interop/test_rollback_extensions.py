@@ -4,10 +4,10 @@ import glob
 import os
 import pathlib
 
-from cluster_state import read_partition
-from console_data import commit, committed, produce
 from mixed_cluster import KAFKA, MARTLET, InteropTest, MixedCluster, MixedNode, wait_until
-from test_set_aside import STORE, entries, exported, make_stray_log
+from support.cluster_state import read_partition
+from support.console.console_data import commit, committed, produce
+from support.storage.set_aside import STORE, entries, exported, make_stray_log
 
 VALUES = [b"%d:" % number for number in range(5)]
 # The type of the records in __consumer_offsets that retain the committed offsets of a deleted topic.

@@ -4,9 +4,9 @@ import collections
 import time
 
 import distribution
-from cluster_state import read_partition
 from mixed_cluster import KAFKA, MARTLET, InteropTest, MixedCluster
-from streams_application import SINGLE_NODE, ApplicationCase, Instance, wait_for
+from support.cluster_state import read_partition
+from support.streams.streams_application import SINGLE_NODE, ApplicationCase, Instance, wait_for
 
 JAVA, SWIFT = "Java", "Swift"
 PHASES = JAVA, SWIFT, JAVA, SWIFT

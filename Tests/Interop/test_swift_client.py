@@ -3,7 +3,7 @@
 import unittest
 
 from mixed_cluster import KAFKA, MixedCluster
-from swift_client import SETTINGS, Scenarios
+from support.clients.swift_client import SETTINGS, Scenarios
 
 
 class AgainstKafka(Scenarios, unittest.TestCase):

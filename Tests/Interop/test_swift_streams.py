@@ -3,8 +3,8 @@
 import unittest
 
 from mixed_cluster import KAFKA, MixedCluster
-from streams_application import SINGLE_NODE, Scenarios
-from streams_partitions import PartitionScenarios
+from support.streams.streams_application import SINGLE_NODE, Scenarios
+from support.streams.streams_partitions import PartitionScenarios
 
 
 class AgainstKafka(Scenarios, PartitionScenarios, unittest.TestCase):

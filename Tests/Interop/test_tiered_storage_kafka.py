@@ -9,7 +9,7 @@ from confluent_kafka.admin import AdminClient
 
 import aiven
 from mixed_cluster import KAFKA, MARTLET, TIMEOUT, InteropTest, MixedCluster, progress, wait_until
-from tiering import (
+from support.storage.tiering import (
     TIERED_TOPIC,
     encryption_settings,
     has_only_active_segment,

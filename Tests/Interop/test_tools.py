@@ -8,9 +8,9 @@ import re
 import shlex
 
 import distribution
-from cluster import run
 from mixed_cluster import KAFKA, MARTLET, InteropTest, wait_until
 from sample_data import SampleData, SingleNode
+from support.cluster import run
 
 QUERIES = """
 topics --list

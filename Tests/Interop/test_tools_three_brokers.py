@@ -4,8 +4,8 @@ import json
 import os
 import shlex
 
-from cluster import run
 from mixed_cluster import KAFKA, TIMEOUT, InteropTest, MixedCluster, wait_until
+from support.cluster import run
 
 # Each line has a command, and a text that its output must contain. A line with {broker} runs once for each broker.
 COMMANDS = """

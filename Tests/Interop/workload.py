@@ -8,10 +8,10 @@ import time
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, ShareConsumer, TopicPartition
 
-import checker
 import distribution
-from cluster_state import read_partition
 from mixed_cluster import TIMEOUT, progress, wait_until
+from support import checker
+from support.cluster_state import read_partition
 
 PARTITIONS = 3
 

@@ -5,8 +5,8 @@ import subprocess
 import unittest
 
 import distribution
-from cluster import NodeFailed, port_is_free
 from mixed_cluster import MixedCluster, wait_until, write_properties
+from support.cluster import NodeFailed, port_is_free
 
 HOME = os.environ.get("KAFKA3_HOME", "")
 needs_kafka3 = unittest.skipUnless(HOME, "KAFKA3_HOME does not name an Apache Kafka 3.x distribution")

@@ -14,8 +14,8 @@ import shutil
 import subprocess
 import tempfile
 
-from certificates import Certificates
-from databases import eventually
+from support.connect.databases import eventually
+from support.security.certificates import Certificates
 
 NODE_ADDRESS, ZONE = "10.99.0.1", "zone-a"
 POD_NETWORK, SERVICE_NETWORK = "10.244.0.0/24", "10.96.0.0/16"

@@ -12,9 +12,9 @@ import unittest
 from confluent_kafka import Consumer, KafkaException, Producer
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
 
-from certificates import Certificates
-from databases import eventually
 from single_node import NODE_ADDRESS, TIMEOUT, ZONE, SingleNodeCluster, run, shell
+from support.connect.databases import eventually
+from support.security.certificates import Certificates
 
 CHART = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "docker", "helm", "martlet")
 # The small requests let three pods fit on a machine with two processors.

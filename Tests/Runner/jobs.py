@@ -1,7 +1,6 @@
 """The commands that a test run consists of. Each command writes its output to .build/logs/NAME.log."""
 
 import contextlib
-import functools
 import json
 import os
 import re
@@ -9,50 +8,31 @@ import signal
 import subprocess
 import time
 
+from isolation import NAMESPACES, can_isolate
+
 LOGS = ".build/logs"
 SIMULATE = ".build/debug/simulate"
 PYTHON = ".venv/bin/python"
 WIRE_DUMP = ".build/wire-dump.txt"
-# The integration tests use port offsets up to 907 and from 1,300 upwards. The conformance tests use those in between.
-PORT_BASE = int(os.environ.get("MARTLET_TEST_PORT_BASE", 10000 + os.getpid() % 20 * 1000))
-CONFORMANCE_PORT_OFFSET = 920
 FAILURE_LINES_MAX = 60
-# A command that runs longer than this is stuck. The runner stops the command and reports it as failed.
-JOB_SECONDS_MAX = 60 * 60
 STOP_SECONDS_MAX = 20
+PYTEST_TESTS_FAILED = 1
 # Unoptimized simulations allocate heavily, and run faster with the mimalloc allocator. Other tests use the C library's
 # allocator, as the shipped binary does.
 SIMULATION_ENVIRONMENT = {"LD_PRELOAD": "libmimalloc.so"}
-# Private network and process namespaces let jobs use the same ports, and end all processes of a job together with it.
-# The shell is the first process of the namespace, so it reaps orphaned processes.
-ISOLATION = [
-    "unshare",
-    "--net",
-    "--pid",
-    "--fork",
-    "--kill-child",
-    "--mount-proc",
-    "sh",
-    "-c",
-    'ip link set lo up && "$@"; exit $?',
-    "sh",
-]
-
-
-@functools.cache
-def can_isolate():
-    """Whether this user can create the namespaces. Creating them usually requires root."""
-    try:
-        return subprocess.run([*ISOLATION, "true"], capture_output=True, timeout=30).returncode == 0
-    except FileNotFoundError:
-        return False
 
 
 class Job:
     """A command with a log file. `summary` matches the command's own summary line, and captures its count."""
 
-    # Jobs with the same port range cannot run at the same time, unless they have their own network namespaces.
-    port_range = None
+    # A command that runs longer than this is stuck. The runner stops the command and reports it as failed.
+    seconds_max = 60 * 60
+    # A Python command that starts servers is stopped with SIGINT, so that it can stop its servers.
+    stop_signal = signal.SIGTERM
+    # Whether the command gets private network and process namespaces, if this user can create them.
+    wants_namespaces = False
+    # Whether the runner prints the command's output while the command runs.
+    is_streamed = False
     # A background job computes without waiting, and its result does not depend on timing. It runs at a lower
     # scheduling priority, so that it mainly uses the processor time that the other jobs leave.
     is_background = False
@@ -69,11 +49,12 @@ class Job:
         self.seconds = 0
         self.skipped = []
         self.not_run = []
+        self.streamed_bytes = 0
 
     def start(self):
         os.makedirs(LOGS, exist_ok=True)
         self.started = time.monotonic()
-        prefix = ["nice", "-n", "5"] * self.is_background + ISOLATION * bool(self.port_range and can_isolate())
+        prefix = ["nice", "-n", "5"] * self.is_background + NAMESPACES * self.has_namespaces()
         with open(self.log, "w") as log:
             self.process = subprocess.Popen(
                 prefix + self.command,
@@ -83,18 +64,21 @@ class Job:
                 env={**os.environ, "PYTHONUNBUFFERED": "1", **self.environment},
             )
 
+    def has_namespaces(self):
+        return self.wants_namespaces and can_isolate()
+
     def has_ended(self):
         """Whether the command has ended. Stops a command that has exceeded its time limit."""
-        if self.process.poll() is None and time.monotonic() - self.started > JOB_SECONDS_MAX:
+        if self.process.poll() is None and time.monotonic() - self.started > self.seconds_max:
             self.stop()
             with open(self.log, "a") as log:
-                log.write(f"\nerror: The runner stopped this command, because it ran for {JOB_SECONDS_MAX} seconds.\n")
+                log.write(f"\nerror: The runner stopped this command, because it ran for {self.seconds_max} seconds.\n")
         return self.process.poll() is not None
 
     def stop(self):
         # Without namespaces, only the command itself can stop its servers, so it gets time to clean up.
-        if not (self.port_range and can_isolate()):
-            self.process.send_signal(signal.SIGINT if self.port_range else signal.SIGTERM)
+        if not self.has_namespaces():
+            self.process.send_signal(self.stop_signal)
             with contextlib.suppress(subprocess.TimeoutExpired):
                 self.process.wait(STOP_SECONDS_MAX)
         self.process.kill()
@@ -103,6 +87,14 @@ class Job:
     def output(self):
         with open(self.log, errors="replace") as log:
             return log.read()
+
+    def new_lines(self):
+        """Returns the complete lines that the command has written since the last call."""
+        with open(self.log, "rb") as log:
+            log.seek(self.streamed_bytes)
+            text, newline, _ = log.read().rpartition(b"\n")
+        self.streamed_bytes += len(text + newline)
+        return (text + newline).decode(errors="replace").splitlines()
 
     def finish(self):
         """Evaluates the command after it has ended. Returns its summary."""
@@ -172,44 +164,29 @@ class Seeds(Job):
 class Counts(Job):
     """The comparison of instructions and allocations per request with their baseline."""
 
-    port_range = "integration"
+    stop_signal = signal.SIGINT
+    wants_namespaces = True
 
     def __init__(self, binary, profile):
-        super().__init__(
-            "counts",
-            [PYTHON, "Tests/Bench/counts.py", profile],
-            MARTLET_BINARY=os.path.abspath(binary),
-            MARTLET_TEST_PORT_BASE=str(PORT_BASE),
-        )
-
-
-def suite_command(suite, binary):
-    """Returns the command that runs the integration, conformance or interoperability tests against `binary`."""
-    commands = {
-        "integration": ["Tests/Integration/run", binary],
-        "conformance": ["Tests/Conformance/run", binary, PYTHON],
-        "interop": ["Tests/Interop/run", binary],
-    }
-    return commands[suite]
+        super().__init__("counts", [PYTHON, "Tests/Bench/counts.py", profile], MARTLET_BINARY=os.path.abspath(binary))
 
 
 class ProcessTests(Job):
-    """A run of Tests/Runner/suite.py, usually for one module. `arguments` select the tests."""
+    """A run of pytest, which distributes the modules to its own workers. `arguments` select the tests."""
 
-    def __init__(self, suite, binary, name, arguments):
-        self.suite, self.binary, self.port_range = suite, binary, suite
+    # Each test has its own time limit.
+    seconds_max = 6 * 60 * 60
+    stop_signal = signal.SIGINT
+    is_streamed = True
+
+    def __init__(self, name, binary, arguments, workers="auto"):
+        self.binary = binary
         self.report = os.path.abspath(f"{LOGS}/{name}.json")
         self.failures = {}
-        super().__init__(
-            name,
-            [*suite_command(suite, binary), "--report", self.report, *arguments],
-            r"^Ran (?P<count>\d+) tests? in .*\n\n.*",
-            f"{suite} tests",
-            MARTLET_TEST_PORT_BASE=str(PORT_BASE + CONFORMANCE_PORT_OFFSET * (suite == "conformance")),
-        )
-        if suite == "interop":
-            # These tests use the ports of the integration tests.
-            self.port_range = "integration"
+        # A failure is rerun only if pytest has ended normally and no process has crashed.
+        self.may_rerun = False
+        options = ["--quiet", f"--numprocesses={workers}", f"--binary={binary}", f"--report={self.report}"]
+        super().__init__(name, [PYTHON, "-m", "pytest", *options, *arguments], unit="process tests")
 
     def start(self):
         with contextlib.suppress(FileNotFoundError):
@@ -222,13 +199,14 @@ class ProcessTests(Job):
             with open(self.report) as file:
                 report = json.load(file)
         except FileNotFoundError:
-            return "The test process crashed or was stopped."
-        self.failures, self.skipped, self.not_run = report["failures"], report["skipped"], report["not_run"]
-        # A class that skips itself runs no test. The runner reports the class as skipped instead of as failed.
-        if self.process.returncode == 0 and self.skipped:
-            self.status = "ok"
+            self.status = "FAILED"
+            return "pytest crashed or was stopped."
+        self.count, self.failures = report["count"], report["failures"]
+        self.skipped, self.not_run = report["skipped"], report["deferred"]
+        self.may_rerun = self.process.returncode == PYTEST_TESTS_FAILED and not report["has_crash"]
         notes = {"tests": self.count, "failed": len(self.failures), "skipped": len(self.skipped)}
         return ", ".join(f"{count} {what}" for what, count in notes.items() if count)
 
     def failure_details(self):
-        return "\n".join(f"{name}\n{trace}" for name, trace in self.failures.items()) or super().failure_details()
+        """Names the failed tests. pytest has already printed their tracebacks."""
+        return "\n".join(self.failures) or super().failure_details()

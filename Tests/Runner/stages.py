@@ -1,6 +1,7 @@
 """Runs test stages against the existing build. `make test` and the related targets call this script.
 
-The script prints one line per job, then the failures, then a summary. The full output is in .build/logs.
+The script prints one line per job and per module of process tests, then the failures, then a summary. The
+full output is in .build/logs.
 """
 
 import argparse
@@ -8,19 +9,14 @@ import collections
 import contextlib
 import math
 import os
-import pathlib
-import re
 import signal
-import subprocess
 import sys
 import time
 
-import priorities
 import scheduler
-from jobs import SIMULATION_ENVIRONMENT, WIRE_DUMP, Counts, Job, ProcessTests, Seeds, SwiftTests, suite_command
+from jobs import SIMULATION_ENVIRONMENT, WIRE_DUMP, Counts, Job, ProcessTests, Seeds, SwiftTests
 from scheduler import duration, say
 
-SUITES = ("integration", "conformance")
 SEEDS = (
     "1-10",
     "5-6 --restores",
@@ -37,50 +33,17 @@ SEEDS = (
 DEFERRABLE_SEEDS = ("regressions", "11-20", "21-30")
 # The Swift tests that simulate whole clusters. They take most of the time of the Swift tests.
 SIMULATING_TESTS = r"^(Simulation|StreamsRuntime|ConnectCore|Registry)Tests\."
-# Matches Swift's fatal error message, and exits caused by SIGILL, SIGTRAP, SIGABRT or SIGSEGV.
-CRASH = re.compile(r"Fatal error|exited -(?:4|5|6|11)\b")
 # More failures than this are not caused by timing, so the runner does not spend time on rerunning them.
 RERUNS_MAX = 25
 
 
-def modules_in_tier(suite, tier, binary):
-    """Returns the number of tests that each module of a suite has in a tier."""
-    listed = subprocess.run([*suite_command(suite, binary), "--list", "--tier", tier], capture_output=True, text=True)
-    if listed.returncode != 0:
-        sys.exit(f"The {suite} tests cannot be listed.\n{listed.stderr}")
-    return collections.Counter(name.split(".")[0] for name in listed.stdout.split())
-
-
 def process_tests(options):
-    """Returns one job for each module of the selected tiers, in the order in which the jobs should start."""
-    tiers = [tier for tier in ("extended", "core") if tier in options.stages]
-    required, deferrable = [], {}
-    for suite in SUITES:
-        sizes = {tier: modules_in_tier(suite, tier, options.binary) for tier in tiers}
-        for module in sorted(set().union(*sizes.values())):
-            own = [tier for tier in tiers if module in sizes[tier]]
-            if "extended" in own and module in priorities.DEFERRABLE and options.deadline < math.inf:
-                own.remove("extended")
-                deferrable[module] = ProcessTests(
-                    suite,
-                    options.binary,
-                    f"{module}-extended",
-                    [module, "--tier", "extended", "--deadline", str(options.deadline)],
-                )
-                deferrable[module].is_deferrable = True
-            if own:
-                # One job runs both tiers of a module, so that the tiers share the module's clusters.
-                job = ProcessTests(suite, options.binary, module, [module, "--tier", "all" if own[1:] else own[0]])
-                required.append((sum(sizes[tier][module] * (5 if tier == "extended" else 1) for tier in own), job))
-    # Long jobs start first, so that the run does not end with one long job. An extended test counts as five core tests.
-    order = priorities.in_order(deferrable, priorities.changed_paths(), priorities.current_commit())
-    return [job for _, job in sorted(required, key=lambda entry: -entry[0])] + [deferrable[module] for module in order]
-
-
-def interop_tests(binary):
-    """Returns one job for each module of the interoperability tests. KAFKA_HOME names the Kafka distribution."""
-    modules = sorted(path.stem for path in pathlib.Path("Tests/Interop").glob("test_*.py"))
-    return [ProcessTests("interop", binary, f"interop-{module}", [module]) for module in modules]
+    """Returns a list with the job that runs the selected tiers of the process tests, if any tier is selected."""
+    selections = {("core",): ["-m", "core"], ("extended",): ["-m", "not core"], ("core", "extended"): []}
+    tiers = tuple(tier for tier in ("core", "extended") if tier in options.stages)
+    if not tiers:
+        return []
+    return [ProcessTests("processes", options.binary, [*selections[tiers], f"--deadline={options.deadline}"])]
 
 
 def phases(options):
@@ -106,17 +69,14 @@ def phases(options):
     background = [job for job in concurrent if job.is_background]
     yield [job for job in concurrent if not job.is_background] + process_tests(options) + background
     if "interop" in options.stages:
-        yield interop_tests(options.binary)
+        yield [ProcessTests("interop", options.binary, ["Tests/Interop"])]
 
 
 def rerun_failures(jobs):
     """Reruns each failed process test once, while nothing else runs. A crash is never treated as flaky."""
-    failed = [job for job in jobs if isinstance(job, ProcessTests) and job.failures]
-    if sum(len(job.failures) for job in failed) > RERUNS_MAX:
-        return
-    for job in failed:
-        if not any(map(CRASH.search, job.failures.values())):
-            rerun = ProcessTests(job.suite, job.binary, f"{job.name}-rerun", list(job.failures))
+    for job in jobs:
+        if isinstance(job, ProcessTests) and job.may_rerun and 0 < len(job.failures) <= RERUNS_MAX:
+            rerun = ProcessTests(f"{job.name}-rerun", job.binary, list(job.failures), workers=1)
             scheduler.run([rerun], math.inf)
             if rerun.status == "ok" and not rerun.skipped:
                 job.status = "FLAKY"
@@ -126,7 +86,7 @@ def report(jobs, seconds, skips_fail):
     """Prints the failures, the skipped and the deferred tests, and the summary. Returns the exit status."""
     for job in jobs:
         if job.status in ("FAILED", "FLAKY"):
-            note = " (passed when rerun alone; this is the first failure)" * (job.status == "FLAKY")
+            note = " (these tests failed, and then passed when rerun alone)" * (job.status == "FLAKY")
             say(f"\n{job.status}: {job.name}{note}\n{job.failure_details().rstrip()}\nFull log: {job.log}\n")
     skipped = [name for job in jobs for name in job.skipped]
     if skipped:

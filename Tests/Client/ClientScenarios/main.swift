@@ -1,5 +1,5 @@
 // ClientScenarios NAME [PROPERTY=VALUE...]: runs one scenario through MartletClient's public API against a real
-// cluster. Tests/Integration/test_swift_client.py and Tests/Interop/test_swift_client.py start this program.
+// cluster. The files test_swift_client.py in Tests/Integration/Clients and Tests/Interop start this program.
 
 import MartletClient
 

@@ -1,5 +1,5 @@
 // A worker with connectors that use the parts of the public API that no built-in connector uses. The assertions are in
-// Tests/Integration/test_connect_custom_worker.py.
+// Tests/Integration/Connect/test_connect_custom_worker.py.
 
 import Bytes
 import MartletConnect

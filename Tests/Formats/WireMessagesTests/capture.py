@@ -4,7 +4,7 @@
     MARTLET_BINARY=.build/debug/martlet .venv/bin/python Tests/Formats/WireMessagesTests/capture.py [SARAMA] > captured.txt
 
 A single node advertises the address of a proxy, which records the request frames that it forwards. SARAMA is the
-program built from Tests/Conformance/Programs/sarama. The output has one line for each client, API key and version, in
+program built from Tests/Integration/Programs/sarama. The output has one line for each client, API key and version, in
 the form `client TAB key TAB version TAB frame in hex`. It holds the longest frame of at most 400 bytes.
 """
 
@@ -17,7 +17,7 @@ import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "Integration"))
 
-from cluster import Cluster, decode_binary  # noqa: E402
+from support.cluster import Cluster, decode_binary  # noqa: E402
 
 FRAME_MAX = 400
 

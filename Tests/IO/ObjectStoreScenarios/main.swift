@@ -1,4 +1,5 @@
-// Serves the operations of the object store at the URL in the first argument to Tests/Integration/test_object_store.py.
+// Serves the operations of the object store at the URL in the first argument to
+// Tests/Integration/TieredStorage/test_object_store.py.
 // Each line of standard input is a request in JSON, and each line of standard output is its response.
 //
 //     {"operation": "write", "key": "…", "file": "…", "createOnly": true, "failsAt": 100}   -> {}

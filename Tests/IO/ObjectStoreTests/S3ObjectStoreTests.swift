@@ -9,7 +9,8 @@ import Testing
 
 @testable import ObjectStore
 
-/// Tests the responses that a healthy server never sends. Tests/Integration/test_object_store.py uses a real server.
+/// Tests the responses that a healthy server never sends.
+/// Tests/Integration/TieredStorage/test_object_store.py uses a real server.
 @Suite struct S3ObjectStoreTests {
     private final class ScriptedServer: ObjectStoreEnvironment, Sendable {
         let uptime = Duration.zero

@@ -15,14 +15,14 @@ import urllib.request
 from confluent_kafka import Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
-from backups import LIMIT, BackupTestCase, OneBroker, read
-from cluster import PORT_BASE, Cluster
-from cluster_state import read_partition
-from console_data import SINGLE_NODE, client_settings, commit, committed, produce
-from pages import BASE, Page
-from schema_registry import Registry, record_schema
-from test_disk import MIB
-from tiering import TIERED_TOPIC, TieredCluster, read_numbers
+from support.cluster import PORT_BASE, Cluster
+from support.cluster_state import read_partition
+from support.console.console_data import SINGLE_NODE, client_settings, commit, committed, produce
+from support.pages import BASE, Page
+from support.schemas.schema_registry import Registry, record_schema
+from support.storage.backups import LIMIT, BackupTestCase, OneBroker, read
+from support.storage.small_disk import MIB
+from support.storage.tiering import TIERED_TOPIC, TieredCluster, read_numbers
 
 
 class Contents(OneBroker):

@@ -9,9 +9,9 @@ import struct
 import time
 import unittest
 
-from backups import OneBroker, read
-from raw_client import crc32c
-from test_disk import MIB, SKIP_REASON, SmallDisk
+from support.clients.raw_client import crc32c
+from support.storage.backups import OneBroker, read
+from support.storage.small_disk import MIB, SKIP_REASON, SmallDisk
 
 
 class BadInput(OneBroker):

@@ -6,10 +6,10 @@ import pty
 import subprocess
 import time
 
-from backups import LIMIT, BackupTestCase, Bank, OneBroker, read
-from cluster import BINARY, PORT_BASE, Cluster
-from console_data import SINGLE_NODE, produce
-from object_store import BUCKET, Endpoint, needs_seaweedfs
+from support.cluster import BINARY, PORT_BASE, Cluster
+from support.console.console_data import SINGLE_NODE, produce
+from support.storage.backups import LIMIT, BackupTestCase, Bank, OneBroker, read
+from support.storage.object_store import BUCKET, Endpoint, needs_seaweedfs
 
 
 @needs_seaweedfs

@@ -6,10 +6,10 @@ import threading
 
 from confluent_kafka import Producer
 
-from backups import LIMIT, BackupTestCase, read
-from cluster import PORT_BASE, Cluster
-from console_data import client_settings
-from streams_application import SINGLE_NODE, ApplicationCase
+from support.cluster import PORT_BASE, Cluster
+from support.console.console_data import client_settings
+from support.storage.backups import LIMIT, BackupTestCase, read
+from support.streams.streams_application import SINGLE_NODE, ApplicationCase
 
 
 class RestoredApplication(BackupTestCase, ApplicationCase):

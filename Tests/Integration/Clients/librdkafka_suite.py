@@ -12,13 +12,11 @@ import os
 import subprocess
 import sys
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "Integration"))
-
-from cluster import BINARY, Cluster, run  # noqa: E402
+from support import ROOT
+from support.cluster import BINARY, Cluster, run
 
 ARCHIVE = "deb-src http://deb.debian.org/debian bookworm main\n"
-JARS = os.path.join(HERE, "..", "..", ".venv", "java", "*.jar")
+JARS = os.path.join(ROOT, ".venv", "java", "*.jar")
 LEFT_OUT = {
     "0052": "writes with versions of Produce that Kafka 4.0 took out",
     "0077": "wants segments below a mebibyte, the least since Kafka 4.0",

@@ -1,19 +1,22 @@
 """Tests client telemetry (KIP-714): clients push metrics, and the broker exports them on /metrics."""
 
-import os
 import re
 import subprocess
 import unittest
 
+import pytest
 from confluent_kafka import Producer
 
-import java_client
-from cluster import Cluster, run
-from raw_client import RawClient, until
+from support import JAVA_PROGRAMS
+from support.clients import java_client
+from support.clients.raw_client import RawClient, until
+from support.cluster import Cluster, run
+
+pytestmark = pytest.mark.deferrable
+
 
 GET_SUBSCRIPTIONS, PUSH = 71, 72
 INVALID_REQUEST, INVALID_RECORD, THROTTLED, TOO_LARGE = 42, 87, 89, 118
-PROGRAMS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "Programs", "java")
 
 
 def advertised_apis(cluster):
@@ -85,7 +88,7 @@ class Enabled(unittest.TestCase):
     def test_java_producer_metrics_are_exported_with_its_instance_id(self):
         if reason := java_client.missing_prerequisite():
             self.skipTest(reason)
-        command = [*java_client.command(PROGRAMS, "Telemetry"), self.cluster.bootstrap, "orders"]
+        command = [*java_client.command(JAVA_PROGRAMS, "Telemetry"), self.cluster.bootstrap, "orders"]
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as producer:
             instance = producer.stdout.readline().strip()
             sent = rf'kafka_client_producer_record_send_total\{{client_id="java-app",client_instance_id="{instance}"\}}'
@@ -117,7 +120,3 @@ class Enabled(unittest.TestCase):
     def test_invalid_subscriptions_are_rejected(self):
         self.assertIn("Illegal client matching pattern", self.subscribe("bad", "*", "client_id=(", check=False).stderr)
         self.assertIn("between 100 and", self.subscribe("bad", "*", "client_id=a", interval=99, check=False).stderr)
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

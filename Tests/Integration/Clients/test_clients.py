@@ -1,16 +1,17 @@
 """Unmodified Python clients and kcat against one running cluster."""
 
 import asyncio
-import os
 import shutil
 import subprocess
-import sys
 import time
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
+import pytest
 
-from cluster import Cluster  # noqa: E402
+from support.cluster import Cluster
+
+pytestmark = pytest.mark.core
+
 
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 
@@ -296,8 +297,8 @@ class Clients(unittest.TestCase):
     # Every version of a request
 
     def test_kafka_python_requests_succeed_in_every_supported_api_version(self):
-        from raw_client import RawClient
-        from request_specs import request_specs
+        from support.clients.raw_client import RawClient
+        from support.clients.request_specs import request_specs
 
         topic = self.topic(1)
         self.assertEqual(self.produced(topic, {"value": b"v"}), [None])
@@ -310,7 +311,3 @@ class Clients(unittest.TestCase):
                 with self.subTest(request=request.request.__name__, version=version):
                     response = connection.call_spec(request, version)
                     self.assertTrue(request.is_successful(response, version), response)
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -8,26 +8,26 @@ import subprocess
 import sys
 import unittest
 
-from test_codec import FieldByField
-from test_go_and_c_clients import Programs
+import pytest
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "Integration"))
-sys.path.insert(0, os.path.join(HERE, "..", "Formats", "WireMessagesTests"))
+from support import JAVA_PROGRAMS, ROOT
+from support.clients.client_programs import Programs
+from support.clients.codec_comparison import FieldByField
+
+sys.path.insert(0, os.path.join(ROOT, "Tests", "Formats", "WireMessagesTests"))
 
 import independent_codec  # noqa: E402
 
-import java_client  # noqa: E402
-from cluster import run  # noqa: E402
+from support.clients import java_client  # noqa: E402
+from support.cluster import run  # noqa: E402
 
-PROGRAMS = os.path.join(HERE, "Programs", "java")
 # Fields that have another name in the client's version of Kafka.
 RENAMED = {"GenerationIdOrMemberEpoch": "generationId", "AcceptableRecoveryLagLegacy": "acceptableRecoveryLag"}
 
 
 def oracle(*arguments, **more):
     done = subprocess.run(
-        [*java_client.command(PROGRAMS, "Oracle"), *arguments], capture_output=True, text=True, timeout=120, **more
+        [*java_client.command(JAVA_PROGRAMS, "Oracle"), *arguments], capture_output=True, text=True, timeout=120, **more
     )
     if done.returncode != 0:
         raise AssertionError(done.stderr[-3000:])
@@ -50,11 +50,11 @@ class Java(Programs, unittest.TestCase):
 
     @classmethod
     def build(cls):
-        cls.command = java_client.command(PROGRAMS, "Main")
+        cls.command = java_client.command(JAVA_PROGRAMS, "Main")
 
     def run_java(self, program, *arguments):
         done = subprocess.run(
-            [*java_client.command(PROGRAMS, program), *arguments], capture_output=True, text=True, timeout=120
+            [*java_client.command(JAVA_PROGRAMS, program), *arguments], capture_output=True, text=True, timeout=120
         )
         self.assertEqual(done.returncode, 0, done.stderr[-3000:])
 
@@ -106,6 +106,7 @@ class Java(Programs, unittest.TestCase):
                 self.assertIn("BROKER", known[key][3])
 
 
+@pytest.mark.deferrable
 class Messages(FieldByField, unittest.TestCase):
     """Checks every version of every message in the Java client, as test_codec.py does for kafka-python."""
 
@@ -139,7 +140,3 @@ class Messages(FieldByField, unittest.TestCase):
                 compared += 1
         # The count covers all requests and responses of Kafka 4.3, and the other messages in its client.
         self.assertGreater(compared, 600)
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -6,8 +6,8 @@ import socket
 import subprocess
 import unittest
 
-from bridged_cluster import isolated, shell
-from cluster import BINARY, Cluster
+from support.bridged_cluster import isolated, shell
+from support.cluster import BINARY, Cluster
 
 TIMEOUT = 60
 # A lookup sends at most two queries, for IPv4 and IPv6, so the client fails at least three lookups.

@@ -1,16 +1,17 @@
 """Behaviour of a single node that clients and their test suites rely on, as Apache Kafka shows it."""
 
 import os
-import sys
 import time
 import unittest
 
+import pytest
 from confluent_kafka import Producer, ShareConsumer
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
+from support.clients.raw_client import RawClient, batch, decode, frame
+from support.cluster import Cluster, run
 
-from cluster import Cluster, run  # noqa: E402
-from raw_client import RawClient, batch, decode, frame  # noqa: E402
+pytestmark = pytest.mark.core
+
 
 NONE, UNKNOWN_TOPIC, INVALID_REQUEST, SESSION_NOT_FOUND = 0, 3, 42, 70
 BROKER, SET = 4, 0
@@ -287,7 +288,3 @@ class SingleNode(unittest.TestCase):
             for result in response["Results"]
         }
         self.assertEqual(counts[path], 6)
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -7,9 +7,11 @@ import subprocess
 import tempfile
 import unittest
 
-from cluster import ROOT, Cluster
-from logins import PASSWORDS, LoginCluster, scram
-from swift_client import SETTINGS, Scenarios, run_scenario
+import pytest
+
+from support.clients.swift_client import SETTINGS, Scenarios, run_scenario
+from support.cluster import ROOT, Cluster
+from support.security.logins import PASSWORDS, LoginCluster, scram
 
 BUILD_TIMEOUT = 1800
 
@@ -66,6 +68,7 @@ class Operations(unittest.TestCase):
             run_scenario("operations", cluster)
 
 
+@pytest.mark.deferrable
 class ExamplePackage(unittest.TestCase):
     def call(self, directory, *command):
         done = subprocess.run(command, cwd=directory, capture_output=True, text=True, timeout=BUILD_TIMEOUT)

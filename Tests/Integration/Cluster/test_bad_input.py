@@ -18,10 +18,11 @@ import tempfile
 import time
 import unittest
 
+import pytest
 from confluent_kafka import Producer
 
-from cluster import BINARY, Cluster, many_descriptors, run
-from raw_client import crc32c, request_header, sized
+from support.clients.raw_client import crc32c, request_header, sized
+from support.cluster import BINARY, Cluster, many_descriptors, run
 
 # The node logs a peer's error once per ten seconds for each error kind and host, so each test uses its own source
 # address. All of 127/8 is loopback.
@@ -104,6 +105,7 @@ class BadInputCase(unittest.TestCase):
         return resource.prlimit(self.node.process.pid, resource.RLIMIT_NOFILE)[0]
 
 
+@pytest.mark.core
 class MalformedInput(BadInputCase):
     """Tests bytes that no Kafka client would send, while another client keeps producing."""
 
@@ -180,6 +182,7 @@ class MalformedInput(BadInputCase):
         self.assertLessEqual(len(self.lines(FLOOD)), 1)
 
 
+@pytest.mark.core
 class IdleConnections(BadInputCase):
     """Tests that the node closes idle connections."""
 
@@ -246,6 +249,7 @@ class StartupCase(unittest.TestCase):
         return output
 
 
+@pytest.mark.core
 class StartupErrors(StartupCase):
     """Tests startup with invalid settings, directories and ports."""
 
@@ -440,7 +444,3 @@ class UnwritableDisks(StartupCase):
             "space",
             command=[BINARY, "storage", "format", "-t", self.cluster.cluster_id, "-c", self.node.config],
         )
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -9,11 +9,12 @@ import subprocess
 import time
 import unittest
 
+import pytest
 from confluent_kafka import Producer
 
-from checker import Load, check
-from cluster import BINARY, Cluster, run
-from logins import LoginCluster
+from support.checker import Load, check
+from support.cluster import BINARY, Cluster, run
+from support.security.logins import LoginCluster
 
 TIMEOUT = 180
 
@@ -102,6 +103,7 @@ class BalancerTest(unittest.TestCase):
             )
 
 
+@pytest.mark.core
 class ReplicationFactor(BalancerTest):
     def test_replication_factor_rises_and_falls_across_racks_and_impossible_goals_are_rejected(self):
         self.begin(4, racks="aabc")
@@ -177,6 +179,7 @@ class SingleReplicas(BalancerTest):
         self.assertEqual(self.tool("get-offsets", "--topic", "kept").stdout, "kept:0:20\nkept:1:10\n")
 
 
+@pytest.mark.core
 class Authorization(unittest.TestCase):
     def test_the_balancers_configs_need_alter_as_well_as_alter_configs(self):
         cluster = LoginCluster(
@@ -346,7 +349,3 @@ class SelfBalancing(BalancerTest):
         load.wait_each_partition(TIMEOUT)
         load.stop()
         check(self.cluster.bootstrap, [load])
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -3,19 +3,22 @@
 import json
 import os
 import shutil
-import unittest
 
+import pytest
 from confluent_kafka import KafkaError, KafkaException
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic
 
-import test_log_directories
-from checker import check
-from cluster import run
+from support.checker import check
+from support.cluster import run
+from support.storage import log_directories
+
+pytestmark = pytest.mark.deferrable
+
 
 SETTING = "cordoned.log.dirs"
 
 
-class Cordoning(test_log_directories.Directories):
+class Cordoning(log_directories.Directories):
     def tool(self, name, *arguments, **more):
         return run(name, "--bootstrap-server", self.cluster.bootstrap, *arguments, **more)
 
@@ -90,7 +93,7 @@ class Cordoning(test_log_directories.Directories):
         self.assertIn("does not include /elsewhere", run("server-start", self.node.config, check=False).stderr)
 
 
-class DiskReplacement(test_log_directories.Directories):
+class DiskReplacement(log_directories.Directories):
     def directory_id(self, path):
         with open(os.path.join(path, "meta.properties")) as file:
             return next(line for line in file if line.startswith("directory.id="))
@@ -136,7 +139,3 @@ class DiskReplacement(test_log_directories.Directories):
             lambda: all(state == ("1", "1", {"1"}) for state in self.describe("orders").values()),
         )
         check(self.cluster.bootstrap, [load])
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -3,16 +3,13 @@
 import os
 import socket
 import ssl
-import sys
 import time
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
-
-from certificates import Certificates  # noqa: E402
-from cluster import Cluster, port_is_free, run  # noqa: E402
-from logins import NODE, LoginCluster, plain  # noqa: E402
-from raw_client import RawClient, batch  # noqa: E402
+from support.clients.raw_client import RawClient, batch
+from support.cluster import Cluster, port_is_free, run
+from support.security.certificates import Certificates
+from support.security.logins import NODE, LoginCluster, plain
 
 NONE, MESSAGE_TOO_LARGE, INVALID_REQUEST = 0, 10, 42
 BROKER, SET, DELETE = 4, 0, 1
@@ -332,7 +329,3 @@ class RequestQuotas(NodeCase):
         self.assertGreater(self.metric("martlet_request_quota_exempt_microseconds_total"), 0)
         self.set_quota("--delete-config", "request_percentage")
         self.eventually(lambda: self.metadata()["ThrottleTimeMs"] == 0)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -11,9 +11,9 @@ import unittest
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from checker import read_all
-from cluster import Cluster, many_descriptors, run
-from raw_client import RawClient, batch
+from support.checker import read_all
+from support.clients.raw_client import RawClient, batch
+from support.cluster import Cluster, many_descriptors, run
 
 PARTITIONS = 300
 # One file descriptor per log, plus some spare.
@@ -216,7 +216,3 @@ class FileDescriptors(unittest.TestCase):
             self.write(b"second")
             self.wait_for(self.node.is_ready)
         self.assert_each_has(b"first", b"second")
-
-
-if __name__ == "__main__":
-    unittest.main()

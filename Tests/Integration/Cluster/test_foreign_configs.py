@@ -1,11 +1,10 @@
 """Tests a node whose metadata log has configs that only Kafka's controller would write."""
 
 import glob
-import unittest
 
-from cluster import run
-from raw_client import RawClient, batch, compact_string, record, until
-from test_compatibility_check import CONFIG, NodeCase, append, metadata_record
+from support.clients.raw_client import RawClient, batch, compact_string, record, until
+from support.cluster import run
+from support.storage.metadata_log import CONFIG, NodeCase, append, metadata_record
 
 TOPIC, BROKER, GROUP = 2, 4, 32
 INVALID_CONFIG = 40
@@ -105,7 +104,3 @@ class ForeignConfigs(NodeCase):
 
     def earliest(self):
         return run("get-offsets", "--bootstrap-server", self.cluster.bootstrap, "--time", "earliest").stdout.split()
-
-
-if __name__ == "__main__":
-    unittest.main()

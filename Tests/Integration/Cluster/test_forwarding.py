@@ -3,8 +3,13 @@
 import socket
 import unittest
 
-from cluster import Cluster
-from raw_client import MESSAGES, RawClient, codec, encode_request
+import pytest
+
+from support.clients.raw_client import MESSAGES, RawClient, codec, encode_request
+from support.cluster import Cluster
+
+pytestmark = pytest.mark.core
+
 
 NONE, NOT_CONTROLLER = 0, 41
 
@@ -44,7 +49,3 @@ class Envelopes(unittest.TestCase):
         self.assert_only_the_leader_accepts(
             encode_request("ListPartitionReassignments", 0, {"TimeoutMs": 10_000, "Topics": None})
         )
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -5,8 +5,8 @@ import tempfile
 import unittest
 import unittest.mock
 
-from cluster import Cluster
-from raw_client import RawClient, batch, record, until
+from support.clients.raw_client import RawClient, batch, record, until
+from support.cluster import Cluster
 
 TOPICS = [f"many-{number}" for number in range(20)]
 PARTITIONS = range(1_000)
@@ -55,7 +55,3 @@ class ManyPartitions(unittest.TestCase):
             for topic in TOPICS:
                 stored = until(lambda: self.fetch(client, topic), f"every partition of {topic} has a record", TIMEOUT)
                 self.assertEqual(stored, {number: record_of(topic, number) for number in PARTITIONS})
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -13,9 +13,9 @@ import unittest
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from cluster import Cluster, many_descriptors, run
-from databases import eventually
-from raw_client import batch, decode, frame, produce_fields, read_frame, record
+from support.clients.raw_client import batch, decode, frame, produce_fields, read_frame, record
+from support.cluster import Cluster, many_descriptors, run
+from support.connect.databases import eventually
 
 MIB = 1 << 20
 LIMIT = 128 * MIB
@@ -425,7 +425,3 @@ class ImitatedFollowers(MemoryCase):
         self.assertGreater(self.metric("kafka_network_socketserver_memorypoolused"), 0)
         self.cluster.nodes[3].start()
         eventually(lambda: self.metric(UNDER_REPLICATED) == 0, lambda: "a full ISR")
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -13,8 +13,8 @@ import unittest
 
 from confluent_kafka import Producer
 
-from cluster import Cluster, many_descriptors, run
-from raw_client import frame
+from support.clients.raw_client import frame
+from support.cluster import Cluster, many_descriptors, run
 
 UNSHARE = ["unshare", "--map-root-user", "--net", "--mount", "--uts"]
 BRIDGE = (

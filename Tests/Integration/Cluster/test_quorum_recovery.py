@@ -11,11 +11,11 @@ import unittest
 
 from confluent_kafka import Producer
 
-import test_operations
-from checker import read_all
-from cluster import BINARY, Cluster, run
-from pages import BASE, Page, play
-from test_quorum_changes import Quorum, poll_until
+from support import runbooks
+from support.checker import read_all
+from support.cluster import BINARY, Cluster, run
+from support.pages import BASE, play
+from support.quorum import Quorum, poll_until
 
 # The timeout in seconds for any single step.
 LIMIT = 120
@@ -457,11 +457,8 @@ class LostMajority(QuorumTest):
         self.assert_records_are_served()
 
 
-class Runbook(Page):
-    ours = test_operations.Operations.ours
-
+class Runbook(runbooks.RunbookPage):
     def test_commands_for_controllers_that_lost_their_disks_work(self):
-        self.addCleanup(test_operations.Operations.end_what_pages_started, self)
         self.up(BASE, "--nodes", "3", directory=os.path.join(self.directory, "martlet-data"))
         section = [
             block
@@ -470,10 +467,6 @@ class Runbook(Page):
         ]
         self.assertGreater(len(section), 3)
         for block in section:
-            output = self.shell(f"exec 2>&1\n{self.path}{self.ours(block.script)}", timeout=test_operations.LIMIT)
+            output = self.shell(f"exec 2>&1\n{self.path}{self.ours(block.script)}", timeout=runbooks.LIMIT)
             for line in block.output:
-                self.assertRegex(output, test_operations.masked(self.ours(line)), block.script)
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)
+                self.assertRegex(output, runbooks.masked(self.ours(line)), block.script)

@@ -6,39 +6,10 @@ import os
 import re
 import unittest
 
-from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
-from cluster import ROOT, Cluster, Node, run
-
-
-def produce(bootstrap, topic, values, **more):
-    """Writes to partition 0, with timestamps 1, 2, 3 …"""
-    producer = Producer({"bootstrap.servers": bootstrap, "acks": "all", **more})
-    errors = []
-    for number, value in enumerate(values):
-        producer.produce(
-            topic,
-            value,
-            partition=0,
-            timestamp=number + 1,
-            on_delivery=lambda error, _: errors.append(error and str(error)),
-        )
-    producer.flush(20)
-    return errors
-
-
-def consume(bootstrap, topic, count):
-    consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": "unused"})
-    consumer.assign([TopicPartition(topic, 0, 0)])
-    values = []
-    while len(values) < count:
-        message = consumer.poll(20)
-        if message is None or message.error():
-            break
-        values.append(message.value())
-    consumer.close()
-    return values
+from support.clients.plain_records import consume, produce
+from support.cluster import ROOT, Cluster, Node, run
 
 
 class Isolated(unittest.TestCase):
@@ -349,7 +320,3 @@ class Tools(unittest.TestCase):
         failed = run("dump-log", "--files", "/nowhere/0.log", check=False)
         self.assertEqual(failed.returncode, 1)
         self.assertIn("/nowhere/0.log", failed.stderr)
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -12,8 +12,9 @@ import urllib.request
 
 from confluent_kafka import Producer
 
-from cluster import BINARY, Cluster
-from tcp_proxy import TCPProxy
+from support import TEST_PROGRAMS
+from support.cluster import BINARY, Cluster
+from support.tcp_proxy import TCPProxy
 
 FOREVER_MS = 600_000
 
@@ -50,7 +51,7 @@ class Slowness(unittest.TestCase):
         self.cluster = Cluster(nodes, **settings)
         self.addCleanup(self.cluster.stop)
         library = os.path.join(self.cluster.directory, "slow_calls.so")
-        source = os.path.join(os.path.dirname(os.path.abspath(__file__)), "slow_calls.c")
+        source = os.path.join(TEST_PROGRAMS, "slow_calls.c")
         subprocess.run(["cc", "-shared", "-fPIC", "-o", library, source, "-ldl"], check=True)
         self.nodes = list(self.cluster.nodes.values())
         for node in self.nodes:
@@ -192,7 +193,3 @@ class BlockedLog(unittest.TestCase):
         self.node.process.send_signal(signal.SIGILL)
         self.assertIn(" started ", self.pipe.read().decode())
         self.assertEqual(self.node.process.wait(30), -signal.SIGILL)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -10,8 +10,8 @@ import unittest
 
 from confluent_kafka import Consumer, TopicPartition
 
-from checker import Load, check
-from cluster import BINARY, Cluster, run
+from support.checker import Load, check
+from support.cluster import BINARY, Cluster, run
 
 PREVIOUS = os.environ.get("MARTLET_PREVIOUS_BINARY", BINARY)
 PARTITIONS = 6
@@ -105,7 +105,3 @@ class Upgrade(unittest.TestCase):
         counts = check(self.cluster.bootstrap, [load])
         self.assertGreater(counts["acknowledged"], 8000)
         self.assertIn("agree", self.tool("verify"))
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -6,11 +6,11 @@ from urllib.parse import quote
 
 from confluent_kafka import Producer
 
-from databases import eventually
-from sink_test_case import SinkTestCase
-from standalone_worker import StandaloneWorker, WorkerTestCase
-from test_connect_distributed import distributed_worker
-from test_connect_standalone import STRINGS, append, lines_of
+from support.connect.databases import eventually
+from support.connect.distributed import distributed_worker
+from support.connect.file_connectors import STRINGS, append, lines_of
+from support.connect.sink_test_case import SinkTestCase
+from support.connect.standalone_worker import StandaloneWorker, WorkerTestCase
 
 # This text exceeds the maximum length of a string in the Kafka protocol.
 HUGE = "x" * 70_000

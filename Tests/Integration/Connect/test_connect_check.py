@@ -5,9 +5,10 @@ import os
 import tempfile
 import unittest
 
-from cluster import run
-from object_store import Endpoint
-from standalone_worker import WorkerTestCase
+from support.cluster import run
+from support.connect.check_tool import check
+from support.connect.standalone_worker import WorkerTestCase
+from support.storage.object_store import Endpoint
 
 DATAGEN = {"connector.class": "DatagenConnector", "kafka.topic": "t", "quickstart": "users", "iterations": "1"}
 SEARCH = {"connector.class": "ElasticsearchSink", "topics": "t", "connection.url": "http://127.0.0.1:1"}
@@ -19,16 +20,6 @@ POSTGRES = {
     "database.dbname": "d",
     "topic.prefix": "p",
 }
-
-
-def check(*operands):
-    """Returns the exit code, and for each connector its outcome followed by the identifiers of its findings."""
-    done = run("connect", "check", *operands, "--json", check=False, timeout=120)
-    assert done.stdout, done.stderr
-    return done.returncode, {
-        connector["name"]: [connector["outcome"], *(finding["check"] for finding in connector["findings"])]
-        for connector in json.loads(done.stdout)["connectors"]
-    }
 
 
 class Folders(unittest.TestCase):

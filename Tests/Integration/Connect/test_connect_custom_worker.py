@@ -1,15 +1,14 @@
 """Tests workers that are built with MartletConnect: the example, and Tests/Connect/ConnectScenarios."""
 
 import re
-import unittest
 
 from confluent_kafka import Producer
 
-from databases import eventually
-from standalone_worker import StandaloneWorker, WorkerTestCase
-from swift_client import program
-from test_connect_distributed import distributed_worker
-from test_connect_standalone import STRINGS, lines_of
+from support.clients.swift_client import program
+from support.connect.databases import eventually
+from support.connect.distributed import distributed_worker
+from support.connect.file_connectors import STRINGS, lines_of
+from support.connect.standalone_worker import StandaloneWorker, WorkerTestCase
 
 
 class CustomWorkers(WorkerTestCase):
@@ -55,7 +54,3 @@ class CustomWorkers(WorkerTestCase):
             self.worker.request("POST", "/connectors/ledger/tasks/0/restart")
             eventually(lambda: self.worker.log().count("taskStarting connector=ledger") == offset + 2, "the restart")
         self.assertEqual((lines_of(path), self.worker.offset("ledger")), (["0 a", "1 b", "2 c"], {}))
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -4,12 +4,11 @@ import json
 import os
 import re
 import subprocess
-import unittest
 
-from cluster import BINARY, ROOT, run
-from databases import PASSWORD, PostgreSQL, eventually
-from object_store import ACCESS_KEY, SECRET_KEY, SeaweedFS, needs_seaweedfs
-from standalone_worker import StandaloneWorker, WorkerTestCase
+from support.cluster import BINARY, ROOT, run
+from support.connect.databases import PASSWORD, PostgreSQL, eventually
+from support.connect.standalone_worker import StandaloneWorker, WorkerTestCase
+from support.storage.object_store import ACCESS_KEY, SECRET_KEY, SeaweedFS, needs_seaweedfs
 
 EXAMPLE = os.path.join(ROOT, "docs", "examples", "postgres-to-s3")
 
@@ -93,7 +92,3 @@ class PostgresToS3(WorkerTestCase):
             [(row["__op"], row["customer"], row["total"]) for row in rows],
             [("r", "ann", "12.50"), ("r", "bob", "7.25"), ("u", "ann", "20.00"), ("d", "bob", "7.25")],
         )
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -5,14 +5,13 @@ import os
 import signal
 import subprocess
 import threading
-import unittest
 
 from confluent_kafka import Consumer, Producer
 
-from cluster import BINARY, run
-from databases import eventually
-from standalone_worker import WorkerTestCase
-from test_connect_standalone import STRINGS, lines_of
+from support.cluster import BINARY, run
+from support.connect.databases import eventually
+from support.connect.file_connectors import STRINGS, lines_of
+from support.connect.standalone_worker import WorkerTestCase
 
 PLAIN_JSON = {
     "key.converter": "StringConverter",
@@ -256,7 +255,3 @@ class ConnectTool(WorkerTestCase):
         self.connect(*words)
         self.assertEqual(self.document(*words)["replayed"], 0)
         self.assertTrue(self.values("restored") == letters, f"{len(self.values('restored'))} records")
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -6,12 +6,12 @@ import subprocess
 from confluent_kafka import Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
-from cluster import BINARY, run
-from databases import MariaDB, SQLite, eventually
-from serde_scenarios import REGISTRY_URL, start_registry
-from test_connect_distributed import distributed_worker
-from test_debezium_sink import LARGE, SinkTestCase
-from test_postgres_capture import ITEMS
+from support.cluster import BINARY, run
+from support.connect.change_capture import ITEMS
+from support.connect.databases import MariaDB, SQLite, eventually
+from support.connect.debezium_sink import LARGE, SinkTestCase
+from support.connect.distributed import distributed_worker
+from support.schemas.serde_scenarios import REGISTRY_URL, start_registry
 
 SIGNALS = "CREATE TABLE signals (id varchar(42) PRIMARY KEY, type varchar(32) NOT NULL, data varchar(2048));"
 TYPED = """CREATE TABLE items (id int PRIMARY KEY, amount numeric(10, 3), ratio float8, at timestamp, zoned timestamptz,

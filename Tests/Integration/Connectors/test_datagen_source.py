@@ -3,8 +3,8 @@
 import json
 import os
 
-from databases import eventually
-from sink_test_case import PLAIN_JSON, SinkTestCase, dotted
+from support.connect.databases import eventually
+from support.connect.sink_test_case import PLAIN_JSON, SinkTestCase, dotted
 
 
 class DatagenSource(SinkTestCase):

@@ -7,11 +7,11 @@ import threading
 
 from confluent_kafka import Producer
 
-from certificates import Certificates
-from databases import eventually
-from object_store import exchange
-from search_server import OpenSearch, needs_opensearch
-from sink_test_case import DEAD_LETTERS, PLAIN_JSON, SinkTestCase, dotted
+from support.connect.databases import eventually
+from support.connect.search_server import OpenSearch, needs_opensearch
+from support.connect.sink_test_case import DEAD_LETTERS, PLAIN_JSON, SinkTestCase, dotted
+from support.security.certificates import Certificates
+from support.storage.object_store import exchange
 
 
 @needs_opensearch

@@ -12,8 +12,8 @@ import time
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import AdminClient
 
-from databases import eventually
-from sink_test_case import DEAD_LETTERS, PLAIN_JSON, STRINGS, SinkTestCase, dotted
+from support.connect.databases import eventually
+from support.connect.sink_test_case import DEAD_LETTERS, PLAIN_JSON, STRINGS, SinkTestCase, dotted
 
 OK = (200, {}, b"")
 

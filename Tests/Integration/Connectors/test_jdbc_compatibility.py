@@ -3,10 +3,10 @@
 import base64
 import json
 
-import jdbc_cases
-from databases import MariaDB, PgBouncer, PostgreSQL, eventually
-from standalone_worker import WorkerTestCase
-from test_sql_connectors import KEY, ROW, SPECIAL_TEXT, SQLConnectorFixture, field, struct
+from support.connect import jdbc_cases
+from support.connect.databases import MariaDB, PgBouncer, PostgreSQL, eventually
+from support.connect.sql_connectors import KEY, ROW, SPECIAL_TEXT, SQLConnectorFixture, field, struct
+from support.connect.standalone_worker import WorkerTestCase
 
 with open(jdbc_cases.RECORDED) as file:
     RECORDED = json.load(file)

@@ -2,17 +2,16 @@
 
 import json
 import os
-import unittest
 
 from confluent_kafka import Producer
 
-import test_mirror_maker as base
-from certificates import encrypt
-from checker import cluster_metadata
-from cluster import Cluster
-from databases import eventually
-from logins import PASSWORDS, LoginCluster, scram
-from mirror_maker import ONE_WAY, REPLICATED, MirrorMaker, Site, flow_settings
+from support.checker import cluster_metadata
+from support.cluster import PORT_BASE, Cluster
+from support.connect.databases import eventually
+from support.connect.mirror_maker import ONE_WAY, REPLICATED, MirrorMaker, Site, flow_settings
+from support.connect.two_clusters import SMALL, ContinuousLoad, TwoClusters, listener
+from support.security.certificates import encrypt
+from support.security.logins import PASSWORDS, LoginCluster, scram
 
 STATUS = "/A/B/connectors/MirrorSourceConnector/status"
 
@@ -21,7 +20,7 @@ def delete(site, topic):
     site.admin.delete_topics([topic])[topic].result(60)
 
 
-class RecreatedTopics(base.TwoClusters):
+class RecreatedTopics(TwoClusters):
     def recreate_source(self, numbers):
         delete(self.a, "orders")
         self.source.create_topic("orders")
@@ -91,7 +90,7 @@ class RecreatedTopics(base.TwoClusters):
         self.assertEqual(self.b.committed("behind", "A.orders"), 0)
 
 
-class UnusualTopics(base.TwoClusters):
+class UnusualTopics(TwoClusters):
     def test_group_offsets_are_translated_across_the_offset_gaps_of_a_compacted_topic(self):
         self.source.nodes[1].write_config(log_cleaner_backoff_ms=100)
         self.source.kill_and_restart(120)
@@ -113,7 +112,7 @@ class UnusualTopics(base.TwoClusters):
         self.source.create_topic("orders")
         self.target.create_topic("A.orders", max_message_bytes=2000)
         self.a.produce("orders", [*range(2000), "0" * 3000 + "2000", 2001])
-        mirror = self.start_mirror({"sync.topic.configs.enabled": "false", **base.listener(0)}, ONE_WAY)
+        mirror = self.start_mirror({"sync.topic.configs.enabled": "false", **listener(0)}, ONE_WAY)
         mirror.wait("the failure", lambda: "the topic's settings" in mirror.get(STATUS)[1])
         self.assertEqual(self.b.numbers("A.orders")[:2000], list(range(2000)))
         self.assertEqual(mirror.terminate(), 0)
@@ -131,11 +130,11 @@ class UnusualTopics(base.TwoClusters):
         self.assertNotIn("us.1.eu.1.orders", self.a.topics())
 
 
-class Outages(base.TwoClusters):
+class Outages(TwoClusters):
     def test_the_connector_status_names_the_source_cluster_whenever_that_cluster_is_unreachable(self):
         self.source.create_topic("orders")
         self.source.nodes[1].kill()
-        mirror = self.start_mirror({"admin.timeout.ms": 3000, **base.listener(0)}, ONE_WAY)
+        mirror = self.start_mirror({"admin.timeout.ms": 3000, **listener(0)}, ONE_WAY)
 
         def describe(part):
             status, text = mirror.get(STATUS)
@@ -151,12 +150,12 @@ class Outages(base.TwoClusters):
             mirror.wait("the task's error", lambda: "cluster A" in describe("tasks"))
 
 
-class LeaderFailover(base.ContinuousLoad):
+class LeaderFailover(ContinuousLoad):
     """The source cluster requires SCRAM over TLS, and the target cluster requires a client certificate."""
 
     def make_cluster(self, port_base):
-        settings = {**base.SMALL, "transaction_state_log_replication_factor": 3, "transaction_state_log_min_isr": 2}
-        if port_base == base.PORT_BASE:
+        settings = {**SMALL, "transaction_state_log_replication_factor": 3, "transaction_state_log_min_isr": 2}
+        if port_base == PORT_BASE:
             return LoginCluster(3, encrypted=True, port_base=port_base, **settings)
         cluster = Cluster(3, port_base=port_base, **settings)
         cluster.certificates = encrypt(cluster)
@@ -228,7 +227,7 @@ class LeaderFailover(base.ContinuousLoad):
         eventually(lambda: "certificate" in untrusting.log(), untrusting.log)
 
 
-class CommonFiles(base.TwoClusters):
+class CommonFiles(TwoClusters):
     def test_selected_topics_are_mirrored_under_their_original_names_if_the_cluster_aliases_are_empty(self):
         for topic in "orders", "B.orders", "app-internal":
             self.source.create_topic(topic)
@@ -251,7 +250,3 @@ class CommonFiles(base.TwoClusters):
         )
         mirror.wait("the group's offset", lambda: self.b.committed("billing", "orders") == 1)
         self.assertFalse({"B.orders", "app-internal"} & set(self.b.topics()))
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -6,14 +6,12 @@ import math
 import signal
 import time
 
-from binlog_capture import SIGNALS, BinlogTestCase, insert
-from change_capture import ITEMS
-from databases import PASSWORD, MariaDB, MySQL, eventually, needs_mysql
-from standalone_worker import peak_mebibytes
+from support.connect.binlog_capture import SIGNALS, BinlogTestCase, insert
+from support.connect.change_capture import ITEMS
+from support.connect.databases import PASSWORD, MariaDB, MySQL, eventually, needs_mysql
+from support.connect.mysql_capture import ALL_ITEMS, PADDED, WITH_SCHEMAS, add_column, sink_config
+from support.connect.standalone_worker import peak_mebibytes
 
-# The server sends about 1 kB for each row, so a proxy can stall a snapshot or a transaction near a given row.
-PADDED = ITEMS + f"ALTER TABLE items ADD padding varchar(1000) DEFAULT '{'x' * 1000}';"
-WITH_SCHEMAS = {"key_converter_schemas_enable": "true", "value_converter_schemas_enable": "true"}
 SCHEMA_CHANGES = [
     "ALTER TABLE items ADD a int DEFAULT 1, ADD b int unsigned DEFAULT 4000000000",
     "ALTER TABLE items MODIFY b int unsigned AFTER version",
@@ -429,32 +427,6 @@ class Streaming:
         writer.stop()
         expected = self.sql(ALL_ITEMS)
         eventually(lambda: self.server.sql(ALL_ITEMS) == expected, lambda: self.status() + self.status("mirror"), 240)
-
-
-ALL_ITEMS = "SELECT * FROM items ORDER BY id"
-
-
-def add_column(number):
-    return f"ALTER TABLE items ADD extra{number} int; UPDATE items SET extra{number} = id WHERE id % 3 = 0"
-
-
-def sink_config(server, topic):
-    """Returns the settings of a sink that applies change events to the table `test.items`."""
-    return {
-        "connector.class": "JdbcSink",
-        **server.jdbc_settings(),
-        "topics": topic,
-        "table.name.format": "items",
-        "insert.mode": "upsert",
-        "pk.mode": "record_key",
-        "max.retries": "100",
-        "delete.enabled": "true",
-        "auto.evolve": "true",
-        "retry.backoff.ms": "200",
-        "transforms": "t",
-        "transforms.t.type": "io.debezium.transforms.ExtractNewRecordState",
-        "consumer.override.isolation.level": "read_committed",
-    }
 
 
 @needs_mysql

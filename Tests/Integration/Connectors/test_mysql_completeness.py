@@ -7,9 +7,9 @@ import threading
 
 from confluent_kafka.admin import AdminClient
 
-from binlog_capture import SIGNALS, BinlogTestCase, insert
-from change_capture import ITEMS
-from databases import PASSWORD, MariaDB, MySQL, eventually, needs_mysql
+from support.connect.binlog_capture import SIGNALS, BinlogTestCase, insert
+from support.connect.change_capture import ITEMS
+from support.connect.databases import PASSWORD, MariaDB, MySQL, eventually, needs_mysql
 
 NEW_SNAPSHOT = "snapshot.mode=when_needed"
 SKIP_EVENT = "event.processing.failure.handling.mode"

@@ -3,10 +3,9 @@
 import json
 import re
 
-import debezium_cases
-import mysql_cases
-from binlog_capture import BinlogTestCase
-from databases import MariaDB, MySQL, needs_mysql
+from support.connect import debezium_cases, mysql_cases
+from support.connect.binlog_capture import BinlogTestCase
+from support.connect.databases import MariaDB, MySQL, needs_mysql
 
 # docs/connectors/mysql.md lists these differences.
 KNOWN_DIFFERENCES = [

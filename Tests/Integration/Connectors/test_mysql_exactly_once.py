@@ -4,10 +4,10 @@ import math
 import os
 import random
 
-from binlog_capture import BinlogTestCase, insert
-from change_capture import ITEMS, ExactlyOnceCluster
-from databases import MariaDB, MySQL, eventually, needs_mysql
-from test_mysql_capture import ALL_ITEMS, PADDED, WITH_SCHEMAS, add_column, sink_config
+from support.connect.binlog_capture import BinlogTestCase, insert
+from support.connect.change_capture import ITEMS, ExactlyOnceCluster
+from support.connect.databases import MariaDB, MySQL, eventually, needs_mysql
+from support.connect.mysql_capture import ALL_ITEMS, PADDED, WITH_SCHEMAS, add_column, sink_config
 
 
 class ExactlyOnce(ExactlyOnceCluster):

@@ -1,7 +1,7 @@
 """Runs the examples of docs/connectors/mysql.md."""
 
-from databases import MariaDB, MySQL, eventually, needs_mysql
-from test_connect_pages import SHOP, DocumentedWorkerTestCase, block, example
+from support.connect.databases import MariaDB, MySQL, eventually, needs_mysql
+from support.connect.documented_worker import SHOP, DocumentedWorkerTestCase, block, example
 
 PAGE = "connectors/mysql.md"
 

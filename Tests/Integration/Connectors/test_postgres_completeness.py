@@ -6,8 +6,9 @@ import shutil
 import signal
 import subprocess
 
-from databases import eventually
-from test_postgres_capture import ITEMS, SIGNALS, CaptureTestCase
+from support.connect.change_capture import ITEMS
+from support.connect.databases import eventually
+from support.connect.postgres_capture import SIGNALS, CaptureTestCase
 
 SNAPSHOT = """INSERT INTO signals (type, data) VALUES ('execute-snapshot', '{"data-collections": ["public.%s"]}')"""
 

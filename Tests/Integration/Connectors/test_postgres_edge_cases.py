@@ -3,8 +3,9 @@
 import json
 import subprocess
 
-from databases import eventually
-from test_postgres_capture import ITEMS, SIGNALS, CaptureTestCase
+from support.connect.change_capture import ITEMS
+from support.connect.databases import eventually
+from support.connect.postgres_capture import SIGNALS, CaptureTestCase
 
 SIGNAL = """INSERT INTO signals (type, data) VALUES ('execute-snapshot', '{"data-collections": ["public.%s"]}')"""
 

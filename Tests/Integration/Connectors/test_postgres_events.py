@@ -2,9 +2,9 @@
 
 import json
 
-import debezium_cases
-from databases import PostgreSQL
-from standalone_worker import WorkerTestCase
+from support.connect import debezium_cases
+from support.connect.databases import PostgreSQL
+from support.connect.standalone_worker import WorkerTestCase
 
 
 class RecordedEvents(WorkerTestCase):

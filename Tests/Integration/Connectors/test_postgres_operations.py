@@ -4,10 +4,11 @@ import json
 import os
 import subprocess
 
-from cluster import run
-from databases import eventually
-from test_connect_check import check
-from test_postgres_capture import ITEMS, SIGNALS, CaptureTestCase
+from support.cluster import run
+from support.connect.change_capture import ITEMS
+from support.connect.check_tool import check
+from support.connect.databases import eventually
+from support.connect.postgres_capture import SIGNALS, CaptureTestCase
 
 
 class Settings(CaptureTestCase):

@@ -9,12 +9,12 @@ import subprocess
 import time
 import urllib.parse
 
-from certificates import Certificates
-from databases import eventually
-from logins import TokenIssuer
-from object_store import Endpoint, SeaweedFS, exchange, needs_seaweedfs
-from sink_test_case import S3TestCase
-from standalone_worker import MARTLET
+from support.connect.databases import eventually
+from support.connect.sink_test_case import S3TestCase
+from support.connect.standalone_worker import MARTLET
+from support.security.certificates import Certificates
+from support.security.logins import TokenIssuer
+from support.storage.object_store import Endpoint, SeaweedFS, exchange, needs_seaweedfs
 
 ASSUME_ROLE = "io.confluent.connect.s3.auth.AwsAssumeRoleCredentialsProvider"
 WRITER, CLOSED = "arn:aws:iam::role/Writer", "arn:aws:iam::role/Closed"

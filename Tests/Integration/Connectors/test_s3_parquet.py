@@ -9,9 +9,9 @@ import duckdb
 import pyarrow.compute
 import pyarrow.parquet
 
-from connect_generator import AVRO, SCALARS, ConnectGenerator, decimal_schema, struct, unscaled
-from object_store import needs_seaweedfs
-from sink_test_case import DEAD_LETTERS, PARQUET, S3TestCase
+from support.connect.connect_generator import AVRO, SCALARS, ConnectGenerator, decimal_schema, struct, unscaled
+from support.connect.sink_test_case import DEAD_LETTERS, PARQUET, S3TestCase
+from support.storage.object_store import needs_seaweedfs
 
 INT64, STRING = {"type": "int64"}, {"type": "string"}
 # A record with another schema completes the previous file.

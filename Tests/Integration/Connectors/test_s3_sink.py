@@ -12,10 +12,10 @@ import fastavro
 import pyarrow.parquet
 from confluent_kafka import Producer
 
-from databases import eventually
-from object_store import ACCESS_KEY, SECRET_KEY, needs_seaweedfs
-from sink_test_case import DEAD_LETTERS, PARQUET, S3TestCase
-from standalone_worker import MARTLET
+from support.connect.databases import eventually
+from support.connect.sink_test_case import DEAD_LETTERS, PARQUET, S3TestCase
+from support.connect.standalone_worker import MARTLET
+from support.storage.object_store import ACCESS_KEY, SECRET_KEY, needs_seaweedfs
 
 PARTITIONERS = "io.confluent.connect.storage.partitioner."
 BYTES = {

@@ -16,11 +16,11 @@ import time
 
 from confluent_kafka import Producer
 
-from browser import LIMIT, Browser
-from cluster import ROOT, Cluster, run
-from console_data import Member, client_settings, commit, register_schema
-from standalone_worker import StandaloneWorker
-from streams_application import Instance
+from support.cluster import ROOT, Cluster, run
+from support.connect.standalone_worker import StandaloneWorker
+from support.console.browser import LIMIT, Browser
+from support.console.console_data import Member, client_settings, commit, register_schema
+from support.streams.streams_application import Instance
 
 # The number of partitions of each topic, and its average number of records per second.
 TOPICS = {"orders": (12, 60), "payments": (6, 40), "page-views": (18, 220), "inventory": (6, 20), "shipments": (3, 5)}

@@ -1,12 +1,12 @@
 """The web console's login, its use of the user's ACLs, and its read-only mode."""
 
-from browser import BrowserTestCase
-from certificates import encrypt
-from cluster import Cluster
-from console_client import ConsoleClient, code
-from console_data import SINGLE_NODE, commit, produce
-from logins import PASSWORDS, LoginCluster
-from schema_registry import Rest, record_schema, wait_until
+from support.cluster import Cluster
+from support.console.browser import BrowserTestCase
+from support.console.console_client import ConsoleClient, code
+from support.console.console_data import SINGLE_NODE, commit, produce
+from support.schemas.schema_registry import Rest, record_schema, wait_until
+from support.security.certificates import encrypt
+from support.security.logins import PASSWORDS, LoginCluster
 
 
 class Login(BrowserTestCase):

@@ -1,9 +1,9 @@
 """The state of the backup on the web console's start page."""
 
-from backups import BackupTestCase
-from browser import BrowserTestCase
-from cluster import PORT_BASE, Cluster
-from console_data import SINGLE_NODE
+from support.cluster import PORT_BASE, Cluster
+from support.console.browser import BrowserTestCase
+from support.console.console_data import SINGLE_NODE
+from support.storage.backups import BackupTestCase
 
 
 class BackupState(BackupTestCase, BrowserTestCase):

@@ -1,9 +1,9 @@
 """The web console's page and API for deleted and protected topics, under ACLs."""
 
-from browser import BrowserTestCase
-from console_client import ConsoleClient, code
-from console_data import SINGLE_NODE
-from logins import NODE, PASSWORDS, LoginCluster
+from support.console.browser import BrowserTestCase
+from support.console.console_client import ConsoleClient, code
+from support.console.console_data import SINGLE_NODE
+from support.security.logins import NODE, PASSWORDS, LoginCluster
 
 
 class DeletedTopics(BrowserTestCase):

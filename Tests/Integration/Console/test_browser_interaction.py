@@ -2,11 +2,15 @@
 
 import time
 
+import pytest
 from selenium.webdriver import ActionChains, Keys
 
-from browser import BrowserTestCase
-from cluster import Cluster
-from console_data import SINGLE_NODE, commit, produce
+from support.cluster import Cluster
+from support.console.browser import BrowserTestCase
+from support.console.console_data import SINGLE_NODE, commit, produce
+
+pytestmark = pytest.mark.deferrable
+
 
 # Returns the lowest WCAG contrast ratio among pairs of custom properties, with the pair's names.
 LOWEST_CONTRAST = """

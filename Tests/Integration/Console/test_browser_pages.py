@@ -10,10 +10,10 @@ import time
 
 from confluent_kafka import Producer
 
-from browser import LIMIT, BrowserTestCase
-from cluster import Cluster, run
-from console_data import SINGLE_NODE, Member, client_settings, commit, committed, produce
-from tiering import TIMEOUT, TieredCluster, objects_in
+from support.cluster import Cluster, run
+from support.console.browser import LIMIT, BrowserTestCase
+from support.console.console_data import SINGLE_NODE, Member, client_settings, commit, committed, produce
+from support.storage.tiering import TIMEOUT, TieredCluster, objects_in
 
 
 class SingleNodeCase(BrowserTestCase):

@@ -6,15 +6,14 @@ import http.client
 import json
 import os
 import time
-import unittest
 
 from confluent_kafka import Producer
 
-from databases import eventually
-from raw_client import zigzag
-from schema_registry import registry_port
-from standalone_worker import StandaloneWorker
-from test_child_process import ChildProcessTest
+from support.clients.raw_client import zigzag
+from support.connect.databases import eventually
+from support.connect.standalone_worker import StandaloneWorker
+from support.console.child_process import ChildProcessTest
+from support.schemas.schema_registry import registry_port
 
 NULLS = json.dumps({"type": "array", "items": "null"})
 
@@ -93,7 +92,3 @@ class Disconnects(ChildProcessTest):
         self.assert_disconnecting_stops_the_work(
             worker.process.pid, worker.port, "/dry-run", body, clients=30, cpu_seconds_max=5
         )
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -11,15 +11,15 @@ import socket
 import ssl
 import subprocess
 import threading
-import unittest
 
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 
-from certificates import Certificates
-from cluster import BINARY, Cluster, child_processes, run
-from console_client import ConsoleClient
-from databases import eventually
-from schema_registry import FAST_GROUPS, Rest, record_schema, registry_port
+from support.cluster import BINARY, child_processes, run
+from support.connect.databases import eventually
+from support.console.child_process import ChildProcessTest
+from support.console.console_client import ConsoleClient
+from support.schemas.schema_registry import record_schema
+from support.security.certificates import Certificates
 
 MIB = 2**20
 SECRET = "planted-secret-7f3a"
@@ -89,60 +89,6 @@ class Traffic:
                 self.test.assertEqual((self.producer.flush(90), self.errors), (0, []))
                 eventually(lambda: self.consume() >= self.sent, "all records")
                 self.test.assertEqual(self.received, [self.prefix + b"%d" % n for n in range(self.sent)])
-
-
-class ChildProcessTest(unittest.TestCase):
-    def prepare(self, **settings):
-        self.cluster = self.enterContext(
-            Cluster(
-                1,
-                **{
-                    "schema.registry.listeners": f"http://127.0.0.1:{registry_port(1)}",
-                    **FAST_GROUPS,
-                    "schema.registry.kafkagroup.session.timeout.ms": 3_000,
-                    "transaction.state.log.num.partitions": 1,
-                    "transaction.state.log.replication.factor": 1,
-                    "transaction.state.log.min.isr": 1,
-                    **settings,
-                },
-            )
-        )
-        self.node, self.registry = self.cluster.nodes[1], Rest(registry_port(1))
-        self.console = ConsoleClient(self.cluster.http_port(1))
-
-    def start(self, **settings):
-        self.prepare(**settings)
-        self.cluster.start(120)
-
-    def metric(self, name):
-        """Returns the value of a series, or None if the node does not export the series."""
-        values = [line.split()[-1] for line in self.node.metrics().splitlines() if line.startswith(name + " ")]
-        return float(values[0]) if values else None
-
-    def restarts(self, cause):
-        return self.metric(f'martlet_child_process_restarts_total{{cause="{cause}"}}')
-
-    def running_child(self, replacing=None):
-        """Waits until a child process other than `replacing` serves the console, and returns its process ID."""
-        if replacing:
-            eventually(lambda: self.node.child() not in (None, replacing), "a new child process")
-        eventually(lambda: self.console.send("GET", "/")[0] == 200, "the console")
-        return self.node.child()
-
-    def assert_probes_work(self):
-        for path in "/ready", "/live", "/metrics":
-            self.assertEqual(ConsoleClient(self.console.port).send("GET", path)[0], 200, path)
-
-    def produce(self, topic, value):
-        """Returns the error code with which the broker rejects the record, or None."""
-        errors, producer = [], Producer({"bootstrap.servers": self.cluster.bootstrap})
-        producer.produce(topic, value, on_delivery=lambda error, _: errors.append(error and error.code()))
-        self.assertEqual(producer.flush(90), 0)
-        return errors[0]
-
-    def register(self, subject, name):
-        """Registers a schema, and returns the prefix of the records that use it."""
-        return b"\0" + self.registry.register(subject, record_schema(name)).to_bytes(4, "big")
 
 
 class Faults(ChildProcessTest):
@@ -380,7 +326,3 @@ class Lifecycle(ChildProcessTest):
         self.assertEqual([has_exited(pid) for pid in child_processes(node)], [False])
         os.kill(node, signal.SIGTERM)
         self.assertEqual(self.node.process.wait(90), 0)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -15,14 +15,15 @@ import unittest
 import urllib.parse
 import urllib.request
 
+import pytest
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
-from cluster import PORT_BASE, Cluster, run
-from console_client import ConsoleClient, code, start_console
-from databases import eventually
-from raw_client import RawClient, string
-from standalone_worker import StandaloneWorker
+from support.clients.raw_client import RawClient, string
+from support.cluster import PORT_BASE, Cluster, run
+from support.connect.databases import eventually
+from support.connect.standalone_worker import StandaloneWorker
+from support.console.console_client import ConsoleClient, code, start_console
 
 SMALL_INTERNAL_TOPICS = {
     "offsets.topic.num.partitions": 2,
@@ -69,6 +70,7 @@ class SingleNodeCase(unittest.TestCase):
         consumer.close()
 
 
+@pytest.mark.deferrable
 class LagLookUps(SingleNodeCase):
     def fetches(self):
         return sum(
@@ -322,6 +324,7 @@ class Resources(SingleNodeCase):
         self.console.create_topic("mapped-too")
         self.assertIsNotNone(self.console.get("cluster", since=full["version"])["topics"])
 
+    @pytest.mark.deferrable
     def test_no_value_of_an_api_parameter_crashes_the_console(self):
         self.fill("fuzzed", 3)
         self.commit("fuzzed", "fuzzed", [1])
@@ -368,6 +371,7 @@ class Resources(SingleNodeCase):
             self.assertIn(status, (200, 400, 404, 409, 414, 428, 431), (route, str(body)[:500]))
 
 
+@pytest.mark.deferrable
 class Services(SingleNodeCase):
     settings = {
         "console.connect.urls": f"http://127.0.0.1:{PORT_BASE + 60},http://127.0.0.1:1",
@@ -523,6 +527,7 @@ class Services(SingleNodeCase):
         self.assertNotIn("hunter2", log)
 
 
+@pytest.mark.deferrable
 class Failover(unittest.TestCase):
     def test_the_timeline_explains_a_failover_that_happened_before_the_console_was_opened(self):
         cluster = self.enterContext(Cluster(3, auto_leader_rebalance_enable="false")).start(120)
@@ -583,6 +588,7 @@ class Failover(unittest.TestCase):
         self.assertIn("Broker 2 is down", json.dumps(console.get("timeline")))
 
 
+@pytest.mark.deferrable
 class Deployments(unittest.TestCase):
     def test_the_console_of_a_controller_only_node_reads_its_data_from_the_brokers(self):
         cluster = self.enterContext(Cluster(2))
@@ -619,7 +625,3 @@ class Deployments(unittest.TestCase):
         self.assertEqual(console.send("GET", "/assets/..%2Fsecret.js")[0], 404)
         self.assertEqual(code(console.try_get("cluster")), "unavailable")
         self.assertIn("host:port", run("console", "--listener", "x", check=False).stderr)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -12,10 +12,10 @@ import urllib.request
 
 from confluent_kafka import Producer
 
-from cluster import PORT_BASE, ROOT, Cluster, many_descriptors
-from console_client import ConsoleClient, code
-from databases import eventually
-from raw_client import zigzag
+from support.clients.raw_client import zigzag
+from support.cluster import PORT_BASE, ROOT, Cluster, many_descriptors
+from support.connect.databases import eventually
+from support.console.console_client import ConsoleClient, code
 
 MIB = 2**20
 REGISTRY = f"http://127.0.0.1:{PORT_BASE + 61}"
@@ -273,7 +273,3 @@ class Limits(unittest.TestCase):
                 self.assertIn(status, (200, 400, 403, 404, 409, 414, 431, 503), (route, str(body)[:500]))
         self.assertEqual((producer.flush(90), failures), (0, []))
         eventually(lambda: code(self.console.try_get("cluster")) == "ok", "the cluster page")
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -5,11 +5,11 @@ import re
 import ssl
 import unittest
 
-from certificates import Certificates, encrypt
-from cluster import Cluster, run
-from console_client import ConsoleClient, code, start_console
-from databases import eventually
-from logins import NODE, LoginCluster
+from support.cluster import Cluster, run
+from support.connect.databases import eventually
+from support.console.console_client import ConsoleClient, code, start_console
+from support.security.certificates import Certificates, encrypt
+from support.security.logins import NODE, LoginCluster
 
 AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
 
@@ -172,7 +172,3 @@ class Sessions(unittest.TestCase):
         )
         self.assertRegex(node.tail(1000), "topics/configure target=audited .*retention.ms")
         self.assertNotIn("harmless", node.tail(1000))
-
-
-if __name__ == "__main__":
-    unittest.main()

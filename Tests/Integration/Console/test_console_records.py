@@ -4,11 +4,11 @@ import json
 import struct
 import unittest
 
-from browser import BrowserTestCase
-from cluster import PORT_BASE, Cluster, run
-from console_client import ConsoleClient, code
-from console_data import SINGLE_NODE, commit, produce, register_schema
-from logins import NODE, PASSWORDS, LoginCluster
+from support.cluster import PORT_BASE, Cluster, run
+from support.console.browser import BrowserTestCase
+from support.console.console_client import ConsoleClient, code
+from support.console.console_data import SINGLE_NODE, commit, produce, register_schema
+from support.security.logins import NODE, PASSWORDS, LoginCluster
 
 REGISTRY = f"http://127.0.0.1:{PORT_BASE + 61}"
 WITH_REGISTRY = {
@@ -206,7 +206,3 @@ class Permissions(unittest.TestCase):
             ({"subject": "shared-value", "references": hidden}, "forbidden"),
         ]:
             self.assertEqual(code(self.reader.try_post("schemas/check", schema='"int"', **request)), expected, request)
-
-
-if __name__ == "__main__":
-    unittest.main()

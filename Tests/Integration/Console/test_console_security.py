@@ -12,11 +12,11 @@ import unittest
 
 from confluent_kafka import Consumer, Producer
 
-from certificates import Certificates
-from cluster import Cluster, many_descriptors, run
-from console_client import ConsoleClient, code, start_console
-from databases import eventually
-from logins import NODE, PASSWORDS, LoginCluster
+from support.cluster import Cluster, many_descriptors, run
+from support.connect.databases import eventually
+from support.console.console_client import ConsoleClient, code, start_console
+from support.security.certificates import Certificates
+from support.security.logins import NODE, PASSWORDS, LoginCluster
 
 ACL = {"principal": "User:x", "resourceType": "TOPIC", "resourceName": "t", "operation": "READ", "permission": "ALLOW"}
 # Every route that changes something, with its request and the confirmation that it requires.
@@ -462,7 +462,3 @@ class WithAuthentication(unittest.TestCase):
         )
         self.assertEqual(code(ConsoleClient(port).try_get("topics")), "login_required")
         self.assertEqual(len(ConsoleClient(port).log_in("ann", PASSWORDS["ann"]).get("topics")["topics"]), 1)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -17,10 +17,15 @@ import unittest
 import urllib.error
 import urllib.request
 
-import java_client
-from checker import read_all
-from cluster import PORT_BASE, ROOT, Cluster, run
-from pages import BASE, Page, blocks, on_our_ports
+import pytest
+
+from support.checker import read_all
+from support.clients import java_client
+from support.cluster import PORT_BASE, ROOT, Cluster, run
+from support.pages import BASE, Page, blocks, on_our_ports
+
+pytestmark = pytest.mark.deferrable
+
 
 EXAMPLES = os.path.join(ROOT, "docs", "examples")
 ORDERS = os.path.join(EXAMPLES, "orders")
@@ -398,7 +403,3 @@ class Orders(unittest.TestCase):
         rows = [line.split() for line in described.splitlines() if line.startswith(group)]
         # For a partition without a committed offset, the lag is the log end offset.
         return sum(int(row[4] if row[5] == "-" else row[5]) for row in rows) if rows else None
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

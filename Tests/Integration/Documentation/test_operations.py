@@ -3,15 +3,12 @@
 import os
 import re
 import shutil
-import signal
 import time
-import unittest
 
-from cluster import ROOT
-from pages import BASE, Page, on_our_ports, play
+from support.cluster import ROOT
+from support.pages import BASE, on_our_ports, play
+from support.runbooks import LIMIT, RunbookPage, masked
 
-# The timeout in seconds for one block. Some blocks wait for the ISR to recover or for replicas to be copied.
-LIMIT = 180
 # A broker exports these metrics only when it uses dead-letter topics or client telemetry. The conformance tests
 # test_dead_letters and test_client_telemetry check them.
 FEATURE_METRICS = {
@@ -21,44 +18,7 @@ FEATURE_METRICS = {
 }
 
 
-def masked(line):
-    """Converts a line of output to a regex that accepts any numbers, any whitespace, and any text for an ellipsis."""
-
-    def pattern(piece):
-        if piece[0].isdigit():
-            return r"\d+"
-        return r"\s+" if piece[0].isspace() else ".*" if piece == "…" else re.escape(piece)
-
-    return "".join(pattern(piece) for piece in re.findall(r"\d+|\s+|…|[^\d\s…]+", line))
-
-
-class Operations(Page):
-    def setUp(self):
-        super().setUp()
-        self.addCleanup(self.end_what_pages_started)
-
-    def end_what_pages_started(self):
-        """Kills the processes running in this test's directory, such as nodes and producers that a page left behind."""
-        for name in filter(str.isdigit, os.listdir("/proc")):
-            try:
-                place = os.readlink(f"/proc/{name}/cwd")
-                if place == self.directory:
-                    os.kill(int(name), signal.SIGKILL)
-            except (FileNotFoundError, ProcessLookupError, PermissionError):
-                continue
-
-    def ours(self, text):
-        """Replaces the page's ports and directories with those of this test run."""
-        text = text.replace("/var/lib/martlet", os.path.join(self.directory, "var"))
-        # Use absolute paths, so that pgrep does not match the nodes of other test runs.
-        text = text.replace("$PWD/martlet-data", "martlet-data")
-        text = text.replace("martlet-data", os.path.join(self.directory, "martlet-data"))
-        text = text.replace("cluster-configs/", os.path.join(self.directory, "cluster-configs") + "/")
-        return on_our_ports(text)
-
-    def nodes(self, number=3):
-        self.up(BASE, "--nodes", str(number), directory=os.path.join(self.directory, "martlet-data"))
-
+class Operations(RunbookPage):
     def play(self, page):
         """Runs the page's commands, and returns their output by heading."""
         output = {}
@@ -163,7 +123,3 @@ class Operations(Page):
     def test_commands_in_the_failure_drills_guide_work(self):
         self.nodes()
         self.play("docs/operations/drills.md")
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

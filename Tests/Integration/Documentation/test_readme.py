@@ -10,8 +10,12 @@ import unittest
 import urllib.error
 import urllib.request
 
-from cluster import BINARY, ROOT
-from pages import BASE, LIMIT, Page, blocks, on_our_ports
+import pytest
+
+from support.cluster import BINARY, ROOT
+from support.pages import BASE, LIMIT, Page, blocks, on_our_ports
+
+pytestmark = pytest.mark.core
 
 
 class Pages(unittest.TestCase):
@@ -20,7 +24,7 @@ class Pages(unittest.TestCase):
             os.path.relpath(path, ROOT) for path in glob.glob(os.path.join(ROOT, "docs", "**", "*.md"), recursive=True)
         ]
         tests = ""
-        for path in glob.glob(os.path.join(ROOT, "Tests", "Integration", "test_*.py")):
+        for path in glob.glob(os.path.join(ROOT, "Tests", "Integration", "*", "test_*.py")):
             with open(path) as file:
                 tests += file.read()
         for page in pages:
@@ -89,14 +93,13 @@ class Readme(Page):
             command for page in ("docs/testing.md", "docs/performance.md") for command in sum(blocks(page).values(), [])
         )
         files = re.findall(r"\bTests/[\w/.]+", commands)
-        self.assertLessEqual({"Tests/Integration/run", "Tests/Bench/counts.py"}, set(files))
+        self.assertLessEqual({"Tests/Bench/counts.py"}, set(files))
         for file in files:
             self.assertTrue(os.path.exists(os.path.join(ROOT, file)), file)
-        tests = re.findall(r"\b(test_\w+)\.(\w+)\.(test_\w+)", commands)
-        self.assertGreaterEqual(len(tests), 2)
-        for module, suite, test in tests:
-            (path,) = glob.glob(os.path.join(ROOT, "Tests", "*", f"{module}.py"))
-            with open(path) as file:
+        tests = re.findall(r"\b(Tests/[\w/]+\.py)::(\w+)::(test_\w+)", commands)
+        self.assertGreaterEqual(len(tests), 1)
+        for path, suite, test in tests:
+            with open(os.path.join(ROOT, path)) as file:
                 self.assertRegex(file.read(), rf"(?s)class {suite}\(.*def {test}\(")
 
 

@@ -1,16 +1,15 @@
 """Tests the dead-letter topics of share groups (KIP-1191) with Kafka's KafkaShareConsumer."""
 
-import os
 import subprocess
 import unittest
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-import java_client
-from cluster import Cluster, run
-from raw_client import until
+from support import JAVA_PROGRAMS
+from support.clients import java_client
+from support.clients.raw_client import until
+from support.cluster import Cluster, run
 
-PROGRAMS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "Programs", "java")
 REJECTED, EXCEEDED = "Offset rejected by client.", "Offset delivery count exceeded the threshold."
 ENABLE = "errors.deadletterqueue.group.enable"
 
@@ -56,7 +55,7 @@ class DeadLetters(unittest.TestCase):
         self.assertEqual(producer.flush(60), 0)
 
     def consume(self, name):
-        command = [*java_client.command(PROGRAMS, "ShareConsumers"), "poison", self.cluster.bootstrap, name, name]
+        command = [*java_client.command(JAVA_PROGRAMS, "ShareConsumers"), "poison", self.cluster.bootstrap, name, name]
         done = subprocess.run(command, capture_output=True, text=True, timeout=180)
         self.assertEqual(done.returncode, 0, done.stderr[-3000:])
 
@@ -163,7 +162,3 @@ class DeadLetters(unittest.TestCase):
             self.dead_letters("crash"),
             [(None, None, self.headers("crash", 1, 1, REJECTED)), (None, None, self.headers("crash", 2, 2, EXCEEDED))],
         )
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -12,12 +12,10 @@ import threading
 import time
 import unittest
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "Integration"))
-
-import java_client  # noqa: E402
-from cluster import BINARY, Cluster, run  # noqa: E402
-from group_member import HEARTBEAT  # noqa: E402
+from support import JAVA_PROGRAMS
+from support.clients import java_client
+from support.clients.group_member import HEARTBEAT
+from support.cluster import BINARY, Cluster, run
 
 PARTITIONS = 6
 # The timeout of every wait, in seconds.
@@ -60,9 +58,9 @@ class Member:
         if client == "martlet":
             command = console_consumer(bootstrap, group.name, test.topic, group.protocol, test.SESSION)
         else:
-            program = [sys.executable, os.path.join(HERE, "group_member.py"), client]
+            program = [sys.executable, "-m", "support.clients.group_member", client]
             if client == "java":
-                program = java_client.command(os.path.join(HERE, "Programs", "java"), "Member")
+                program = java_client.command(JAVA_PROGRAMS, "Member")
             command = [
                 *program,
                 bootstrap,
@@ -316,7 +314,3 @@ class StaticMembers(GroupFaultCase):
             {name: owns for name, (_, owns) in before[0].items()},
         )
         self.finish()
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -4,18 +4,18 @@ Each member must receive the partitions in its rack, also after replicas move to
 """
 
 import json
-import os
 import subprocess
-import sys
 import tempfile
 import threading
 import time
-import unittest
 
-sys.path.insert(0, os.path.dirname(__file__))
+import pytest
 
-from cluster import BINARY, Cluster, run  # noqa: E402
-from group_case import GroupCase  # noqa: E402
+from support.clients.group_case import GroupCase
+from support.cluster import BINARY, Cluster, run
+
+pytestmark = pytest.mark.deferrable
+
 
 # Each partition has one replica, so it is in one rack.
 PLACES = [1, 2, 3, 1, 2, 3]
@@ -179,7 +179,3 @@ class GroupRacks(GroupCase):
 
     def test_swift_client_gets_a_rack_aware_assignment_with_the_consumer_protocol(self):
         self.check_swift_client("--group-protocol", "consumer")
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -1,14 +1,14 @@
 """Tests `consumer-groups` on librdkafka groups. The client must observe the changes that the tool makes."""
 
-import os
-import sys
 import tempfile
-import unittest
 
-sys.path.insert(0, os.path.dirname(__file__))
+import pytest
 
-from cluster import run  # noqa: E402
-from group_case import GroupCase  # noqa: E402
+from support.clients.group_case import GroupCase
+from support.cluster import run
+
+pytestmark = pytest.mark.deferrable
+
 
 # The timestamp of the first record. Each of the two partitions gets ten records, one second apart.
 MIDNIGHT = 1_767_225_600_000
@@ -153,7 +153,3 @@ class GroupTools(GroupCase):
             done = self.tool("--validate-regex", pattern, check=False)
             self.assertNotEqual(done.returncode, 0, pattern)
             self.assertIn(f"`{pattern}` is invalid", done.stdout)
-
-
-if __name__ == "__main__":
-    unittest.main()

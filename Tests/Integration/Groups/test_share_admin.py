@@ -1,15 +1,15 @@
 """Tests share groups (KIP-932) with Kafka's Admin client and a KafkaShareConsumer as the member."""
 
-import os
 import subprocess
-import sys
 import unittest
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "Integration"))
+import pytest
 
-import java_client  # noqa: E402
-from cluster import Cluster, run  # noqa: E402
+from support import JAVA_PROGRAMS
+from support.clients import java_client
+from support.cluster import Cluster, run
+
+pytestmark = pytest.mark.deferrable
 
 
 class ShareAdministration(unittest.TestCase):
@@ -23,7 +23,7 @@ class ShareAdministration(unittest.TestCase):
         cls.cluster.start()
 
     def run_java(self, program, *arguments):
-        command = java_client.command(os.path.join(HERE, "Programs", "java"), program)
+        command = java_client.command(JAVA_PROGRAMS, program)
         done = subprocess.run([*command, *arguments], capture_output=True, text=True, timeout=120)
         self.assertEqual(done.returncode, 0, done.stderr[-3000:])
 
@@ -46,7 +46,3 @@ class ShareAdministration(unittest.TestCase):
             "share.auto.offset.reset=earliest",
         )
         self.run_java("ShareOffsets", self.cluster.bootstrap, "again", "readers")
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -1,15 +1,11 @@
 """Tests share groups (KIP-932) with Kafka's KafkaShareConsumer."""
 
-import os
 import subprocess
-import sys
 import unittest
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "Integration"))
-
-import java_client  # noqa: E402
-from cluster import Cluster, run  # noqa: E402
+from support import JAVA_PROGRAMS
+from support.clients import java_client
+from support.cluster import Cluster, run
 
 
 class ShareConsumers(unittest.TestCase):
@@ -41,7 +37,7 @@ class ShareConsumers(unittest.TestCase):
             "--add-config",
             reported,
         )
-        command = java_client.command(os.path.join(HERE, "Programs", "java"), "ShareConsumers")
+        command = java_client.command(JAVA_PROGRAMS, "ShareConsumers")
         return topic, [*command, scenario, self.cluster.bootstrap, topic, group, *arguments]
 
     def run_scenario(self, scenario, **settings):
@@ -73,13 +69,7 @@ class ShareConsumers(unittest.TestCase):
         worker = subprocess.Popen(command, text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         self.addCleanup(worker.kill)
         writer = subprocess.Popen(
-            [
-                *java_client.command(os.path.join(HERE, "Programs", "java"), "Main"),
-                "produce",
-                self.cluster.bootstrap,
-                topic,
-                str(count),
-            ],
+            [*java_client.command(JAVA_PROGRAMS, "Main"), "produce", self.cluster.bootstrap, topic, str(count)],
             text=True,
             stdout=subprocess.DEVNULL,
         )
@@ -93,7 +83,3 @@ class ShareConsumers(unittest.TestCase):
         self.assertEqual(writer.wait(120), 0)
         _, errors = worker.communicate(timeout=180)
         self.assertEqual(worker.returncode, 0, errors[-3000:])
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

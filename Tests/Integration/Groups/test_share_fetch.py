@@ -1,18 +1,13 @@
 """Tests ShareFetch and ShareAcknowledge (KIP-932) with raw requests, for cases that clients do not expose."""
 
 import base64
-import os
 import re
-import sys
 import threading
 import time
 import unittest
 
-sys.path.insert(0, os.path.dirname(__file__))
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
-
-from cluster import Cluster, run  # noqa: E402
-from raw_client import RawClient  # noqa: E402
+from support.clients.raw_client import RawClient
+from support.cluster import Cluster, run
 
 NONE, UNKNOWN_TOPIC, INVALID_REQUEST, UNKNOWN_TOPIC_ID = 0, 3, 42, 100
 NOT_LEADER, TOPIC_DENIED, GROUP_DENIED = 6, 29, 30
@@ -386,7 +381,3 @@ class ShareFetch(unittest.TestCase):
                 errors = {response["ErrorCode"]} - {NONE} | {
                     part["ErrorCode"] for topic in response["Responses"] for part in topic["Partitions"]
                 }
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

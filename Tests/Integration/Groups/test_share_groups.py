@@ -1,11 +1,14 @@
 """Tests share group membership (KIP-932) with raw requests, for cases that clients do not expose."""
 
-import os
-import sys
-
-sys.path.insert(0, os.path.dirname(__file__))
-
-from raw_request_case import ANONYMOUS, GROUP_DENIED, NONE, NOT_FOUND, TOPIC_DENIED, UNSUPPORTED_VERSION, RawRequestCase  # noqa: E402
+from support.clients.raw_request_case import (
+    ANONYMOUS,
+    GROUP_DENIED,
+    NONE,
+    NOT_FOUND,
+    TOPIC_DENIED,
+    UNSUPPORTED_VERSION,
+    RawRequestCase,
+)
 
 
 class ShareGroups(RawRequestCase):
@@ -118,9 +121,3 @@ class ShareGroups(RawRequestCase):
         self.tool(*upgrade)
         self.until(lambda: self.described()["ErrorCode"] == NOT_FOUND, "share groups are enabled")
         self.join()
-
-
-if __name__ == "__main__":
-    import unittest
-
-    unittest.main(verbosity=2)

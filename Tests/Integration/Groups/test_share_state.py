@@ -3,14 +3,11 @@
 import base64
 import os
 import re
-import sys
 import time
 
-sys.path.insert(0, os.path.dirname(__file__))
-
-from cluster import run  # noqa: E402
-from group_case import GroupCase  # noqa: E402
-from raw_client import RawClient  # noqa: E402
+from support.clients.group_case import GroupCase
+from support.clients.raw_client import RawClient
+from support.cluster import run
 
 NONE, UNKNOWN_TOPIC, LOADING, NOT_AVAILABLE, NOT_COORDINATOR = 0, 3, 14, 15, 16
 INVALID_REQUEST, FENCED_LEADER, FENCED_STATE = 42, 74, 124

@@ -7,9 +7,13 @@ import threading
 import time
 import unittest
 
+import pytest
 from confluent_kafka import Producer
 
-from cluster import BINARY, Cluster, run
+from support.cluster import BINARY, Cluster, run
+
+pytestmark = pytest.mark.deferrable
+
 
 LIMIT = 60
 
@@ -387,7 +391,3 @@ class WithoutShareGroups(unittest.TestCase):
                 done = run(*words, "--bootstrap-server", cluster.bootstrap, check=False)
                 self.assertEqual(done.returncode, 1)
                 self.assertIn("The cluster has share groups disabled: share.version is 0.\n", done.stderr)
-
-
-if __name__ == "__main__":
-    unittest.main()

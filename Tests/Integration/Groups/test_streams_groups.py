@@ -3,13 +3,11 @@
 import glob
 import os
 import re
-import sys
 
+import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-sys.path.insert(0, os.path.dirname(__file__))
-
-from raw_request_case import (  # noqa: E402
+from support.clients.raw_request_case import (
     ANONYMOUS,
     GROUP_DENIED,
     NONE,
@@ -19,6 +17,9 @@ from raw_request_case import (  # noqa: E402
     RawRequestCase,
     run,
 )
+
+pytestmark = pytest.mark.deferrable
+
 
 INVALID_TOPOLOGY = 130
 MISSING_INTERNAL_TOPICS = 3

@@ -3,21 +3,21 @@
 The members are built from the client classes that Kafka Streams uses. Kafka's Admin client inspects the group.
 """
 
-import os
 import re
 import subprocess
-import sys
 import threading
 import unittest
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "Integration"))
+import pytest
 
-import java_client  # noqa: E402
-from cluster import Cluster, run  # noqa: E402
-from json_output import document  # noqa: E402
+from support import JAVA_PROGRAMS
+from support.clients import java_client
+from support.cluster import Cluster, run
+from support.json_output import document
 
-PROGRAMS = os.path.join(HERE, "Programs", "java")
+pytestmark = pytest.mark.deferrable
+
+
 LIMIT = 60
 INPUT = {f"0_{n}" for n in range(4)}
 COUNTS = {f"1_{n}" for n in range(3)}
@@ -32,7 +32,7 @@ class Member:
         # The latest group status and the latest partition counts by host that the member received.
         self.status, self.hosts = "", ""
         self.process = subprocess.Popen(
-            [*java_client.command(PROGRAMS, "StreamsMember"), *place, name, *mode],
+            [*java_client.command(JAVA_PROGRAMS, "StreamsMember"), *place, name, *mode],
             text=True,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
@@ -138,7 +138,7 @@ class StreamsMembers(unittest.TestCase):
     def administration(self, part):
         done = subprocess.run(
             [
-                *java_client.command(PROGRAMS, "StreamsAdministration"),
+                *java_client.command(JAVA_PROGRAMS, "StreamsAdministration"),
                 part,
                 self.cluster.bootstrap,
                 self.group,
@@ -317,7 +317,3 @@ class StreamsMembers(unittest.TestCase):
         self.assertEqual(
             (missing.returncode, missing.stdout), (1, f"\nError: Streams group '{self.group}' does not exist.\n")
         )
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

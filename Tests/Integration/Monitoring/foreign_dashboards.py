@@ -2,7 +2,7 @@
 
 The dashboards are not part of this repository, so the test suite does not include this module. Run it with:
 
-    MARTLET_FOREIGN_DASHBOARDS=DIRECTORY Tests/Integration/run BINARY foreign_dashboards
+    MARTLET_FOREIGN_DASHBOARDS=DIRECTORY .venv/bin/pytest Tests/Integration/Monitoring/foreign_dashboards.py
 """
 
 import glob
@@ -10,7 +10,7 @@ import json
 import os
 import re
 
-from test_monitoring import PrometheusTestCase, queries, variable_queries
+from support.monitoring.prometheus import PrometheusTestCase, queries, variable_queries
 
 
 class ForeignDashboards(PrometheusTestCase):

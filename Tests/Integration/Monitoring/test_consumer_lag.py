@@ -4,16 +4,16 @@ import collections
 import os
 import struct
 import time
-import unittest
 
+import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from cluster import Cluster, decode_binary, run
-from metrics_page import TIMEOUT, MetricsTestCase, select
-from raw_client import RawClient, commit_fields, frame
+from support.clients.raw_client import RawClient, commit_fields, frame
+from support.cluster import Cluster, decode_binary, run
+from support.monitoring.consumer_lag import DROPPED, LAG, SECONDS, LagTestCase
+from support.monitoring.metrics_page import TIMEOUT, select
 
-LAG, SECONDS, DROPPED = "kafka_consumergroup_lag", "martlet_consumergroup_lag_seconds", "martlet_metrics_dropped_series"
 SETTINGS = {
     "offsets_topic_num_partitions": 3,
     "transaction_state_log_num_partitions": 1,
@@ -29,29 +29,6 @@ def duplicates(samples):
         if name.startswith(("kafka_broker", "kafka_topic_", "kafka_consumergroup_", SECONDS))
     )
     return [series for series, count in counts.items() if count > 1]
-
-
-class LagTestCase(MetricsTestCase):
-    def expect_age(self, low, high, **labels):
-        def check():
-            ages = select(self.scrape(), SECONDS, **labels)
-            self.assertEqual(len(ages), 1)
-            self.assertTrue(low <= ages[0] <= high, ages)
-            return ages[0]
-
-        return self.eventually(check)
-
-    def configure(self, *arguments):
-        run(
-            "configs",
-            "--bootstrap-server",
-            self.cluster.bootstrap,
-            "--alter",
-            "--entity-type",
-            "brokers",
-            "--entity-default",
-            *arguments,
-        )
 
 
 class Lag(LagTestCase):
@@ -196,6 +173,7 @@ class Lag(LagTestCase):
         self.eventually(check)
 
 
+@pytest.mark.deferrable
 class Faults(LagTestCase):
     def start(self, nodes, **properties):
         self.cluster = Cluster(nodes, **SETTINGS, **properties)
@@ -293,6 +271,7 @@ class Faults(LagTestCase):
         self.expect([0, 0, 0], LAG, topic="secret")
 
 
+@pytest.mark.deferrable
 class Scale(LagTestCase):
     GROUPS = int(os.environ.get("MARTLET_LAG_GROUPS", "100"))
 
@@ -331,7 +310,3 @@ class Scale(LagTestCase):
             self.assertEqual(duplicates(samples), [])
 
         self.eventually(check)
-
-
-if __name__ == "__main__":
-    unittest.main()

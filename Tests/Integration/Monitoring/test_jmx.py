@@ -6,7 +6,7 @@ import subprocess
 import tempfile
 import unittest
 
-from cluster import BINARY, PORT_BASE, Cluster, run
+from support.cluster import BINARY, PORT_BASE, Cluster, run
 
 TOPICS = "kafka.server:type=BrokerTopicMetrics,name=MessagesInPerSec"
 REPLICAS = "kafka.server:type=ReplicaManager,name="
@@ -123,7 +123,3 @@ class Jmx(unittest.TestCase):
                 done = run("worker.properties", "--any", check=False, binary=link)
                 self.assertEqual((done.returncode, done.stdout, done.stderr.count("\n")), (1, "", 1))
                 self.assertIn(f"/opt/kafka/bin/{name} ", done.stderr)
-
-
-if __name__ == "__main__":
-    unittest.main()

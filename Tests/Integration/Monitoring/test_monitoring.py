@@ -1,20 +1,17 @@
 """The dashboard, the alert rules and the Prometheus configuration in docker/monitoring, with a real Prometheus."""
 
-import json
 import os
 import re
 import subprocess
 import tempfile
 import unittest
-import urllib.parse
-import urllib.request
 
-import yaml
+import pytest
 
-from cluster import PORT_BASE, ROOT, Cluster
-from metrics_page import TIMEOUT, MetricsTestCase
+from support.cluster import ROOT
+from support.monitoring.metrics_page import TIMEOUT
+from support.monitoring.prometheus import MONITORING, PrometheusTestCase, load, queries, rules, save, variable_queries
 
-MONITORING = os.path.join(ROOT, "docker", "monitoring")
 CONTROLLER, STATE = "kafka_controller_kafkacontroller_", "kafka_server_kafkaserver_brokerstate"
 # The values of a healthy node, as series in promtool's notation.
 HEALTHY = {
@@ -91,42 +88,6 @@ FAULTS = [
 ]
 
 
-def load(name):
-    with open(os.path.join(MONITORING, name)) as file:
-        return yaml.safe_load(file)
-
-
-def save(path, value):
-    with open(path, "w") as file:
-        json.dump(value, file)
-    return path
-
-
-def rules(document):
-    return [rule for group in document["groups"] for rule in group["rules"]]
-
-
-def queries(value):
-    """Returns the queries of all panels of a dashboard."""
-    if isinstance(value, list):
-        return [query for each in value for query in queries(each)]
-    if not isinstance(value, dict):
-        return []
-    return ([value["expr"]] if "expr" in value else []) + queries(list(value.values()))
-
-
-def variable_queries(dashboard):
-    """Returns, for each variable of a dashboard, a query that has a result if the variable has a value."""
-    found = []
-    for variable in dashboard["templating"]["list"]:
-        query = variable["query"]["query"] if isinstance(variable["query"], dict) else variable["query"]
-        if match := re.fullmatch(r"label_values\((.*), *(\w+)\)", query):
-            found.append(f"count by ({match[2]}) ({match[1]}) unless vector(0)")
-        elif match := re.fullmatch(r"query_result\((.*)\)", query):
-            found.append(match[1])
-    return found
-
-
 def series(name):
     """Adds the labels of the scrape target to a metric's name, which may already have labels."""
     return (name[:-1] + ", " if name.endswith("}") else name + "{") + 'job="martlet", instance="node"}'
@@ -197,98 +158,7 @@ class Files(unittest.TestCase):
         )
 
 
-class PrometheusTestCase(MetricsTestCase):
-    """Prometheus runs the shipped configuration, except for its targets, its intervals and the rules' `for`."""
-
-    ADDRESS = f"127.0.0.1:{PORT_BASE + 90}"
-    VARIABLES = {
-        "__rate_interval": "1m",
-        "job": "martlet",
-        "instance": ".*",
-        "topic": ".*",
-        "group": ".*",
-        "kubernetes_namespace": "kafka",
-        "strimzi_cluster_name": "martlet",
-        **dict.fromkeys(["consumergroup", "kafka_broker", "kraft_node", "kafka_topic", "kafka_partition"], ".*"),
-    }
-
-    def setUp(self):
-        self.cluster = Cluster(3, offsets_topic_num_partitions=3, group_initial_rebalance_delay_ms=0)
-        self.addCleanup(self.cluster.stop)
-        self.cluster.start(TIMEOUT).create_topic("orders", 3)
-        self.start_prometheus()
-        self.produce("orders", 0, [0])
-        self.reader = self.consumer("billing")
-        self.reader.subscribe(["orders"])
-        self.consume()
-
-    def consume(self):
-        self.assertIsNone(self.reader.poll(TIMEOUT).error())
-        self.reader.commit(asynchronous=False)
-
-    def start_prometheus(self):
-        directory, configuration, alerts = self.cluster.directory, load("prometheus.yaml"), load("alerts.yaml")
-        for rule in rules(alerts):
-            rule.pop("for", None)
-        save(os.path.join(directory, "alerts.yaml"), alerts)
-        configuration["global"] = {"scrape_interval": "2s", "evaluation_interval": "1s"}
-        # The labels that docs/operations/monitoring.md lists for Strimzi's dashboards.
-        configuration["scrape_configs"][0]["static_configs"] = [
-            {
-                "targets": [f"127.0.0.1:{self.cluster.http_port(number)}"],
-                "labels": {
-                    "namespace": "kafka",
-                    "container": "kafka",
-                    "strimzi_io_cluster": "martlet",
-                    "strimzi_io_name": "martlet-kafka",
-                    "kubernetes_pod_name": f"martlet-{number}",
-                },
-            }
-            for number in self.cluster.nodes
-        ]
-        with open(os.path.join(directory, "prometheus.log"), "wb") as log:
-            process = subprocess.Popen(
-                [
-                    "prometheus",
-                    "--config.file",
-                    save(os.path.join(directory, "prometheus.yaml"), configuration),
-                    "--storage.tsdb.path",
-                    os.path.join(directory, "tsdb"),
-                    "--web.listen-address",
-                    self.ADDRESS,
-                ],
-                stdout=log,
-                stderr=log,
-            )
-        self.addCleanup(process.wait)
-        self.addCleanup(process.kill)
-
-    def query(self, query, **variables):
-        """Returns the result of an instant query, after replacing Grafana's variables."""
-        query = re.sub(r"\$(\w+)", lambda match: {**self.VARIABLES, **variables}[match[1]], query)
-        try:
-            with urllib.request.urlopen(
-                f"http://{self.ADDRESS}/api/v1/query?{urllib.parse.urlencode({'query': query})}"
-            ) as response:
-                return json.load(response)["data"]["result"]
-        except OSError as error:
-            self.fail(f"{query}: {error}")
-
-    def expect_data(self, all_queries, **variables):
-        self.eventually(
-            lambda: self.assertEqual([each for each in all_queries if not self.query(each, **variables)], [])
-        )
-
-    def expect_alerts(self, *names):
-        # The disk and the load of the test machine may cause these.
-        query = 'ALERTS{alertstate="firing", alertname!~"MartletDiskNearlyFull|MartletEventLoopsBusy"}'
-        self.eventually(
-            lambda: self.assertEqual(
-                {each["metric"]["alertname"] for each in self.query(query)}, {f"Martlet{name}" for name in names}
-            )
-        )
-
-
+@pytest.mark.deferrable
 class WithPrometheus(PrometheusTestCase):
     def test_every_query_of_the_dashboard_and_every_metric_of_the_alerts_returns_data(self):
         dashboard = load("dashboard.json")
@@ -332,7 +202,3 @@ class WithPrometheus(PrometheusTestCase):
         self.cluster.nodes[1].kill()
         self.cluster.nodes[2].kill()
         self.expect_data(['ALERTS{alertname="MartletNoActiveController", alertstate="firing"}'])
-
-
-if __name__ == "__main__":
-    unittest.main()

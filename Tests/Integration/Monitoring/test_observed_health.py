@@ -3,9 +3,9 @@
 import json
 import unittest
 
-from cluster import PORT_BASE, Cluster, run
-from console_client import ConsoleClient
-from databases import eventually
+from support.cluster import PORT_BASE, Cluster, run
+from support.connect.databases import eventually
+from support.console.console_client import ConsoleClient
 
 
 def status(servers):

@@ -17,9 +17,9 @@ import unittest
 import urllib.error
 import urllib.request
 
-from cluster import BINARY, PORT_BASE, decode_binary, decode_binary_at, run
-from databases import eventually
-from raw_client import frame
+from support.clients.raw_client import frame
+from support.cluster import BINARY, PORT_BASE, decode_binary, decode_binary_at, run
+from support.connect.databases import eventually
 
 PORT = PORT_BASE + 60
 
@@ -292,7 +292,3 @@ class Container(unittest.TestCase):
         self.assertIn("many for configuration num.partitions", self.rejection(self.environment(TMPDIR=self.directory)))
         with open(path) as file:
             self.assertEqual(file.read(), "num.partitions=many\n")
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -20,10 +20,10 @@ import yaml
 from confluent_kafka import KafkaException, Producer
 from confluent_kafka.admin import AdminClient
 
-from bridged_cluster import ISOLATED, missing_prerequisite
-from certificates import Certificates
-from cluster import ROOT, run
-from kubelet import Kubelet, matches, read, write
+from support.bridged_cluster import ISOLATED, missing_prerequisite
+from support.cluster import ROOT, run
+from support.kubelet import Kubelet, matches, read, write
+from support.security.certificates import Certificates
 
 CHART = os.path.join(ROOT, "docker", "helm", "martlet")
 HELM = shutil.which("helm") or shutil.which("helm", path=os.path.join(ROOT, ".build", "helm", "bin"))

@@ -4,10 +4,10 @@ import os
 import tempfile
 import unittest
 
-from cluster import BINARY, Cluster, port_is_free, run
-from console_client import ConsoleClient
-from databases import eventually
-from standalone_worker import StandaloneWorker
+from support.cluster import BINARY, Cluster, port_is_free, run
+from support.connect.databases import eventually
+from support.connect.standalone_worker import StandaloneWorker
+from support.console.console_client import ConsoleClient
 
 OPTIONAL = [
     "libpq.so.5",
@@ -67,7 +67,3 @@ class WithoutOptionalLibraries(unittest.TestCase):
         )
         self.assertEqual(status, 400)
         self.assertIn("libpq", body["message"])
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -8,8 +8,13 @@ import subprocess
 import tempfile
 import unittest
 
-from cluster import BINARY, ROOT, run
-from pages import BASE, Page, blocks, on_our_ports
+import pytest
+
+from support.cluster import BINARY, ROOT, run
+from support.pages import BASE, Page, blocks, on_our_ports
+
+pytestmark = pytest.mark.deferrable
+
 
 TIMEOUT = 180
 

@@ -6,8 +6,8 @@ import os
 import sys
 import unittest
 
-from cluster import ROOT, run
-from logins import in_base64
+from support.cluster import ROOT, run
+from support.security.logins import in_base64
 
 sys.path += [os.path.join(ROOT, "Tests", "Fuzz"), os.path.join(ROOT, "Tests", "Formats", "WireMessagesTests")]
 

@@ -12,11 +12,15 @@ import sys
 import unittest
 import uuid
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Formats", "WireMessagesTests"))
+from support import ROOT
+
+sys.path.insert(0, os.path.join(ROOT, "Tests", "Formats", "WireMessagesTests"))
 
 import independent_codec  # noqa: E402
 from kafka.protocol.api_message import ApiMessage  # noqa: E402
 from kafka.protocol.schemas import BaseField  # noqa: E402
+
+from support.clients.codec_comparison import FieldByField
 
 # Fields that have a different name in kafka-python.
 RENAMED = {
@@ -56,26 +60,6 @@ def plain(value):
 def bits(operations):
     """Converts a set of bit positions to an integer. None means that only bit 31 is set."""
     return sum(1 << bit for bit in ({31} if operations is None else operations))
-
-
-class FieldByField:
-    """A mixin that compares a value from the independent codec with another client's decoding of the same bytes."""
-
-    def compare(self, message, fields, value, theirs, version, path):
-        """Compares every field that exists in `version`, matching fields by name."""
-        for field in fields:
-            if not independent_codec.within(version, field["versions"]):
-                continue
-            found, wanted = self.found(theirs, field["name"]), value[field["name"]]
-            here = f"{path}.{field['name']}"
-            members = message["members"].get(field["type"])
-            if members and wanted is not None:
-                pairs = list(zip(wanted, found)) if field["array"] else [(wanted, found)]
-                self.assertEqual(len(pairs), len(wanted) if field["array"] else 1, here)
-                for ours, their in pairs:
-                    self.compare(message, members, ours, their, version, here)
-            else:
-                self.compare_plain(found, wanted, here)
 
 
 class Codec(FieldByField, unittest.TestCase):

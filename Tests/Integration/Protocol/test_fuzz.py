@@ -5,7 +5,7 @@ import re
 import subprocess
 import unittest
 
-from cluster import BINARY, PORT_BASE, ROOT
+from support.cluster import BINARY, PORT_BASE, ROOT
 
 
 class Fuzzer(unittest.TestCase):

@@ -1,14 +1,10 @@
 """Names that are equivalent in Unicode but differ in their bytes are different names, as in Kafka."""
 
-import os
-import sys
 import unittest
 
-sys.path.insert(0, os.path.dirname(__file__))
-
-from logins import LoginCluster  # noqa: E402
-from raw_client import RawClient  # noqa: E402
-from raw_request_case import RawRequestCase  # noqa: E402
+from support.clients.raw_client import RawClient
+from support.clients.raw_request_case import RawRequestCase
+from support.security.logins import LoginCluster
 
 # U+212A KELVIN SIGN is canonically equivalent to K.
 KELVIN = "\u212a"

@@ -1,13 +1,9 @@
 """Tests the API versions and metadata versions that Kafka 4.4 added, with raw requests."""
 
-import os
-import sys
 import unittest
 
-sys.path.insert(0, os.path.dirname(__file__))
-
-from cluster import Cluster, run  # noqa: E402
-from raw_client import RawClient, until  # noqa: E402
+from support.clients.raw_client import RawClient, until
+from support.cluster import Cluster, run
 
 NONE, ILLEGAL_GENERATION, TOPIC_DENIED, UNSUPPORTED_VERSION, INVALID_CONFIG, INVALID_REQUEST = 0, 22, 29, 35, 40, 42
 GROUP_NOT_FOUND, UNKNOWN_TOPIC_ID, STALE_MEMBER_EPOCH, REBOOTSTRAP_REQUIRED = 69, 100, 113, 129
@@ -309,7 +305,3 @@ class ControllerUnregistration(unittest.TestCase):
         until(lambda: other not in registered(), "the registration is removed")
         again = tool("metadata-quorum", *removal, check=False)
         self.assertIn("cluster unregister-controller --id", again.stdout + again.stderr)
-
-
-if __name__ == "__main__":
-    unittest.main()

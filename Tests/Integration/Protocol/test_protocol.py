@@ -1,7 +1,5 @@
 """Tests the broker's responses to individual requests, which are encoded with kafka-python's message schemas."""
 
-import os
-import sys
 import time
 import unittest
 import uuid
@@ -10,15 +8,17 @@ import kafka.protocol.admin as admin
 import kafka.protocol.consumer as consumer
 import kafka.protocol.metadata as metadata
 import kafka.protocol.producer as producing
+import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 from kafka.record.memory_records import MemoryRecordsBuilder
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
+from support.clients.raw_client import RawClient, sized
+from support.clients.request_specs import RequestSpec
+from support.cluster import Cluster, run
 
-from cluster import Cluster, run  # noqa: E402
-from raw_client import RawClient, sized  # noqa: E402
-from request_specs import RequestSpec  # noqa: E402
+pytestmark = pytest.mark.core
+
 
 NONE, OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC, NOT_LEADER, UNSUPPORTED = 0, 1, 3, 6, 35
 INVALID_REQUEST, SESSION_NOT_FOUND, SESSION_EPOCH, FENCED_EPOCH, UNKNOWN_EPOCH = 42, 70, 71, 74, 75
@@ -821,7 +821,3 @@ class ReplicaSessions(unittest.TestCase):
                 client.delete_topics([name])[name].result(30)
             for node in cluster.nodes.values():
                 self.assertNotIn("FETCH_SESSION_ID_NOT_FOUND", node.tail(10_000))
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -1,16 +1,12 @@
 """Small requests cost a node bounded memory, and other clients are served meanwhile (decisions 0074 and 0075)."""
 
-import os
 import re
 import select
 import struct
-import sys
 import unittest
 
-sys.path.insert(0, os.path.dirname(__file__))
-
-from cluster import Cluster  # noqa: E402
-from raw_client import RawClient, batch, decode, frame, record, until, zigzag  # noqa: E402
+from support.clients.raw_client import RawClient, batch, decode, frame, record, until, zigzag
+from support.cluster import Cluster
 
 MEMORY_MAX = 600 << 20
 ZSTD, INVALID_REQUEST, POLICY_VIOLATION = 4, 42, 44

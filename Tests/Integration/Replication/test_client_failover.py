@@ -3,10 +3,15 @@
 import time
 import unittest
 
-import client_failover
-from checker import longest_gap
-from cluster import Cluster
-from log_format import offending_lines
+import pytest
+
+from support.checker import longest_gap
+from support.clients import client_failover
+from support.cluster import Cluster
+from support.log_format import offending_lines
+
+pytestmark = pytest.mark.deferrable
+
 
 # Shorter than every client's request timeout, so a client meets it only if the brokers redirect it.
 REDIRECTED = 20
@@ -87,7 +92,3 @@ class Harness(unittest.TestCase):
         ]
         right = [prefix + fields for fields in ("peer=127.0.0.1:9092", "took=12ms", "file=/data/00000.log")]
         self.assertEqual(offending_lines(wrong + right), wrong)
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -8,8 +8,13 @@ import os
 import time
 import unittest
 
-from checker import Load, check
-from cluster import Cluster
+import pytest
+
+from support.checker import Load, check
+from support.cluster import Cluster
+
+pytestmark = pytest.mark.core
+
 
 # Writes that have not resumed after this many seconds count as stuck.
 WAIT_LIMIT = 20
@@ -104,7 +109,3 @@ class Failover(unittest.TestCase):
                 node.start()
                 node.wait_ready()
         self.finish(since)
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -7,9 +7,13 @@ import threading
 import time
 import unittest
 
+import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from cluster import BINARY, Cluster
+from support.cluster import BINARY, Cluster
+
+pytestmark = pytest.mark.deferrable
+
 
 LIMIT = 60
 SELECTOR = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
@@ -127,7 +131,3 @@ class FollowerFetching(unittest.TestCase):
             self.eventually(f"record {number}", lambda: len(values) == number + 1, limit=15)
         self.assertEqual(values, list(range(20)))
         self.assertGreater(self.sent(self.near), 0)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -5,11 +5,15 @@ import re
 import time
 import unittest
 
+import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient
 
-from checker import read_all
-from cluster import Cluster, run
+from support.checker import read_all
+from support.cluster import Cluster, run
+
+pytestmark = pytest.mark.deferrable
+
 
 PARTITIONS = 240
 
@@ -78,7 +82,3 @@ class IdleFollowers(unittest.TestCase):
         self.wait_for(lambda: self.counts()[1] >= begun + fetches, "no follower is fetching")
         now = self.counts()
         return (now[0] - looks) / (now[1] - begun)
-
-
-if __name__ == "__main__":
-    unittest.main()

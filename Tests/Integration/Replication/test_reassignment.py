@@ -8,8 +8,8 @@ import unittest
 
 from confluent_kafka import Producer
 
-from checker import Load, check, read_all
-from cluster import Cluster, run
+from support.checker import Load, check, read_all
+from support.cluster import Cluster, run
 
 
 class Reassignment(unittest.TestCase):
@@ -357,7 +357,3 @@ class Reassignment(unittest.TestCase):
         self.assertEqual(cluster("unregister", "--id", "3"), ["Broker 3 is no longer registered."])
         rows = cluster("list-endpoints", "--include-fenced-brokers")
         self.assertEqual([row.split()[0] for row in rows[1:]], ["1", "2"])
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -3,12 +3,12 @@
 import os
 import re
 
-from browser import BrowserTestCase
-from console_client import ConsoleClient
-from json_output import document
-from test_corruption import flip
-from test_missing_segments import SIZE, MissingSegmentsCase, segments
-from test_set_aside import NO_CHECKPOINTS, batches, data, restart, wait, write
+from support.console.browser import BrowserTestCase
+from support.console.console_client import ConsoleClient
+from support.json_output import document
+from support.storage.corruption import flip
+from support.storage.missing_segments import SIZE, MissingSegmentsCase, segments
+from support.storage.set_aside import NO_CHECKPOINTS, batches, data, restart, wait, write
 
 
 class RecordLossCase(MissingSegmentsCase):

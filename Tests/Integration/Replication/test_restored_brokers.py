@@ -7,11 +7,11 @@ import shutil
 import time
 import unittest
 
-import test_operations
-from cluster import Cluster, Node, run
-from pages import Page, play
-from test_quorum_changes import poll_until
-from test_roles import consume, produce
+from support import runbooks
+from support.clients.plain_records import consume, produce
+from support.cluster import Cluster, Node, run
+from support.pages import play
+from support.quorum import poll_until
 
 CONTROLLER = 9
 # The tests of the wait itself must not depend on how quickly a loaded machine restarts the other brokers.
@@ -366,22 +366,17 @@ class DuplicateCombinedNodes(unittest.TestCase):
             self.assertNotIn("quorumRoleChanged", log_of(clone).partition("duplicateBrokerID")[2])
 
 
-class Runbook(Page):
+class Runbook(runbooks.RunbookPage):
     """Runs the commands of two sections of the disaster recovery runbook, and checks the output that they show."""
 
-    ours = test_operations.Operations.ours
-    nodes = test_operations.Operations.nodes
-    end_what_pages_started = test_operations.Operations.end_what_pages_started
-
     def play_section(self, heading):
-        self.addCleanup(self.end_what_pages_started)
         self.nodes()
         blocks = [block for block in play("docs/operations/disaster-recovery.md") if block.heading == heading]
         self.assertTrue(blocks)
         for block in blocks:
-            output = self.shell(f"exec 2>&1\n{self.path}{self.ours(block.script)}", timeout=test_operations.LIMIT)
+            output = self.shell(f"exec 2>&1\n{self.path}{self.ours(block.script)}", timeout=runbooks.LIMIT)
             for line in block.output:
-                self.assertRegex(output, test_operations.masked(self.ours(line)), block.script)
+                self.assertRegex(output, runbooks.masked(self.ours(line)), block.script)
         return output
 
     def test_commands_for_a_broker_that_returns_from_a_snapshot_keep_all_records(self):
@@ -389,7 +384,3 @@ class Runbook(Page):
 
     def test_commands_for_two_brokers_with_the_same_id_work(self):
         self.play_section("Two brokers have the same ID")
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -2,7 +2,11 @@
 
 import unittest
 
-from cluster import Cluster, run
+import pytest
+
+from support.cluster import Cluster, run
+
+pytestmark = pytest.mark.core
 
 
 class Throttles(unittest.TestCase):
@@ -13,7 +17,3 @@ class Throttles(unittest.TestCase):
             self.assertNotIn("throttled.rate", run(*command, "--describe", "--all").stdout)
             run(*command, "--alter", "--add-config", "leader.replication.throttled.rate=1000")
             self.assertIn("leader.replication.throttled.rate=1000", run(*command, "--describe", "--all").stdout)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -6,9 +6,9 @@ import unittest
 
 from confluent_kafka import Producer
 
-from bridged_cluster import BridgedCluster, isolated
-from cluster import Cluster, run
-from databases import eventually
+from support.bridged_cluster import BridgedCluster, isolated
+from support.cluster import Cluster, run
+from support.connect.databases import eventually
 
 # A preferred leader election runs every second, so that it would soon undo a leader change.
 SETTINGS = {"leader_imbalance_check_interval_seconds": 1}

@@ -2,7 +2,6 @@
 
 import concurrent.futures
 import contextlib
-import glob
 import io
 import json
 import math
@@ -15,15 +14,16 @@ import time
 import unittest
 import unittest.mock
 
-from cluster import ROOT
+from support.cluster import ROOT
 
-sys.path.append(os.path.join(ROOT, "Tests", "Runner"))
 sys.path.append(os.path.join(ROOT, "Tests", "Mutants"))
 
+
+import admission
 import build_progress
+import isolation
 import jobs
 import mutants
-import priorities
 import release_check
 import scheduler
 import stages
@@ -35,44 +35,24 @@ def job(name="job", command="true", **attributes):
     return created
 
 
-class Priorities(unittest.TestCase):
-    def test_every_deferrable_module_and_component_path_exists(self):
-        modules = {os.path.basename(path)[:-3] for path in glob.glob(os.path.join(ROOT, "Tests", "*", "test_*.py"))}
-        self.assertEqual(priorities.DEFERRABLE - modules, set())
-        for component in priorities.COMPONENTS.values():
-            for path in component.paths:
-                self.assertTrue(os.path.exists(os.path.join(ROOT, path)), path)
-
-    def test_the_modules_of_a_changed_component_run_first(self):
-        order = priorities.in_order(priorities.DEFERRABLE, ["Sources/Schemas/SchemaFormats/SchemaFormats.md"], "commit")
-        affected = set(priorities.COMPONENTS["schemas"].deferrable)
-        self.assertEqual(set(order[: len(affected)]), affected)
-
-    def test_a_changed_test_module_runs_first(self):
-        self.assertEqual(
-            priorities.in_order(priorities.DEFERRABLE, ["Tests/Integration/test_up.py"], "a")[0], "test_up"
-        )
-
-    def test_every_deferrable_module_runs_first_at_some_commit(self):
-        first = {priorities.in_order(priorities.DEFERRABLE, [], str(commit))[0] for commit in range(1000)}
-        self.assertEqual(first, priorities.DEFERRABLE)
-
-
 class Admission(unittest.TestCase):
-    def admits(self, candidate, running, has_spare_capacity=False, is_isolated=True):
-        return scheduler.may_start(candidate, running, has_spare_capacity, is_isolated, processors=2)
+    def admits(self, candidate, running):
+        return scheduler.may_start(candidate, running, processors=2)
 
     def test_more_jobs_than_processors_start_only_while_the_processors_have_spare_capacity(self):
-        self.assertTrue(self.admits(job(), [job()]))
-        self.assertFalse(self.admits(job(), [job()] * 2))
-        self.assertTrue(self.admits(job(), [job()] * 2, has_spare_capacity=True))
-        self.assertFalse(self.admits(job(), [job()] * 2 * scheduler.JOBS_PER_PROCESSOR_MAX, has_spare_capacity=True))
+        directory = self.enterContext(tempfile.TemporaryDirectory())
+        self.enterContext(unittest.mock.patch.object(admission, "SAMPLE_SECONDS", 0))
+        utilization = self.enterContext(unittest.mock.patch.object(admission.Utilization, "since_last_call"))
+        utilization.side_effect = [1, admission.UTILIZATION_MAX, 0.5]
+        with admission.admitted(directory, "a", processors=2), admission.admitted(directory, "b", processors=2):
+            self.assertEqual(utilization.call_count, 0)
+            with admission.admitted(directory, "c", processors=2):
+                self.assertEqual((utilization.call_count, admission.count_running(directory)), (3, 3))
+        self.assertEqual(admission.count_running(directory), 0)
 
-    def test_jobs_with_the_same_ports_run_concurrently_only_in_their_own_namespaces(self):
-        running = [job(port_range="integration")]
-        self.assertTrue(self.admits(job(port_range="integration"), running))
-        self.assertFalse(self.admits(job(port_range="integration"), running, is_isolated=False))
-        self.assertTrue(self.admits(job(port_range="conformance"), running, is_isolated=False))
+    def test_concurrent_test_processes_reserve_different_port_ranges(self):
+        with isolation.reserved_port_range() as first, isolation.reserved_port_range() as second:
+            self.assertNotEqual(first, second)
 
     def test_background_jobs_do_not_delay_other_jobs(self):
         running = [job(is_background=True)] * 2
@@ -311,7 +291,3 @@ class IncrementalBuilds(unittest.TestCase):
         for name, direct in uses.items():
             for dependency in direct:
                 self.assertLessEqual(uses[dependency], direct, f"{name} uses {dependency}")
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -10,27 +10,18 @@ import subprocess
 import avro.compatibility
 import avro.schema
 import fastavro
+import pytest
 
-from avro_generator import Generator, slots
-from schema_scenarios import SchemaCase, mutate, schema
-from serde_scenarios import Scenarios
-from swift_client import program
+from support.clients.swift_client import program
+from support.schemas.avro_generator import Generator, record, slots
+from support.schemas.schema_scenarios import SchemaCase, mutate, schema
+from support.schemas.serde_scenarios import Scenarios
 
 CODECS = ["null", "deflate", "snappy", "zstandard"]
 
 
 def parsed(definition, **options):
     return schema("AVRO", definition, **options)
-
-
-def record(*fields, name="R", **attributes):
-    """Returns a record schema. Each field is a name, a type, and optionally a dictionary of further attributes."""
-    return {
-        "type": "record",
-        "name": name,
-        **attributes,
-        "fields": [{"name": field[0], "type": field[1], **(field[2] if field[2:] else {})} for field in fields],
-    }
 
 
 def enum(symbols, **attributes):
@@ -232,6 +223,7 @@ class Differential(AvroCase):
         self.assertEqual(self.decode(parsed('"bytes"'), b"ab")["value"], '"ab"')
 
 
+@pytest.mark.deferrable
 class ManySeeds(Differential):
     rounds = 1000
 
@@ -363,6 +355,7 @@ class HostileInput(AvroCase):
             self.assertEqual([found["kind"] for found in self.compare(writer, reader)], ["TYPE_MISMATCH"])
 
 
+@pytest.mark.deferrable
 class Fuzzing(AvroCase):
     rounds = 400
 

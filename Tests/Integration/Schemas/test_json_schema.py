@@ -6,8 +6,10 @@ import random
 import sys
 
 import jsonschema
+import pytest
 
-from schema_scenarios import SchemaCase, mutate, schema
+from support.schemas.json_schema_generator import INTEGER, NUMBER, STRING, random_instance, random_schema, record
+from support.schemas.schema_scenarios import SchemaCase, mutate, schema
 
 SUITE = pathlib.Path(sys.prefix) / "json-schema-suite"
 DRAFTS = {
@@ -17,15 +19,10 @@ DRAFTS = {
     "draft2019-09": "https://json-schema.org/draft/2019-09/schema",
     "draft2020-12": "https://json-schema.org/draft/2020-12/schema",
 }
-STRING, INTEGER, NUMBER = {"type": "string"}, {"type": "integer"}, {"type": "number"}
 
 
 def of(document, **options):
     return schema("JSON", json.dumps(document), **options)
-
-
-def record(properties, **keywords):
-    return {"type": "object", "properties": properties, **keywords}
 
 
 def closed(properties, **keywords):
@@ -168,35 +165,7 @@ class Compatibility(SchemaCase):
         self.assertGreater(compatible, 40)
 
 
-def random_schema(generator, depth):
-    def some(**keywords):
-        return {name: value for name, value in keywords.items() if generator.random() < 0.3}
-
-    def child():
-        return random_schema(generator, depth - 1)
-
-    kind = generator.randrange(7 if depth else 3)
-    if kind == 0:
-        return {**STRING, **some(maxLength=generator.randint(0, 3), enum=generator.sample(["", "a", "bb"], 2))}
-    if kind in (1, 2):
-        return {**generator.choice([INTEGER, NUMBER]), **some(minimum=generator.randint(0, 2), multipleOf=2)}
-    if kind == 3:
-        return {"type": "array", **some(items=child(), maxItems=1)}
-    if kind == 4:
-        return {"anyOf": [child() for _ in range(generator.randint(1, 3))]}
-    properties = some(a=child(), b=child())
-    return record(properties, **some(additionalProperties=generator.choice([False, STRING]), required=list(properties)))
-
-
-def random_instance(generator, depth):
-    kind = generator.randrange(4 if depth else 2)
-    if kind == 2:
-        return [random_instance(generator, depth - 1) for _ in range(generator.randint(0, 2))]
-    if kind == 3:
-        return {name: random_instance(generator, depth - 1) for name in "abc" if generator.random() < 0.4}
-    return generator.choice(["", "a", "bb", "long", 0, 1, 2, 1.5, None])
-
-
+@pytest.mark.deferrable
 class HostileInput(SchemaCase):
     def test_an_invalid_json_schema_is_rejected_with_an_error_that_names_the_cause(self):
         cases = [

@@ -8,10 +8,11 @@ import unittest
 
 from google.protobuf import descriptor_pb2
 
-import java_client
-from cluster import Cluster
-from protobuf_rewrites import SCHEMAS, message_option, proto2
-from schema_registry import FAST_GROUPS, Rest, registry_port, wait_until
+from support import TEST_PROGRAMS
+from support.clients import java_client
+from support.cluster import Cluster
+from support.schemas.protobuf_rewrites import SCHEMAS, message_option, proto2
+from support.schemas.schema_registry import FAST_GROUPS, Rest, registry_port, wait_until
 
 # The library's normalization changes the meaning of these schemas: it rounds numbers to three decimal places, drops the
 # brackets of an extension, and reorders the constants of an enum although the first constant is the default.
@@ -50,7 +51,7 @@ def declarations(scope, prefix):
 class ConfluentLibrary(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        command = java_client.command(os.path.join(os.path.dirname(__file__), "ProtobufLibrary"), "ProtobufForms")
+        command = java_client.command(os.path.join(TEST_PROGRAMS, "ProtobufLibrary"), "ProtobufForms")
         done = subprocess.run(
             command, input=json.dumps(list(SCHEMAS.values())).encode(), capture_output=True, timeout=300
         )

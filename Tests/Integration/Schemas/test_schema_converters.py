@@ -8,12 +8,12 @@ import os
 import random
 from decimal import Decimal
 
-import debezium_cases
-from databases import PostgreSQL, eventually
-from schema_scenarios import mutate
-from serde_scenarios import ORDER, ORDER_SCHEMAS, REGISTRY_URL, RegistryCase, Scenarios, forward
-from sink_test_case import DEAD_LETTERS, SinkTestCase, dotted
-from test_avro_schema import record
+from support.connect import debezium_cases
+from support.connect.databases import PostgreSQL, eventually
+from support.connect.sink_test_case import DEAD_LETTERS, SinkTestCase, dotted
+from support.schemas.avro_generator import record
+from support.schemas.schema_scenarios import mutate
+from support.schemas.serde_scenarios import ORDER, ORDER_SCHEMAS, REGISTRY_URL, RegistryCase, Scenarios, forward
 
 CLASSES = {
     "avro": "io.confluent.connect.avro.AvroConverter",

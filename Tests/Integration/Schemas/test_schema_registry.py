@@ -8,8 +8,8 @@ import unittest
 
 from confluent_kafka import Producer
 
-from cluster import Cluster, run
-from schema_registry import FAST_GROUPS, Rest, record_schema, registry_port, wait_until
+from support.cluster import Cluster, run
+from support.schemas.schema_registry import FAST_GROUPS, Rest, record_schema, registry_port, wait_until
 
 OPTIONAL = {"name": "note", "type": ["null", "string"], "default": None}
 
@@ -322,7 +322,3 @@ class SchemasTool(RegistryInBroker):
         records = json.loads(done.stdout)["records"]
         self.assertEqual((done.returncode, records["failed"], records["examples"][0]["record"]), (1, 1, '"GREEN"'))
         self.schemas(*topic, "--max-records", "2", schema=colors("RED"))
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -13,11 +13,11 @@ import unittest
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from cluster import BINARY, Cluster, run
-from logins import NODE, PASSWORDS, LoginCluster, scram
-from pages import BASE, Page, on_our_ports, play
-from schema_registry import FAST_GROUPS, LIMIT, Registry, Rest, record_schema, registry_port, wait_until
-from test_operations import masked
+from support.cluster import BINARY, Cluster, run
+from support.pages import BASE, Page, on_our_ports, play
+from support.runbooks import masked
+from support.schemas.schema_registry import FAST_GROUPS, LIMIT, Registry, Rest, record_schema, registry_port, wait_until
+from support.security.logins import NODE, PASSWORDS, LoginCluster, scram
 
 
 def read_topic(cluster):
@@ -355,7 +355,3 @@ class Starting(Page):
                 self.assertNotIn("configurationWarning", process.stderr.read())
             with open(os.path.join(self.directory, "schema-registry.properties")) as file:
                 self.assertIn("host.name=localhost\n", file.read())
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -16,13 +16,22 @@ from uuid import UUID
 
 from confluent_kafka.schema_registry import header_schema_id_serializer
 
-from certificates import Certificates
-from cluster import ROOT, run
-from databases import eventually
-from serde_scenarios import ORDER, ORDER_SCHEMAS, REGISTRY_URL, RegistryCase, Scenarios, as_text, encoded, forward
-from standalone_worker import TopicReader
-from swift_client import program
-from test_avro_schema import record
+from support.clients.swift_client import program
+from support.cluster import ROOT, run
+from support.connect.databases import eventually
+from support.connect.standalone_worker import TopicReader
+from support.schemas.avro_generator import record
+from support.schemas.serde_scenarios import (
+    ORDER,
+    ORDER_SCHEMAS,
+    REGISTRY_URL,
+    RegistryCase,
+    Scenarios,
+    as_text,
+    encoded,
+    forward,
+)
+from support.security.certificates import Certificates
 
 ADDRESS = record(("city", "string"), name="Address", namespace="shop")
 # The value of the Swift type `Payment`, as `Serde.json()` writes it.

@@ -1,23 +1,19 @@
 """Tests confluent-kafka's registry client and serializers, and the broker's validation of their schema IDs."""
 
 import json
-import os
-import sys
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "Integration"))
+from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
+from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient, header_schema_id_serializer
+from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
+from confluent_kafka.schema_registry.json_schema import JSONDeserializer, JSONSerializer
+from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, ProtobufSerializer
+from confluent_kafka.serialization import MessageField, SerializationContext
+from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
+from kafka import KafkaProducer
 
-from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition  # noqa: E402
-from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient, header_schema_id_serializer  # noqa: E402
-from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer  # noqa: E402
-from confluent_kafka.schema_registry.json_schema import JSONDeserializer, JSONSerializer  # noqa: E402
-from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, ProtobufSerializer  # noqa: E402
-from confluent_kafka.serialization import MessageField, SerializationContext  # noqa: E402
-from google.protobuf import descriptor_pb2, descriptor_pool, message_factory  # noqa: E402
-from kafka import KafkaProducer  # noqa: E402
-
-from cluster import Cluster, run  # noqa: E402
-from schema_registry import FAST_GROUPS, LIMIT, Registry, record_schema  # noqa: E402
+from support.cluster import Cluster, run
+from support.schemas.schema_registry import FAST_GROUPS, LIMIT, Registry, record_schema
 
 STRATEGY = "io.confluent.kafka.serializers.subject."
 
@@ -180,7 +176,3 @@ class SchemaIDValidation(WithRegistry):
             "confluent.key.schema.validation",
         )
         self.assertEqual(self.produce("fresh", {"key": b"plain"}), [None])
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -1,14 +1,15 @@
 """Tests ACL management by third-party clients and the `acls` tool, and the errors that denied clients receive."""
 
-import os
-import sys
 import time
 
-sys.path.insert(0, os.path.dirname(__file__))
+import pytest
 
-from cluster import run  # noqa: E402
-from group_case import RECORDS, GroupCase  # noqa: E402
-from raw_client import RawClient  # noqa: E402
+from support.clients.group_case import RECORDS, GroupCase
+from support.clients.raw_client import RawClient
+from support.cluster import run
+
+pytestmark = pytest.mark.core
+
 
 # The principal of clients on a plaintext listener.
 ANONYMOUS = "User:ANONYMOUS"

@@ -2,8 +2,8 @@
 
 import unittest
 
-from cluster import Cluster
-from raw_client import RawClient, commit_fields, until
+from support.clients.raw_client import RawClient, commit_fields, until
+from support.cluster import Cluster
 
 TOPIC, GROUP, CLUSTER = 2, 3, 4
 ALL, READ, WRITE, CREATE, DELETE, ALTER, DESCRIBE, CLUSTER_ACTION = range(2, 10)
@@ -99,7 +99,3 @@ class AuthorizedOperations(unittest.TestCase):
             self.client.call("DescribeCluster", 1)["ClusterAuthorizedOperations"],
         ]
         self.assertEqual(returned, [NOT_REQUESTED] * 3)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -1,18 +1,13 @@
 """Tests the creation, use, renewal and expiry of delegation tokens (KIP-48, KIP-373)."""
 
-import os
 import subprocess
-import sys
 import time
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
-
-import java_client  # noqa: E402
-from cluster import Cluster, run  # noqa: E402
-from logins import PASSWORDS, LoginCluster, plain, scram  # noqa: E402
-
-PROGRAMS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "Programs", "java")
+from support import JAVA_PROGRAMS
+from support.clients import java_client
+from support.cluster import Cluster, run
+from support.security.logins import PASSWORDS, LoginCluster, plain, scram
 
 
 class TokenCluster(LoginCluster):
@@ -56,7 +51,7 @@ class Tokens(unittest.TestCase):
             self.skipTest(reason)
         done = subprocess.run(
             [
-                *java_client.command(PROGRAMS, program),
+                *java_client.command(JAVA_PROGRAMS, program),
                 *words,
                 "security.protocol=SASL_PLAINTEXT",
                 "bootstrap.servers=" + self.cluster.bootstrap,
@@ -149,7 +144,3 @@ class Tokens(unittest.TestCase):
         gone = self.tool("--expire", "--hmac", row[1], "--expiry-time-period", "-1", check=False)
         self.assertEqual(gone.returncode, 1)
         self.assertIn("DELEGATION_TOKEN_", gone.stderr)
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -3,17 +3,14 @@
 import os
 import socket
 import subprocess
-import sys
 import time
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
-
-import kdc  # noqa: E402
-from cluster import BINARY, Cluster, decode_binary_at, many_descriptors  # noqa: E402
-from logins import plain, sasl_exchange  # noqa: E402
-from raw_client import RawClient, frame, read_frame, until  # noqa: E402
-from test_oauth import ALLOWED, IdentityProvider  # noqa: E402
+from support.clients.raw_client import RawClient, frame, read_frame, until
+from support.cluster import BINARY, Cluster, decode_binary_at, many_descriptors
+from support.security import kdc
+from support.security.identity_provider import ALLOWED, IdentityProvider
+from support.security.logins import plain, sasl_exchange
 
 AUTHENTICATION_FAILED = 58
 PREFIX = "listener.name.extra."
@@ -230,7 +227,3 @@ class MissingLibraries(NodeCase):
                 )
                 self.assertEqual(done.returncode, code)
                 self.assertIn(package, done.stdout + done.stderr)
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

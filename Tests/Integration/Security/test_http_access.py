@@ -9,10 +9,10 @@ import os
 import re
 import unittest
 
-from cluster import Cluster
-from logins import NODE, PASSWORDS, LoginCluster
-from schema_registry import FAST_GROUPS, LIMIT, Registry, Rest, record_schema, registry_port, wait_until
-from standalone_worker import StandaloneWorker
+from support.cluster import Cluster
+from support.connect.standalone_worker import StandaloneWorker
+from support.schemas.schema_registry import FAST_GROUPS, LIMIT, Registry, Rest, record_schema, registry_port, wait_until
+from support.security.logins import NODE, PASSWORDS, LoginCluster
 
 AUTHORIZED = {
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -478,7 +478,3 @@ class ConnectWithSecrets(unittest.TestCase):
                 "principal=User:ann peer=127.0.0.1 action=DELETE target=/connectors/audited outcome=ok",
             ],
         )
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -8,11 +8,12 @@ import subprocess
 import time
 import unittest
 
-from certificates import encrypt
-from cluster import Cluster, run
+from support import TEST_PROGRAMS
+from support.cluster import Cluster, run
+from support.security.certificates import encrypt
 
 STORE_PASSWORD, KEY_PASSWORD = "store-secret", "key-secret"
-PROGRAM = os.path.join(os.path.dirname(os.path.abspath(__file__)), "ChangeKeyPassword.java")
+PROGRAM = os.path.join(TEST_PROGRAMS, "ChangeKeyPassword.java")
 
 
 def keytool(*arguments):
@@ -209,7 +210,3 @@ class JavaStores(unittest.TestCase):
         while self.served_certificate() == before:
             self.assertLess(time.monotonic(), deadline)
             time.sleep(0.1)
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -4,20 +4,17 @@ import json
 import os
 import re
 import subprocess
-import sys
 import time
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
+from support import JAVA_PROGRAMS
+from support.clients import java_client
+from support.cluster import BINARY, Cluster
+from support.connect.databases import eventually
+from support.console.console_client import ConsoleClient, code
+from support.security import kdc
+from support.security.logins import sasl_exchange
 
-import java_client  # noqa: E402
-import kdc  # noqa: E402
-from cluster import BINARY, Cluster  # noqa: E402
-from console_client import ConsoleClient, code  # noqa: E402
-from databases import eventually  # noqa: E402
-from logins import sasl_exchange  # noqa: E402
-
-PROGRAMS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "Programs", "java")
 BROKER = "kafka/localhost"
 RULES = r"RULE:[2:$1-$2](app-.*)s/^app-(?!admin)(\\w+)$/$1/U,DEFAULT"
 
@@ -155,7 +152,7 @@ class Kerberos(unittest.TestCase):
     def test_java_client_authenticates_and_reauthenticates(self):
         if reason := java_client.missing_prerequisite():
             self.skipTest(reason)
-        command = java_client.command(PROGRAMS, "Login")
+        command = java_client.command(JAVA_PROGRAMS, "Login")
         command[1:1] = ["-Dseconds=7", self.cluster.options]
         before = self.metric("failed_reauthentication"), self.metric("expired_connections_killed")
         done = subprocess.run(
@@ -300,7 +297,3 @@ class WebConsole(unittest.TestCase):
         self.assertEqual(console.session()["user"], "ann")
         tokens("--expire", "--expiry-time-period", "-1", "--hmac", token["hmac"])
         eventually(lambda: code(console.try_get("topics")) == "login_required", "the session to end", timeout=90)
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -4,15 +4,11 @@ Every version of every advertised API is sent with generated combinations of exi
 entries, empty arrays and nulls. The raw bytes of each response are searched for hidden names.
 """
 
-import os
 import random
-import sys
 import unittest
 
-sys.path.insert(0, os.path.dirname(__file__))
-
-from cluster import Cluster  # noqa: E402
-from raw_client import API_NAMES, MESSAGES, RawClient, batch, codec, frame, record, until  # noqa: E402
+from support.clients.raw_client import API_NAMES, MESSAGES, RawClient, batch, codec, frame, record, until
+from support.cluster import Cluster
 
 # A new API must be added to one of these three lists after its authorization has been reviewed.
 # The responses of these APIs contain stored names that the request does not contain.

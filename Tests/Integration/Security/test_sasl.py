@@ -1,23 +1,19 @@
 """Tests SASL authentication of third-party clients with each mechanism, and the errors for invalid credentials."""
 
-import os
 import re
 import socket
 import struct
 import subprocess
-import sys
 import threading
 import time
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
+from support import JAVA_PROGRAMS
+from support.clients import java_client
+from support.clients.raw_client import RawClient, frame, sized
+from support.cluster import run
+from support.security.logins import PASSWORDS, LoginCluster, plain, scram
 
-import java_client  # noqa: E402
-from cluster import run  # noqa: E402
-from logins import PASSWORDS, LoginCluster, plain, scram  # noqa: E402
-from raw_client import RawClient, frame, sized  # noqa: E402
-
-PROGRAMS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "Programs", "java")
 MECHANISMS = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]
 
 
@@ -116,7 +112,7 @@ class SaslAuthentication(unittest.TestCase):
         reason = java_client.missing_prerequisite()
         if reason:
             self.skipTest(reason)
-        command = java_client.command(PROGRAMS, "Login")
+        command = java_client.command(JAVA_PROGRAMS, "Login")
         command.insert(1, f"-Dseconds={seconds}")
         done = subprocess.run(
             [*command, self.cluster.bootstrap, "open", "security.protocol=SASL_PLAINTEXT", *settings],
@@ -342,7 +338,3 @@ class InterBrokerSasl(unittest.TestCase):
 
     def test_cluster_with_inter_broker_scram_survives_a_node_failure(self):
         self.run_scenario("SCRAM-SHA-512")
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -7,10 +7,10 @@ import subprocess
 import time
 import unittest
 
-from certificates import Certificates, encrypt
-from checker import Load, check
-from cluster import BINARY, Cluster, many_descriptors, run
-from raw_client import decode, frame, read_frame
+from support.checker import Load, check
+from support.clients.raw_client import decode, frame, read_frame
+from support.cluster import BINARY, Cluster, many_descriptors, run
+from support.security.certificates import Certificates, encrypt
 
 WAIT_LIMIT = 20
 
@@ -355,7 +355,3 @@ class OneNode(unittest.TestCase):
         list_from = ["topics", "--list", "--command-config", nobody, "--bootstrap-server"]
         run(*list_from, f"127.0.0.1:{outside}")
         self.assertEqual(run(*list_from, f"127.0.0.1:{inside}", check=False).returncode, 1)
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

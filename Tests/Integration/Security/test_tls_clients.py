@@ -1,18 +1,13 @@
 """Tests third-party clients over TLS, with and without client certificates."""
 
-import os
 import subprocess
-import sys
 import unittest
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "Integration"))
+from support import JAVA_PROGRAMS
+from support.clients import java_client
+from support.cluster import Cluster, run
+from support.security.certificates import encrypt
 
-import java_client  # noqa: E402
-from certificates import encrypt  # noqa: E402
-from cluster import Cluster, run  # noqa: E402
-
-PROGRAMS = os.path.join(HERE, "Programs", "java")
 # The total size exceeds the socket buffers.
 SIZE, COUNT = 300_000, 40
 
@@ -104,7 +99,7 @@ class TlsClients(unittest.TestCase):
 
         def run_java(properties, topic):
             done = subprocess.run(
-                [*java_client.command(PROGRAMS, "Encrypted"), properties, self.cluster.bootstrap, topic],
+                [*java_client.command(JAVA_PROGRAMS, "Encrypted"), properties, self.cluster.bootstrap, topic],
                 capture_output=True,
                 text=True,
                 timeout=120,
@@ -128,7 +123,3 @@ class TlsClients(unittest.TestCase):
             pem = self.certificates.properties("ann", ssl_enabled_protocols=versions, ssl_protocol=versions)
             self.assertEqual(run_java(pem, self.topic(f"-{versions}")).strip(), f"read {COUNT}")
         self.assertTrue(run_java(self.certificates.properties(**stores), self.topic("-nobody")).startswith("refused"))
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

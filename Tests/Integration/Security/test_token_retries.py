@@ -5,9 +5,9 @@ import socket
 import threading
 import unittest
 
-from logins import PASSWORDS, LoginCluster
-from raw_client import RawClient
-from schema_registry import LIMIT, wait_until
+from support.clients.raw_client import RawClient
+from support.schemas.schema_registry import LIMIT, wait_until
+from support.security.logins import PASSWORDS, LoginCluster
 
 CLIENT_ID = "token-retries"
 
@@ -80,7 +80,3 @@ class TokenRetries(unittest.TestCase):
             wait_until(lambda: token_id in self.token_ids(), "the token")
             self.assertEqual(len(self.token_ids()), expected)
         self.assertEqual(proxy.attempts, 3)
-
-
-if __name__ == "__main__":
-    unittest.main()

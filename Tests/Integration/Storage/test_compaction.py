@@ -8,8 +8,8 @@ import unittest
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
-from cluster import Cluster, run
-from compacted import KeyedLoad, newest_on_disk, wait_for_name
+from support.cluster import Cluster, run
+from support.storage.compacted import KeyedLoad, newest_on_disk, wait_for_name
 
 
 class Compaction(unittest.TestCase):
@@ -252,7 +252,3 @@ class Compaction(unittest.TestCase):
                 return
             self.assertLess(time.monotonic(), deadline, "a replica does not catch up")
             time.sleep(0.05)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -13,24 +13,12 @@ import unittest
 
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 
-from checker import read_all
-from cluster import Cluster, decode_binary, run
-from raw_client import crc32c
+from support.checker import read_all
+from support.clients.raw_client import crc32c
+from support.cluster import Cluster, decode_binary, run
+from support.storage.corruption import flip
 
 MIB = 1 << 20
-
-
-def flip(path, at=None):
-    """Flips one bit at byte position `at`, or in the middle of the file by default."""
-    with open(path, "r+b") as file:
-        file.seek(0, os.SEEK_END)
-        place = file.tell() // 2 if at is None else at
-        file.seek(place)
-        byte = file.read(1)[0]
-        file.seek(place)
-        file.write(bytes([byte ^ 4]))
-        file.flush()
-        os.fsync(file.fileno())
 
 
 def forge(path):
@@ -563,7 +551,3 @@ class Corruption(unittest.TestCase):
         compact_until(lambda data: b"gone" not in data)
         data = kept()
         self.assertEqual([key for key in (b"one", b"two", b"three") if key not in data], [])
-
-
-if __name__ == "__main__":
-    unittest.main()

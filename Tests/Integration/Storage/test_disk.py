@@ -1,65 +1,13 @@
 """Tests full disks on loop-mounted 64 MiB file systems, filled by the workload or by a ballast file."""
 
 import os
-import subprocess
 import time
 import unittest
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from cluster import Cluster, run
-
-MIB = 1 << 20
-
-
-def mount_skip_reason():
-    """Returns the reason why this user cannot mount a loop device, or None if mounting is possible."""
-    if os.geteuid() != 0:
-        return "mounting a file system needs root"
-    if not os.path.exists("/dev/loop-control"):
-        return "there are no loop devices here"
-    return None
-
-
-class SmallDisk:
-    """A small ext4 file system that is loop-mounted on a directory."""
-
-    def __init__(self, directory, mebibytes=64):
-        self.directory = directory
-        self.image = directory + ".img"
-        self.ballast = os.path.join(directory, "ballast")
-        os.makedirs(directory)
-        with open(self.image, "wb") as file:
-            file.truncate(mebibytes * MIB)
-        subprocess.run(["mkfs.ext4", "-q", "-m", "0", self.image], check=True)
-        subprocess.run(["mount", "-o", "loop", self.image, directory], check=True)
-
-    def fill(self, leave=0):
-        """Fills the file system except for `leave` bytes."""
-        stats = os.statvfs(self.directory)
-        size = stats.f_bavail * stats.f_frsize - leave
-        with open(self.ballast, "wb") as file:
-            try:
-                os.posix_fallocate(file.fileno(), 0, size)
-            except OSError:
-                pass
-            try:
-                # Fill any space that remains after the large allocation and its metadata.
-                while not leave:
-                    file.seek(0, os.SEEK_END)
-                    file.write(bytes(4096))
-                    file.flush()
-            except OSError:
-                pass
-
-    def free_space(self):
-        os.remove(self.ballast)
-
-    def unmount(self):
-        subprocess.run(["umount", "-l", self.directory], check=False)
-
-
-SKIP_REASON = mount_skip_reason()
+from support.cluster import Cluster, run
+from support.storage.small_disk import MIB, SKIP_REASON, SmallDisk
 
 
 @unittest.skipIf(SKIP_REASON, SKIP_REASON)
@@ -203,7 +151,3 @@ class FullDisk(unittest.TestCase):
         after, failed = self.write(producer, "orders", 20)
         self.assertEqual(failed, [])
         self.assertEqual(len(after), 20)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -2,15 +2,12 @@
 
 import os
 import random
-import sys
 import time
 import unittest
 import zlib
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
-
-from cluster import Cluster, run  # noqa: E402
-from raw_client import RawClient, batch, zigzag  # noqa: E402
+from support.clients.raw_client import RawClient, batch, zigzag
+from support.cluster import Cluster, run
 
 MIB = 1 << 20
 
@@ -343,7 +340,3 @@ class LogRetention(unittest.TestCase):
             "--add-config",
             config,
         )
-
-
-if __name__ == "__main__":
-    unittest.main()

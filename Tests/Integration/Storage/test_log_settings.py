@@ -10,7 +10,7 @@ import unittest
 
 from confluent_kafka import Producer
 
-from cluster import Cluster, run
+from support.cluster import Cluster, run
 
 MIB = 1 << 20
 
@@ -138,7 +138,3 @@ class LogSettings(unittest.TestCase):
         )
         self.wait_until("the producer has expired", lambda: self.metric(name) == 0)
         self.assertEqual(self.node.process.poll(), None)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -9,16 +9,12 @@ import os
 import re
 import subprocess
 
-from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
-from console_client import ConsoleClient
-from test_set_aside import MIB, NO_CHECKPOINTS, SetAsideCase, batches, data, read, restart, value, wait, write
-
-SIZE = 100_000
-
-
-def segments(node, topic="orders"):
-    return sorted(glob.glob(os.path.join(data(node), f"{topic}-0", "*.log")))
+from support import TEST_PROGRAMS
+from support.console.console_client import ConsoleClient
+from support.storage.missing_segments import SIZE, MissingSegmentsCase, remove_with_indexes, segments
+from support.storage.set_aside import MIB, NO_CHECKPOINTS, batches, data, read, restart, value, wait, write
 
 
 def contents(node, topic="orders"):
@@ -33,73 +29,8 @@ def contents(node, topic="orders"):
     return found
 
 
-def remove_with_indexes(path):
-    for name in glob.glob(path.removesuffix("log") + "*"):
-        os.remove(name)
-
-
 def damaged_segments(node):
     return re.search(r"^martlet_log_damaged_segments\S* (\S+)$", node.metrics(), re.MULTILINE).group(1)
-
-
-class MissingSegmentsCase(SetAsideCase):
-    def status(self):
-        return self.admin("status", check=False).stdout
-
-    def wait_until_healthy(self):
-        wait("a healthy cluster", lambda: ": healthy" in self.status())
-
-    def lead_with(self, number, topic="orders"):
-        """Makes the preferred replica the leader."""
-
-        def elect():
-            arguments = ("--election-type", "preferred", "--topic", topic, "--partition", "0")
-            self.admin("leader-election", *arguments, check=False)
-            return self.cluster.leader(topic, 0) == number
-
-        wait("the election", elect)
-
-    def write_transactions(self):
-        """Commits 0 to 4, aborts 5 to 14 and commits 15 to 39. The abort marker is in the second segment."""
-        producer = Producer(
-            {"bootstrap.servers": self.bootstrap, "transactional.id": "t", "batch.num.messages": 1, "log_level": 0}
-        )
-        producer.init_transactions(90)
-        for numbers, is_commit in (range(5), True), (range(5, 15), False), (range(15, 40), True):
-            producer.begin_transaction()
-            for number in numbers:
-                producer.produce("orders", value(number, SIZE), partition=0)
-            self.assertEqual(producer.flush(90), 0)
-            (producer.commit_transaction if is_commit else producer.abort_transaction)(90)
-        write(self.bootstrap, "orders", [40])
-        return [*range(5), *range(15, 41)]
-
-    def read_until_error(self, isolation):
-        """Returns the records that a consumer receives before CORRUPT_MESSAGE."""
-        consumer = Consumer({"bootstrap.servers": self.bootstrap, "group.id": "g", "isolation.level": isolation})
-        self.addCleanup(consumer.close)
-        consumer.assign([TopicPartition("orders", 0, 0)])
-        numbers = []
-        while True:
-            message = consumer.poll(90)
-            self.assertIsNotNone(message, f"the consumer received {numbers}, and then no error")
-            if message.error():
-                self.assertEqual(message.error().code(), KafkaError.INVALID_MSG)
-                return numbers
-            numbers.append(int(message.value().split(b":")[0]))
-
-    def remove_newest_metadata_segment(self, node):
-        """Fills several segments of the metadata log, stops the node and deletes the last segment."""
-        for number in range(8):
-            self.cluster.create_topic(f"filler-{number}", 5)
-        wait("three segments", lambda: len(segments(node, "__cluster_metadata")) >= 3)
-        node.terminate()
-        remove_with_indexes(segments(node, "__cluster_metadata")[-1])
-
-    def accept_loss(self, node):
-        """Runs the command that the broker has logged."""
-        command = re.findall(r"accept the loss with: (touch [^\s\"]+)", node.tail(100_000))[-1]
-        subprocess.run(command.split(), check=True)
 
 
 class ThreeReplicas(MissingSegmentsCase):
@@ -202,7 +133,7 @@ class ThreeReplicas(MissingSegmentsCase):
         self.wait_for_isr("orders", 3)
         whole = wait("replication", lambda: contents(node) == contents(intact) and contents(node))
         library = os.path.join(self.cluster.directory, "slow_calls.so")
-        source = os.path.join(os.path.dirname(os.path.abspath(__file__)), "slow_calls.c")
+        source = os.path.join(TEST_PROGRAMS, "slow_calls.c")
         subprocess.run(["cc", "-shared", "-fPIC", "-o", library, source, "-ldl"], check=True)
         node.prefix = ["env", f"LD_PRELOAD={library}", f"MARTLET_SLOW_CALLS={self.cluster.directory}"]
         delay = os.path.join(self.cluster.directory, "sync")

@@ -10,10 +10,10 @@ import unittest
 
 from confluent_kafka import KafkaException, Producer
 
-from checker import Load, check
-from cluster import Cluster
-from compacted import KeyedLoad, newest_on_disk, wait_for_name
-from test_disk import SKIP_REASON, SmallDisk
+from support.checker import Load, check
+from support.cluster import Cluster
+from support.storage.compacted import KeyedLoad, newest_on_disk, wait_for_name
+from support.storage.small_disk import SKIP_REASON, SmallDisk
 
 # The EXT4_IOC_SHUTDOWN ioctl, and its flag that skips flushing the journal.
 SHUTDOWN = 0x8004587D
@@ -228,7 +228,3 @@ class PowerLoss(unittest.TestCase):
         while len(admin.list_topics(topic, timeout=10).topics[topic].partitions[0].isrs) < 3:
             self.assertLess(time.monotonic(), deadline, "a replica does not catch up")
             time.sleep(0.05)
-
-
-if __name__ == "__main__":
-    unittest.main()

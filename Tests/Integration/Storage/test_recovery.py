@@ -13,9 +13,9 @@ from datetime import datetime
 
 from confluent_kafka import Producer
 
-import cluster as nodes
-from cluster import Cluster
-from databases import eventually
+from support import cluster as nodes
+from support.cluster import Cluster
+from support.connect.databases import eventually
 
 LOGS = 24
 PAUSE = 0.1
@@ -185,7 +185,3 @@ class Recovery(unittest.TestCase):
         # recovery point by 1 MiB, and another 0.25 MiB is read to find the producers' last batches: at most 10 MB in
         # total.
         self.assertLess(read, 20_000_000)
-
-
-if __name__ == "__main__":
-    unittest.main()

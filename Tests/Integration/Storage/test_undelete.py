@@ -11,11 +11,11 @@ import unittest
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
-import test_operations
-from cluster import BINARY, Cluster, run
-from console_data import SINGLE_NODE, client_settings, commit, committed, produce
-from pages import BASE, Page, on_our_ports, play
-from test_disk import MIB, SKIP_REASON, SmallDisk
+from support import runbooks
+from support.cluster import BINARY, Cluster, run
+from support.console.console_data import SINGLE_NODE, client_settings, commit, committed, produce
+from support.pages import BASE, Page, on_our_ports, play
+from support.storage.small_disk import MIB, SKIP_REASON, SmallDisk
 
 LIMIT = 90
 INTERNAL_TOPICS = "__consumer_offsets", "__transaction_state"
@@ -472,4 +472,4 @@ class Runbook(Page):
         for block in blocks:
             output = self.shell(f"exec 2>&1\n{self.path}{on_our_ports(block.script)}", timeout=2 * LIMIT)
             for line in block.output:
-                self.assertRegex(output, test_operations.masked(line), block.script)
+                self.assertRegex(output, runbooks.masked(line), block.script)

@@ -6,31 +6,9 @@ import random
 import time
 import unittest
 
-from cluster import Cluster, run
-from streams_application import SETTINGS, SINGLE_NODE, ApplicationCase, Scenarios, wait_for
-
-
-def configure_group(case, *configs):
-    run(
-        "configs",
-        "--bootstrap-server",
-        case.cluster.bootstrap,
-        "--alter",
-        "--entity-type",
-        "groups",
-        "--entity-name",
-        case.name,
-        "--add-config",
-        ",".join(configs),
-    )
-
-
-class SingleNodeCase(unittest.TestCase):
-    @classmethod
-    def setUpClass(cls):
-        cls.cluster = Cluster(1, **SINGLE_NODE)
-        cls.addClassCleanup(cls.cluster.stop)
-        cls.cluster.start()
+from support.cluster import Cluster, run
+from support.streams.single_node_case import SingleNodeCase, configure_group
+from support.streams.streams_application import SETTINGS, ApplicationCase, Scenarios, wait_for
 
 
 class Applications(Scenarios, SingleNodeCase):

@@ -3,8 +3,8 @@
 import signal
 import time
 
-from streams_application import TIMEOUT, ApplicationCase
-from test_streams_application import SingleNodeCase, configure_group
+from support.streams.single_node_case import SingleNodeCase, configure_group
+from support.streams.streams_application import TIMEOUT, ApplicationCase
 
 KEYS = 7
 

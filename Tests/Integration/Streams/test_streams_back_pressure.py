@@ -2,8 +2,8 @@
 
 import re
 
-from streams_application import ApplicationCase, wait_for
-from test_streams_application import SingleNodeCase
+from support.streams.single_node_case import SingleNodeCase
+from support.streams.streams_application import ApplicationCase, wait_for
 
 RECORDS, RECORD_BYTES = 1000, 50_000
 # The output is 50 MB. An instance that keeps half of it in memory exceeds this limit.

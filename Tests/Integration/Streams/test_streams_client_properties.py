@@ -1,7 +1,7 @@
 """Tests that each client of a MartletStreams application uses the properties with its own prefix."""
 
-from streams_application import ApplicationCase, wait_for
-from test_streams_application import SingleNodeCase
+from support.streams.single_node_case import SingleNodeCase
+from support.streams.streams_application import ApplicationCase, wait_for
 
 UNREACHABLE, OTHER_UNREACHABLE = "127.0.0.1:1", "127.0.0.1:2"
 

@@ -8,9 +8,9 @@ import unittest
 
 from confluent_kafka import Consumer, TopicPartition
 
-from cluster import Cluster
-from streams_application import SETTINGS, ApplicationCase, wait_for
-from test_streams_application import SingleNodeCase, configure_group
+from support.cluster import Cluster
+from support.streams.single_node_case import SingleNodeCase, configure_group
+from support.streams.streams_application import SETTINGS, ApplicationCase, wait_for
 
 WORDS = [f"w{number}" for number in range(30)]
 # The copies of a long line exceed the producer's buffer and backlog, so the processor must wait for the brokers.

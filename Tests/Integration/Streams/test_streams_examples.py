@@ -6,9 +6,11 @@ import re
 import signal
 import unittest
 
-from cluster import ROOT
-from pages import BASE, Page, on_our_ports, play
-from swift_client import program
+import pytest
+
+from support.clients.swift_client import program
+from support.cluster import ROOT
+from support.pages import BASE, Page, on_our_ports, play
 
 TUTORIAL = "docs/streams/tutorial.md"
 TIMEOUT = 120
@@ -67,6 +69,7 @@ class Tutorial(Page):
         self.perform(second_line)
         self.stop(application)
 
+    @pytest.mark.deferrable
     def test_the_tutorial_service_confirms_only_orders_that_complete_before_the_timeout(self):
         create, place_orders = self.steps("Confirm orders")
         self.perform(create)

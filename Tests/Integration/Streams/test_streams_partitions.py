@@ -1,7 +1,7 @@
 """Tests DSL operators on several partitions."""
 
-from streams_partitions import PartitionScenarios
-from test_streams_application import SingleNodeCase
+from support.streams.single_node_case import SingleNodeCase
+from support.streams.streams_partitions import PartitionScenarios
 
 
 class SeveralPartitions(PartitionScenarios, SingleNodeCase):

@@ -9,9 +9,9 @@ import time
 import kafka
 from confluent_kafka import Producer
 
-from cluster import run
-from streams_application import TIMEOUT, ApplicationCase, wait_for
-from test_streams_application import SingleNodeCase, configure_group
+from support.cluster import run
+from support.streams.single_node_case import SingleNodeCase, configure_group
+from support.streams.streams_application import TIMEOUT, ApplicationCase, wait_for
 
 
 class RecoveryCase(ApplicationCase, SingleNodeCase):

@@ -5,7 +5,7 @@ import signal
 import subprocess
 import unittest
 
-from cluster import BINARY, Cluster, run
+from support.cluster import BINARY, Cluster, run
 
 LIMIT = 60
 
@@ -162,7 +162,3 @@ class StreamsReset(unittest.TestCase):
         both = self.reset("--to-earliest", "--to-latest", check=False)
         self.assertEqual(both.returncode, 1)
         self.assertIn("can't be used with option", both.stderr)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -4,8 +4,8 @@ import glob
 import os
 import subprocess
 
-from streams_application import ApplicationCase, wait_for
-from test_streams_application import SingleNodeCase
+from support.streams.single_node_case import SingleNodeCase
+from support.streams.streams_application import ApplicationCase, wait_for
 
 
 class PersistentState(ApplicationCase, SingleNodeCase):

@@ -1,8 +1,8 @@
 """Tests how a MartletStreams application scales out, and what the broker records about the application."""
 
-from cluster import run
-from streams_application import TIMEOUT, ApplicationCase, wait_for
-from test_streams_application import SingleNodeCase, configure_group
+from support.cluster import run
+from support.streams.single_node_case import SingleNodeCase, configure_group
+from support.streams.streams_application import TIMEOUT, ApplicationCase, wait_for
 
 WORDS = "abcdefgh"
 

@@ -10,9 +10,9 @@ import tempfile
 import time
 import unittest
 
-from cluster import PORT_BASE
-from object_store import ACCESS_KEY, BUCKET, SECRET_KEY, SeaweedFS, exchange, needs_seaweedfs
-from swift_client import program
+from support.clients.swift_client import program
+from support.cluster import PORT_BASE
+from support.storage.object_store import ACCESS_KEY, BUCKET, SECRET_KEY, SeaweedFS, exchange, needs_seaweedfs
 
 # The test program uploads parts of 5 MiB.
 PART = 5 << 20

@@ -9,14 +9,13 @@ import time
 
 from confluent_kafka import Producer
 
-from cluster import PORT_BASE
-from cluster_state import read_partition
-from console_client import ConsoleClient
-from console_data import produce
-from databases import eventually
-from logins import NODE, LoginCluster
-from tcp_proxy import StallingProxy
-from tiering import (
+from support.cluster import PORT_BASE
+from support.cluster_state import read_partition
+from support.connect.databases import eventually
+from support.console.console_client import ConsoleClient
+from support.console.console_data import produce
+from support.security.logins import NODE, LoginCluster
+from support.storage.tiering import (
     EARLIEST,
     LATEST,
     LATEST_TIERED,
@@ -34,6 +33,7 @@ from tiering import (
     tiering_settings,
     value,
 )
+from support.tcp_proxy import StallingProxy
 
 CACHE_BYTES = 2 << 20
 UNUSED_PORT = PORT_BASE + 60

@@ -9,11 +9,19 @@ from unittest import mock
 
 import yaml
 
-from cluster import PORT_BASE, ROOT, run
-from databases import eventually
-from metrics_page import parse, select
-from object_store import ACCESS_KEY, BUCKET, CREDENTIALS, SECRET_KEY, Endpoint, SeaweedFS, needs_seaweedfs
-from tiering import (
+from support.cluster import PORT_BASE, ROOT, run
+from support.connect.databases import eventually
+from support.monitoring.metrics_page import parse, select
+from support.storage.object_store import (
+    ACCESS_KEY,
+    BUCKET,
+    CREDENTIALS,
+    SECRET_KEY,
+    Endpoint,
+    SeaweedFS,
+    needs_seaweedfs,
+)
+from support.storage.tiering import (
     TIERED_TOPIC,
     TIMEOUT,
     TieredCluster,

@@ -9,9 +9,9 @@ import time
 
 from confluent_kafka import Consumer, TopicPartition
 
-from cluster import PORT_BASE
-from databases import eventually
-from tiering import (
+from support.cluster import PORT_BASE
+from support.connect.databases import eventually
+from support.storage.tiering import (
     EARLIEST,
     EARLIEST_LOCAL,
     EARLIEST_PENDING_UPLOAD,
@@ -20,6 +20,7 @@ from tiering import (
     MAX_TIMESTAMP,
     TIERED_TOPIC,
     TIMEOUT,
+    OneBrokerTestCase,
     TieredCluster,
     TieredTestCase,
     local_segments,
@@ -36,25 +37,6 @@ HOUR_MS = 3_600_000
 def start_offset(path):
     """Returns the first offset of the segment to which an object belongs."""
     return int(os.path.basename(path)[:20])
-
-
-class OneBrokerTestCase(TieredTestCase):
-    @classmethod
-    def setUpClass(cls):
-        cls.bucket = cls.new_bucket()
-        cls.cluster = TieredCluster(1, f"file://{cls.bucket}")
-        cls.addClassCleanup(cls.cluster.stop)
-        cls.node = cls.cluster.start(TIMEOUT).nodes[1]
-
-    def wait_for_uploads(self, topic, count):
-        eventually(lambda: len(objects_in(self.bucket, topic, "rsm-manifest")) == count, f"{count} uploads of {topic}")
-
-    def let_tasks_run(self):
-        """Returns after the broker has uploaded and deleted the segments of another topic.
-
-        A test that checks that the broker does not upload or delete something calls this method first.
-        """
-        self.cluster.create_tiered_topic(f"probe-{time.monotonic_ns()}", 60)
 
 
 class UploadsAndReads(OneBrokerTestCase):

@@ -10,17 +10,17 @@ import shutil
 import time
 from unittest import mock
 
-from cluster import ROOT, run
-from console_client import ConsoleClient
-from console_data import produce
-from databases import eventually
-from metrics_page import parse, select
-from raw_client import RawClient
-from test_consumer_lag import LagTestCase
-from test_tiered_storage import OneBrokerTestCase
-from tiering import (
+from support.clients.raw_client import RawClient
+from support.cluster import ROOT, run
+from support.connect.databases import eventually
+from support.console.console_client import ConsoleClient
+from support.console.console_data import produce
+from support.monitoring.consumer_lag import LagTestCase
+from support.monitoring.metrics_page import parse, select
+from support.storage.tiering import (
     TIERED_TOPIC,
     TIMEOUT,
+    OneBrokerTestCase,
     TieredCluster,
     TieredTestCase,
     finished_segment_records,

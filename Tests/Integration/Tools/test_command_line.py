@@ -6,12 +6,16 @@ import tempfile
 import time
 import unittest
 
+import pytest
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
-from cluster import BINARY, Cluster, run
-from json_output import document
-from logins import LoginCluster
+from support.cluster import BINARY, Cluster, run
+from support.json_output import document
+from support.security.logins import LoginCluster
+
+pytestmark = pytest.mark.core
+
 
 TIMEOUT = 60
 
@@ -316,7 +320,3 @@ class SecuredCluster(unittest.TestCase):
         cluster.tool("delegation-tokens", "--create", "--max-life-time-period", "600000")
         (token,) = listed("tokens", "delegation-tokens", "--describe")
         self.assertEqual((token["owner"], token["maxTimestamp"] - token["issueTimestamp"]), ("User:ann", 600_000))
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -10,8 +10,8 @@ from pathlib import Path
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import AdminClient
 
-from cluster import BINARY, Cluster, run
-from streams_application import wait_for
+from support.cluster import BINARY, Cluster, run
+from support.streams.streams_application import wait_for
 
 
 class ConsoleConsumerNotices(unittest.TestCase):

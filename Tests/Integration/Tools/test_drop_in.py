@@ -11,8 +11,13 @@ import subprocess
 import time
 import unittest
 
-from cluster import BINARY, PORT_BASE, Cluster, run
-from pages import BASE, Page
+import pytest
+
+from support.cluster import BINARY, PORT_BASE, Cluster, run
+from support.pages import BASE, Page
+
+pytestmark = pytest.mark.core
+
 
 LIMIT = 60
 # The `config/server.properties` of a Kafka 4 distribution, except for the ports and the log directory.
@@ -314,7 +319,3 @@ class OnACluster(unittest.TestCase):
         )
         # The dump also decodes the members' subscriptions.
         self.assertIn('"subscription":{"topics":["%s"]' % topic, dumped)
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

@@ -6,9 +6,9 @@ import subprocess
 import unittest
 import zlib
 
-from cluster import BINARY, Cluster, run
-from json_output import document
-from tiering import aiven_settings
+from support.cluster import BINARY, Cluster, run
+from support.json_output import document
+from support.storage.tiering import aiven_settings
 
 
 def migrate(cluster, *arguments):

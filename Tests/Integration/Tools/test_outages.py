@@ -9,8 +9,8 @@ import tempfile
 import time
 import unittest
 
-from cluster import BINARY, PORT_BASE, Cluster, run
-from test_tools import CLUSTER_TOOLS
+from support.cluster import BINARY, PORT_BASE, Cluster, run
+from support.cluster_tools import CLUSTER_TOOLS
 
 LIMIT = 60
 NO_QUORUM = "The metadata quorum has no leader"
@@ -209,7 +209,3 @@ class Outages(unittest.TestCase):
         self.cluster.create_topic("t")
         consumer = self.tool("console-consumer", "--topic", "t", "--group", "g")
         consumer.wait_for("set offsets.topic.replication.factor to at most 1")
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

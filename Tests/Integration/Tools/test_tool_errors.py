@@ -9,7 +9,12 @@ import re
 import time
 import unittest
 
-from cluster import Cluster, run
+import pytest
+
+from support.cluster import Cluster, run
+
+pytestmark = pytest.mark.deferrable
+
 
 LONG = "x" * 250
 # Each entry is (tool, arguments, expected message). Arguments such as NO-TOPIC and BEYOND stand for JSON files that
@@ -160,7 +165,3 @@ class ToolErrors(unittest.TestCase):
                 self.assertNotIn("Fatal error", output)
                 self.assertLess(time.monotonic() - began, LIMIT)
         self.assertEqual(before, self.state())
-
-
-if __name__ == "__main__":
-    unittest.main(verbosity=2)

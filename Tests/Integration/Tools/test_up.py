@@ -12,8 +12,13 @@ import termios
 import time
 import unittest
 
-from cluster import BINARY, ROOT, run
-from pages import BASE, LIMIT, Page, on_our_ports
+import pytest
+
+from support.cluster import BINARY, ROOT, run
+from support.pages import BASE, LIMIT, Page, on_our_ports
+
+pytestmark = pytest.mark.deferrable
+
 
 SERVER = ["--bootstrap-server", f"localhost:{BASE}"]
 

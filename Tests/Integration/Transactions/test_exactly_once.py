@@ -3,21 +3,16 @@
 The copy of each input record must be read exactly once.
 """
 
-import os
 import subprocess
 import sys
 import tempfile
 import threading
 import time
-import unittest
 from collections import Counter
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, HERE)
-
-from cluster import run  # noqa: E402
-from copier import CLIENTS, PARTITIONS, REQUEST  # noqa: E402
-from group_case import GroupCase  # noqa: E402
+from support.clients.copier import CLIENTS, PARTITIONS, REQUEST
+from support.clients.group_case import GroupCase
+from support.cluster import run
 
 SOURCE = "source"
 # The time in seconds after which a client that makes no progress is considered stuck.
@@ -38,7 +33,7 @@ class Copier:
         self.lives += 1
         self.began = time.monotonic()
         self.process = subprocess.Popen(
-            [sys.executable, os.path.join(HERE, "copier.py"), self.client, self.test.servers(), SOURCE, self.client],
+            [sys.executable, "-m", "support.clients.copier", self.client, self.test.servers(), SOURCE, self.client],
             stderr=self.errors,
         )
 
@@ -167,7 +162,3 @@ class ExactlyOnce(GroupCase):
         for client, seen in self.seen.items():
             self.assertEqual({value: count for value, count in seen.items() if count != 1}, {}, client)
             self.assertLessEqual(set(self.written), set(seen), client)
-
-
-if __name__ == "__main__":
-    unittest.main()

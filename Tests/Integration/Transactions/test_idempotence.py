@@ -6,8 +6,8 @@ import unittest
 
 from confluent_kafka import Producer
 
-from checker import read_all
-from cluster import Cluster, run
+from support.checker import read_all
+from support.cluster import Cluster, run
 
 
 class Idempotence(unittest.TestCase):
@@ -126,7 +126,3 @@ class Idempotence(unittest.TestCase):
         for topic, sent in (("bystander", [b"0", b"1"]), ("refused", [b"0", b"1", b"2"])):
             found = [value for _, value in read_all(self.cluster.bootstrap, topic, 0) if value != b"other"]
             self.assertEqual(found, sent, topic)
-
-
-if __name__ == "__main__":
-    unittest.main()

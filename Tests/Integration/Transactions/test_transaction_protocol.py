@@ -1,10 +1,7 @@
 """Tests the guarantees of `transaction.version` 2 (KIP-890) with requests encoded by kafka-python's message schemas."""
 
-import os
 import select
-import sys
 import time
-import unittest
 
 import kafka.protocol.admin as administering
 import kafka.protocol.consumer as consuming
@@ -12,11 +9,9 @@ import kafka.protocol.metadata as metadata
 import kafka.protocol.producer as producing
 from kafka.record.memory_records import MemoryRecordsBuilder
 
-sys.path.insert(0, os.path.dirname(__file__))
-
-from group_case import GroupCase  # noqa: E402
-from raw_client import RawClient  # noqa: E402
-from request_specs import NO_TOPIC_ID, RequestSpec  # noqa: E402
+from support.clients.group_case import GroupCase
+from support.clients.raw_client import RawClient
+from support.clients.request_specs import NO_TOPIC_ID, RequestSpec
 
 NONE, NOT_LEADER, LOADING, NOT_COORDINATOR, NOT_ENOUGH_REPLICAS = 0, 6, 14, 16, 19
 TOPIC_DENIED, INVALID_REQUEST = 29, 42
@@ -514,7 +509,3 @@ class TransactionProtocol(GroupCase):
         request = administering.DescribeTransactionsRequest(transactional_ids=[""])
         reply = self.call(1, request, administering.DescribeTransactionsResponse, 0)
         self.assertEqual(reply.transaction_states[0].error_code, INVALID_REQUEST)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -4,8 +4,8 @@ import unittest
 
 from confluent_kafka import KafkaError, KafkaException, Producer
 
-from cluster import Cluster, run
-from raw_client import RawClient, until
+from support.clients.raw_client import RawClient, until
+from support.cluster import Cluster, run
 
 TIMEOUT = 60
 SETTINGS = {
@@ -45,7 +45,3 @@ class ForcedTermination(unittest.TestCase):
         with self.assertRaises(KafkaException) as raised:
             producer.commit_transaction(TIMEOUT)
         self.assertEqual(raised.exception.args[0].code(), KafkaError._FENCED)
-
-
-if __name__ == "__main__":
-    unittest.main()

@@ -4,19 +4,15 @@ The requests are encoded with kafka-python's message schemas, in every version. 
 """
 
 import os
-import sys
-import unittest
 import zlib
 
 import kafka.protocol.consumer as consuming
 import kafka.protocol.metadata as metadata
 import kafka.protocol.producer as producing
 
-sys.path.insert(0, os.path.dirname(__file__))
-
-from group_case import GroupCase  # noqa: E402
-from raw_client import RawClient  # noqa: E402
-from request_specs import RequestSpec  # noqa: E402
+from support.clients.group_case import GroupCase
+from support.clients.raw_client import RawClient
+from support.clients.request_specs import RequestSpec
 
 NONE, UNKNOWN_TOPIC, NOT_LEADER, NOT_COORDINATOR, ILLEGAL_GENERATION = 0, 3, 6, 16, 22
 UNKNOWN_MEMBER, METADATA_TOO_LARGE, UNSTABLE, BAD_EPOCH, FENCED_COORDINATOR = 25, 12, 88, 47, 52
@@ -301,7 +297,3 @@ class TransactionalOffsets(GroupCase):
             except FileNotFoundError:
                 # The cleaner has just replaced the segment.
                 return False
-
-
-if __name__ == "__main__":
-    unittest.main()

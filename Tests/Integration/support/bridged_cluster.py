@@ -9,7 +9,7 @@ import os
 import subprocess
 import sys
 
-from cluster import Cluster
+from support.cluster import Cluster
 
 ISOLATED = ["unshare", "--map-root-user", "--net", "--mount"]
 # No interface has this hardware address, so frames that are sent to it are dropped without a reset.

@@ -17,11 +17,11 @@ import time
 import urllib.error
 import urllib.request
 
-from log_format import offending_lines
+from support import ROOT
+from support.log_format import offending_lines
 
 decode_binary, decode_binary_at = struct.unpack, struct.unpack_from
 
-ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
 BINARY = os.environ.get("MARTLET_BINARY", os.path.join(ROOT, ".build", "release", "martlet"))
 PORT_BASE = int(os.environ.get("MARTLET_TEST_PORT_BASE", "29092"))
 

@@ -4,7 +4,7 @@ import time
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, TopicPartition
 
-from cluster import run
+from support.cluster import run
 
 TIMEOUT = 120
 DESCRIPTIONS = [

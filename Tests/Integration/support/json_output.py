@@ -4,7 +4,7 @@ import json
 import os
 import re
 
-from cluster import ROOT
+from support.cluster import ROOT
 
 with open(os.path.join(ROOT, "docs", "json-output.md")) as page:
     DOCUMENTED = set(re.findall(r"\w+", " ".join(re.findall(r"`([^`\n]+)`", page.read()))))

@@ -16,9 +16,9 @@ import threading
 import urllib.error
 import urllib.request
 
-from bridged_cluster import SETUP, shell
-from certificates import Certificates
-from cluster import BINARY
+from support.bridged_cluster import SETUP, shell
+from support.cluster import BINARY
+from support.security.certificates import Certificates
 
 GATEWAY, TOKEN = "10.77.0.100", "service-account-token"
 # The directories below which a pod may mount volumes. An empty file system hides each of them from the pod.

@@ -4,7 +4,9 @@ import glob
 import os
 import re
 
-SOURCES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "Sources")
+from support import ROOT
+
+SOURCES = os.path.join(ROOT, "Sources")
 MODULES = "|".join(["Swift", *sorted(map(os.path.basename, glob.glob(os.path.join(SOURCES, "*", "[A-Z]*"))))])
 # A line of the server's own log. Other lines, such as a backtrace, are not checked.
 LOG_LINE = re.compile(r"\d{4}-\d\d-\d\dT\S+Z [A-Z]+ (.*)")

@@ -12,7 +12,7 @@ import time
 import typing
 import unittest
 
-from cluster import BINARY, PORT_BASE, ROOT
+from support.cluster import BINARY, PORT_BASE, ROOT
 
 # The base port for pages. It avoids the ports of `Cluster` and allows for the port offsets of `martlet up`.
 BASE = PORT_BASE + 300

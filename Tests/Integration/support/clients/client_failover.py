@@ -5,8 +5,8 @@ and then kills, freezes, shuts down or cuts off a leader. The node rejoins the c
 KAFKA_HOME is set, the same trials also run against Apache Kafka. `make failover-bench` prints the table that
 docs/testing.md publishes.
 
-The producers in Producers/ take the arguments BOOTSTRAP TOPIC PARTITIONS [SETTING=VALUE ...]. They send one record to
-each partition every 20 ms and print "PARTITION ok" or "PARTITION ERROR" for each result.
+The producers in Programs/Producers take the arguments BOOTSTRAP TOPIC PARTITIONS [SETTING=VALUE ...]. They send one
+record to each partition every 20 ms and print "PARTITION ok" or "PARTITION ERROR" for each result.
 """
 
 import argparse
@@ -30,16 +30,18 @@ import time
 
 from confluent_kafka.admin import AdminClient
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "Interop"))
+from support import ROOT, TEST_PROGRAMS
 
-import bridged_cluster  # noqa: E402
+sys.path.append(os.path.join(ROOT, "Tests", "Interop"))
+
 import distribution  # noqa: E402
-import java_client  # noqa: E402
-from checker import longest_gap  # noqa: E402
-from cluster import PORT_BASE, Cluster  # noqa: E402
 from mixed_cluster import KAFKA, MARTLET, DefaultSettingsCluster, wait_until  # noqa: E402
+from support import bridged_cluster  # noqa: E402
+from support.checker import longest_gap  # noqa: E402
+from support.clients import java_client  # noqa: E402
+from support.cluster import PORT_BASE, Cluster  # noqa: E402
 
-PRODUCERS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "Producers")
+PRODUCERS = os.path.join(TEST_PROGRAMS, "Producers")
 GO_PATH = "/usr/share/gocode"
 FAULTS = {"kill": "kill -9", "freeze": "SIGSTOP", "shutdown": "controlled shutdown", "cut": "cut off from its peers"}
 # The faults that also run against Kafka. Only Martlet nodes can run in the network namespaces that "cut" needs.
@@ -245,8 +247,9 @@ def run_series(implementation, fault, clients, trials, partitions=3, port_base=P
     commands = {client: (build(CLIENTS[client][0]), CLIENTS[client][1]) for client in clients}
     arguments = json.dumps([implementation, fault, commands, trials, partitions, port_base])
     command = [*(bridged_cluster.ISOLATED if fault == "cut" else []), sys.executable, __file__, "--measure", arguments]
+    environment = {**os.environ, "PYTHONPATH": os.path.join(ROOT, "Tests", "Integration")}
     with tempfile.TemporaryFile("w+") as errors:
-        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=errors, text=True) as process:
+        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=errors, text=True, env=environment) as process:
             RUNNING_SERIES.add(process)
             try:
                 yield from map(json.loads, process.stdout)

@@ -1,14 +1,10 @@
 """The shared fixture of the group tests: a running cluster, a topic with records, consumers and polling helpers."""
 
-import os
-import sys
 import time
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "Integration"))
-
-from cluster import Cluster  # noqa: E402
-from raw_client import RawClient  # noqa: E402
+from support.clients.raw_client import RawClient
+from support.cluster import Cluster
 
 RECORDS = 200
 

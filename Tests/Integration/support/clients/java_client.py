@@ -13,8 +13,10 @@ import shutil
 import subprocess
 import sys
 
+from support import ROOT
+
 JARS = os.path.join(sys.prefix, "java")
-CACHE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", ".build", "java")
+CACHE = os.path.join(ROOT, ".build", "java")
 
 
 def missing_prerequisite():

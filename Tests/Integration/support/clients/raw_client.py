@@ -12,7 +12,9 @@ import struct
 import sys
 import time
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "Formats", "WireMessagesTests"))
+from support import ROOT
+
+sys.path.append(os.path.join(ROOT, "Tests", "Formats", "WireMessagesTests"))
 
 import independent_codec as codec  # noqa: E402
 

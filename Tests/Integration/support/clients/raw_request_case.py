@@ -1,8 +1,8 @@
 """The shared fixture of tests that send raw requests to a group coordinator, for cases that clients do not expose."""
 
-from cluster import run
-from group_case import GroupCase
-from raw_client import RawClient
+from support.clients.group_case import GroupCase
+from support.clients.raw_client import RawClient
+from support.cluster import run
 
 NONE, LOADING, NOT_AVAILABLE, NOT_COORDINATOR, UNSUPPORTED_VERSION = 0, 14, 15, 16, 35
 TOPIC_DENIED, GROUP_DENIED, NOT_FOUND = 29, 30, 69

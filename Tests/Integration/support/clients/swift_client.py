@@ -6,7 +6,7 @@ The scenarios and their assertions are in Tests/Client/ClientScenarios.
 import os
 import subprocess
 
-from cluster import BINARY, ROOT, run
+from support.cluster import BINARY, ROOT, run
 
 TIMEOUT = 240
 # The settings of a single node that can run every scenario.

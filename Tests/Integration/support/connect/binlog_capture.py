@@ -3,9 +3,9 @@
 import contextlib
 import subprocess
 
-from change_capture import ITEMS, ChangeCaptureTestCase
-from databases import eventually
-from tcp_proxy import StallingProxy
+from support.connect.change_capture import ITEMS, ChangeCaptureTestCase
+from support.connect.databases import eventually
+from support.tcp_proxy import StallingProxy
 
 SIGNALS = "CREATE TABLE signals (id varchar(42) PRIMARY KEY, type varchar(32) NOT NULL, data varchar(2048));"
 

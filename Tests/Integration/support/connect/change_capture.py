@@ -6,10 +6,10 @@ import random
 import subprocess
 import threading
 
-from cluster import run
-from databases import eventually
-from standalone_worker import WorkerTestCase
-from test_connect_distributed import distributed_worker
+from support.cluster import run
+from support.connect.databases import eventually
+from support.connect.distributed import distributed_worker
+from support.connect.standalone_worker import WorkerTestCase
 
 ITEMS = "CREATE TABLE items (id int PRIMARY KEY, version int NOT NULL DEFAULT 0);"
 

@@ -14,8 +14,10 @@ import time
 import unittest
 import zlib
 
+from support import ROOT
+
 PASSWORD = "s3cret&'pw"
-MYSQL_PROGRAMS = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", "..", ".build", "mysql", "bin"))
+MYSQL_PROGRAMS = os.path.join(ROOT, ".build", "mysql", "bin")
 
 
 def eventually(condition, what, timeout=120):

@@ -6,7 +6,7 @@ whose time zone is UTC. The servers are those of databases.py, whose time zones 
 
 import os
 
-from test_sql_connectors import field, struct
+from support.connect.sql_connectors import field, struct
 
 RECORDED = os.path.join(os.path.dirname(__file__), "jdbc_results.json")
 

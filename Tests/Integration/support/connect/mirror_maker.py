@@ -12,10 +12,10 @@ import urllib.request
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
-from checker import cluster_metadata
-from cluster import BINARY, decode_binary_at
-from cluster_state import read_partition
-from databases import eventually
+from support.checker import cluster_metadata
+from support.cluster import BINARY, decode_binary_at
+from support.cluster_state import read_partition
+from support.connect.databases import eventually
 
 ONE_WAY = ["--clusters", "B"]
 REPLICATED = (

@@ -8,7 +8,7 @@ import json
 import os
 import re
 
-from debezium_cases import describe, transform
+from support.connect.debezium_cases import describe, transform
 
 RECORDED = os.path.join(os.path.dirname(os.path.abspath(__file__)), "mysql_events.json")
 

@@ -7,10 +7,11 @@ import subprocess
 import tempfile
 import unittest
 
-from databases import eventually
-from object_store import exchange
+from support import ROOT
+from support.connect.databases import eventually
+from support.storage.object_store import exchange
 
-PREFIX = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", "..", ".build", "opensearch"))
+PREFIX = os.path.join(ROOT, ".build", "opensearch")
 HOME = os.path.join(PREFIX, "libexec", "opensearch")
 needs_opensearch = unittest.skipUnless(
     os.path.isdir(HOME), "OpenSearch is not installed. Run `make deps` with micromamba on the PATH"

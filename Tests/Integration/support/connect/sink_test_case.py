@@ -4,9 +4,9 @@ import json
 
 from confluent_kafka import Producer
 
-from databases import eventually
-from object_store import ACCESS_KEY, BUCKET, SECRET_KEY, Endpoint, SeaweedFS
-from standalone_worker import StandaloneWorker, WorkerTestCase
+from support.connect.databases import eventually
+from support.connect.standalone_worker import StandaloneWorker, WorkerTestCase
+from support.storage.object_store import ACCESS_KEY, BUCKET, SECRET_KEY, Endpoint, SeaweedFS
 
 STRINGS = {"key.converter": "StringConverter", "value.converter": "StringConverter"}
 PLAIN_JSON = {

@@ -11,9 +11,9 @@ import urllib.request
 
 from confluent_kafka import Consumer, TopicPartition
 
-from checker import cluster_metadata
-from cluster import BINARY, Cluster
-from databases import eventually
+from support.checker import cluster_metadata
+from support.cluster import BINARY, Cluster
+from support.connect.databases import eventually
 
 MARTLET = [os.environ.get("MARTLET_CONNECT_BINARY", BINARY), "connect-standalone"]
 

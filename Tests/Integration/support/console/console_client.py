@@ -6,8 +6,8 @@ import re
 import subprocess
 import urllib.parse
 
-from cluster import BINARY
-from databases import eventually
+from support.cluster import BINARY
+from support.connect.databases import eventually
 
 
 class ConsoleClient:

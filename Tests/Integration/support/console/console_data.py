@@ -7,7 +7,7 @@ import urllib.request
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
-from browser import LIMIT
+from support.console.browser import LIMIT
 
 # The settings of a single node that coordinates groups and transactions.
 SINGLE_NODE = {

@@ -181,3 +181,13 @@ def slots(schema):
     for container, key in own:
         yield container, key
         yield from slots(container[key])
+
+
+def record(*fields, name="R", **attributes):
+    """Returns a record schema. Each field is a name, a type, and optionally a dictionary of further attributes."""
+    return {
+        "type": "record",
+        "name": name,
+        **attributes,
+        "fields": [{"name": field[0], "type": field[1], **(field[2] if field[2:] else {})} for field in fields],
+    }

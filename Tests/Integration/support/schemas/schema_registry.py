@@ -9,7 +9,7 @@ import subprocess
 import time
 import urllib.parse
 
-from cluster import BINARY, PORT_BASE
+from support.cluster import BINARY, PORT_BASE
 
 LIMIT = 60
 # Broker settings that make a group form immediately and that allow short session timeouts.

@@ -6,7 +6,7 @@ import select
 import subprocess
 import unittest
 
-from swift_client import program
+from support.clients.swift_client import program
 
 # Every operation has a step limit. Only an unbounded operation reaches this timeout, even on a busy machine.
 TIMEOUT_SECONDS = 180

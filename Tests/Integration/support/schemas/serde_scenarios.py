@@ -15,11 +15,11 @@ from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, Proto
 from confluent_kafka.serialization import SerializationContext
 from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory
 
-from cluster import BINARY, PORT_BASE, Cluster
-from databases import eventually
-from object_store import Endpoint, exchange
-from schema_scenarios import TIMEOUT_SECONDS
-from swift_client import SETTINGS, program
+from support.clients.swift_client import SETTINGS, program
+from support.cluster import BINARY, PORT_BASE, Cluster
+from support.connect.databases import eventually
+from support.schemas.schema_scenarios import TIMEOUT_SECONDS
+from support.storage.object_store import Endpoint, exchange
 
 REGISTRY_PORT = PORT_BASE + 70
 REGISTRY_URL = f"http://127.0.0.1:{REGISTRY_PORT}"

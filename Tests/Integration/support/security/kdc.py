@@ -5,7 +5,7 @@ import shutil
 import subprocess
 import time
 
-from cluster import port_is_free
+from support.cluster import port_is_free
 
 REALM = "EXAMPLE.TEST"
 PATH = os.environ["PATH"] + ":/usr/sbin"

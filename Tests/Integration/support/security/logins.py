@@ -6,9 +6,9 @@ import os
 import subprocess
 import time
 
-from certificates import Certificates
-from cluster import Cluster, run
-from raw_client import RawClient
+from support.clients.raw_client import RawClient
+from support.cluster import Cluster, run
+from support.security.certificates import Certificates
 
 PACKAGE = "org.apache.kafka.common.security"
 # The user name and password with which nodes authenticate to each other.

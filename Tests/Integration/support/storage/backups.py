@@ -11,9 +11,9 @@ import unittest
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
-from cluster import BINARY, PORT_BASE, Cluster, run
-from console_data import SINGLE_NODE, client_settings, produce
-from object_store import BUCKET, CREDENTIALS, SeaweedFS
+from support.cluster import BINARY, PORT_BASE, Cluster, run
+from support.console.console_data import SINGLE_NODE, client_settings, produce
+from support.storage.object_store import BUCKET, CREDENTIALS, SeaweedFS
 
 LIMIT = 90
 SETTINGS = {

@@ -8,7 +8,7 @@ import time
 
 from confluent_kafka import Producer
 
-from cluster import run
+from support.cluster import run
 
 
 class KeyedLoad:

@@ -12,9 +12,10 @@ import threading
 import unittest
 import urllib.parse
 
-from databases import eventually
+from support import ROOT
+from support.connect.databases import eventually
 
-INSTALLED = os.path.join(os.path.dirname(__file__), "..", "..", ".build", "seaweedfs", "bin")
+INSTALLED = os.path.join(ROOT, ".build", "seaweedfs", "bin")
 WEED = shutil.which("weed") or shutil.which("weed", path=INSTALLED)
 ACCESS_KEY, SECRET_KEY, BUCKET = "martlet", "s3cret/+key", "archive"
 CREDENTIALS = {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}

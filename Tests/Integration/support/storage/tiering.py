@@ -11,16 +11,17 @@ import shutil
 import struct
 import subprocess
 import tempfile
+import time
 import unittest
 
 from confluent_kafka import Producer
 
-from cluster import Cluster, run
-from cluster_state import read_partition
-from console_data import SINGLE_NODE
-from databases import eventually
-from json_output import document
-from raw_client import RawClient, compact_string
+from support.clients.raw_client import RawClient, compact_string
+from support.cluster import Cluster, run
+from support.cluster_state import read_partition
+from support.connect.databases import eventually
+from support.console.console_data import SINGLE_NODE
+from support.json_output import document
 
 TIMEOUT = 120
 NOT_LEADER_OR_FOLLOWER = 6
@@ -278,3 +279,22 @@ class TieredTestCase(unittest.TestCase):
             lambda: any(re.search(pattern, " ".join(each.values())) for each in self.cluster.findings(check)),
             lambda: f"{check} with {pattern} in\n{self.cluster.tool('doctor', check=False).stdout}",
         )
+
+
+class OneBrokerTestCase(TieredTestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.bucket = cls.new_bucket()
+        cls.cluster = TieredCluster(1, f"file://{cls.bucket}")
+        cls.addClassCleanup(cls.cluster.stop)
+        cls.node = cls.cluster.start(TIMEOUT).nodes[1]
+
+    def wait_for_uploads(self, topic, count):
+        eventually(lambda: len(objects_in(self.bucket, topic, "rsm-manifest")) == count, f"{count} uploads of {topic}")
+
+    def let_tasks_run(self):
+        """Returns after the broker has uploaded and deleted the segments of another topic.
+
+        A test that checks that the broker does not upload or delete something calls this method first.
+        """
+        self.cluster.create_tiered_topic(f"probe-{time.monotonic_ns()}", 60)

@@ -17,7 +17,7 @@ import zlib
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
-from swift_client import program
+from support.clients.swift_client import program
 
 TIMEOUT = 120
 SETTINGS = {

@@ -7,8 +7,8 @@ import time
 
 from confluent_kafka import Producer
 
-from streams_application import TIMEOUT, ApplicationCase, wait_for
-from swift_client import program
+from support.clients.swift_client import program
+from support.streams.streams_application import TIMEOUT, ApplicationCase, wait_for
 
 CUSTOMERS = [f"c{number}" for number in range(8)]
 # The first timestamp must be recent, or the retention of the window changelogs would delete the records.

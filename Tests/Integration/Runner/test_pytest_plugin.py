@@ -1,0 +1,117 @@
+"""Tests the guarantees of the pytest plug-in, by running pytest on small sample modules."""
+
+import contextlib
+import io
+import math
+import os
+import pathlib
+import sys
+import tempfile
+import textwrap
+import unittest
+import unittest.mock
+
+import jobs
+import scheduler
+import stages
+from support import ROOT
+
+IMPORTS = "import os, pathlib, socket, subprocess, sys, time, unittest, weakref\nimport pytest\n"
+
+
+class Plugin(unittest.TestCase):
+    def setUp(self):
+        self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.enterContext(contextlib.chdir(self.directory))
+        self.output = self.enterContext(contextlib.redirect_stdout(io.StringIO()))
+        self.enterContext(unittest.mock.patch.object(jobs, "PYTHON", sys.executable))
+        # The sample modules use the project's configuration, but their IDs are relative to their own directory.
+        options = f"--config-file={ROOT}/.pytest.ini --rootdir={self.directory} -p no:cacheprovider"
+        self.enterContext(unittest.mock.patch.dict(os.environ, PYTEST_ADDOPTS=options))
+
+    def run_modules(self, *arguments, **modules):
+        """Runs the modules in one worker, and returns the job. Each module is the body of the class `Sample`."""
+        for name, body in modules.items():
+            body = textwrap.indent(textwrap.dedent(body), "    ")
+            pathlib.Path(f"{name}.py").write_text(f"{IMPORTS}class Sample(unittest.TestCase):\n{body}")
+        job = jobs.ProcessTests("sample", "martlet", [".", *arguments], workers=1)
+        scheduler.run([job], math.inf)
+        return job
+
+    def test_a_module_leaves_no_process_client_or_environment_variable_to_the_next_module(self):
+        job = self.run_modules(
+            test_first="""
+                @classmethod
+                def setUpClass(cls):
+                    cls.client = socket.socket()
+                    sys.client = weakref.ref(cls.client)
+                def test_a(self):
+                    self.cycle, sys.instance = self, weakref.ref(self)
+                    os.environ["LEFTOVER"] = "1"
+                    subprocess.run("setsid flock lock sh -c 'touch locked; sleep 600' &", shell=True)
+                    while not os.path.exists("locked"):
+                        time.sleep(0.01)
+                    self.fail()
+                def test_b(self):
+                    self.assertIsNone(sys.instance())
+                    sys.instance = weakref.ref(self)
+                def test_c(self):
+                    self.assertIsNone(sys.instance())
+                """,
+            test_second="""
+                def test_a(self):
+                    self.assertIsNone(sys.client())
+                    self.assertNotIn("LEFTOVER", os.environ)
+                    subprocess.run(["flock", "--wait", "30", "lock", "true"], check=True)
+                """,
+        )
+        self.assertEqual((job.count, list(job.failures)), (4, ["test_first.py::Sample::test_a"]), job.output())
+
+    def test_a_stuck_test_fails_without_a_rerun_and_the_remaining_tests_run(self):
+        job = self.run_modules(
+            "--time-limit=5", test_stuck="def test_a(self): time.sleep(600)\ndef test_b(self): open('ran', 'w').close()"
+        )
+        self.assertEqual((list(job.failures), job.may_rerun), (["test_stuck.py::Sample::test_a"], False), job.output())
+        self.assertTrue(os.path.exists("ran"))
+        self.assertRegex(job.output(), r'test_stuck.py", line \d+ in test_a')
+
+    def test_a_failed_subtest_that_passes_when_rerun_is_flaky(self):
+        job = self.run_modules(
+            test_flaky="""
+                def test_a(self):
+                    with self.subTest(value=object()):
+                        self.assertTrue(os.path.exists("second run"), "the cause")
+                """
+        )
+        self.assertRegex(self.output.getvalue(), r"(?s)FAILED  test_flaky.py::Sample::test_a\n.*the cause.*processor s")
+        pathlib.Path("second run").touch()
+        stages.rerun_failures([job])
+        self.assertEqual(job.status, "FLAKY", self.output.getvalue())
+
+    def test_a_crash_is_never_rerun(self):
+        job = self.run_modules(test_crash="def test_a(self): assert os.path.exists('second run'), 'node exited -11'")
+        pathlib.Path("second run").touch()
+        stages.rerun_failures([job])
+        self.assertEqual(job.status, "FAILED")
+
+    def test_the_deadline_defers_only_marked_tests_and_they_are_not_reported_as_skipped(self):
+        job = self.run_modules(
+            "--deadline=0",
+            test_late="""
+                @pytest.mark.deferrable
+                def test_a(self): self.fail()
+                def test_b(self): pass
+                def test_c(self): self.skipTest("the reason")
+                """,
+        )
+        self.assertEqual((job.status, job.count, job.not_run), ("ok", 1, ["test_late.py::Sample::test_a"]))
+        self.assertEqual(job.skipped, ["test_late.py::Sample::test_c: the reason"])
+
+    def test_the_core_tier_does_not_import_modules_without_core_tests(self):
+        job = self.run_modules(
+            "-m",
+            "core",
+            test_included=f"@pytest.mark.{'core'}\ndef test_a(self): pass\ndef test_b(self): self.fail()",
+            test_omitted="raise RuntimeError",
+        )
+        self.assertEqual((job.status, job.count), ("ok", 1), job.output())

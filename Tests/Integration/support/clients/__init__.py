@@ -1,0 +1,1 @@
+"""Kafka clients, raw requests and client programs."""

@@ -1,0 +1,1 @@
+"""Connect workers, connectors and the servers that connectors use."""

@@ -1,0 +1,1 @@
+"""The schema registry, serdes and random schemas."""

@@ -1,0 +1,1 @@
+"""Certificates, Kerberos, OAuth and SASL logins."""

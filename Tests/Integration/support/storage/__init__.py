@@ -1,0 +1,1 @@
+"""Disks, logs, tiered storage and backups."""
