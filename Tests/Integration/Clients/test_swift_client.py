@@ -1,0 +1,118 @@
+"""Tests MartletClient against real nodes, and as a dependency of another package."""
+
+import glob
+import os
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+import pytest
+
+from support.clients.swift_client import SETTINGS, Scenarios, run_scenario
+from support.cluster import ROOT, Cluster
+from support.security.logins import PASSWORDS, LoginCluster, scram
+
+BUILD_TIMEOUT = 1800
+
+
+class PublicAPI(Scenarios, unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = Cluster(1, **SETTINGS)
+        cls.addClassCleanup(cls.cluster.stop)
+        cls.cluster.start()
+
+    def test_a_swift_client_call_to_an_unreachable_cluster_ends_when_it_is_cancelled_or_times_out(self):
+        run_scenario("unreachable", self.cluster)
+
+    def test_the_swift_client_leaves_no_signal_handler_thread_or_socket_in_its_host_process(self):
+        run_scenario("hostProcess", self.cluster)
+
+    def test_the_swift_client_resolves_the_variables_of_config_providers(self):
+        with tempfile.NamedTemporaryFile("w") as file:
+            print(f"servers={self.cluster.bootstrap}", file=file, flush=True)
+            run_scenario(
+                "roundTrip",
+                self.cluster,
+                bootstrap_servers=f"${{file:{file.name}:servers}}",
+                config_providers="file",
+                config_providers_file_class="org.apache.kafka.common.config.provider.FileConfigProvider",
+            )
+
+
+class Security(unittest.TestCase):
+    def test_the_swift_client_logs_in_with_sasl_over_tls_with_either_form_of_configuration(self):
+        with LoginCluster(1, encrypted=True, **SETTINGS) as cluster:
+            cluster.start()
+            tls = {"ssl.truststore.type": "PEM", "ssl.truststore.location": cluster.certificates.authority}
+            run_scenario("security", cluster, test_password=PASSWORDS["ann"], **tls)
+            run_scenario(
+                "hostProcess",
+                cluster,
+                security_protocol="SASL_SSL",
+                sasl_mechanism="SCRAM-SHA-256",
+                sasl_jaas_config=scram("ann", PASSWORDS["ann"]),
+                **tls,
+            )
+
+
+class Operations(unittest.TestCase):
+    def test_the_swift_admin_client_applies_cluster_operations_such_as_acl_changes(self):
+        authorizer = {
+            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            "super.users": "User:ANONYMOUS",
+        }
+        with Cluster(1, **SETTINGS, **authorizer) as cluster:
+            cluster.start()
+            run_scenario("operations", cluster)
+
+
+@pytest.mark.deferrable
+class ExamplePackage(unittest.TestCase):
+    def call(self, directory, *command):
+        done = subprocess.run(command, cwd=directory, capture_output=True, text=True, timeout=BUILD_TIMEOUT)
+        self.assertEqual(done.returncode, 0, f"{' '.join(command)}\n{done.stdout[-4000:]}{done.stderr[-4000:]}")
+        return done.stdout
+
+    def tagged_copy(self, directory):
+        """Commits the working tree's package to a new repository, tags it, and returns its URL."""
+        copy = os.path.join(directory, "martlet")
+        for folder in "Sources", "Tests", "docs/examples/streams", "docs/examples/connect-worker/CounterWorker":
+            shutil.copytree(os.path.join(ROOT, folder), os.path.join(copy, folder))
+        shutil.copy(os.path.join(ROOT, "Package.swift"), copy)
+        identity = ["-c", "user.name=Test", "-c", "user.email=test@example.com"]
+        for arguments in ["init"], ["add", "."], ["commit", "--no-verify", "-m", "Release"], ["tag", "0.1.0"]:
+            self.call(copy, "git", *identity, *arguments)
+        return f"file://{copy}"
+
+    def test_the_example_package_runs_when_built_against_only_the_client_of_a_version_tag(self):
+        with tempfile.TemporaryDirectory(prefix="martlet-example-") as directory:
+            example = os.path.join(directory, "example")
+            shutil.copytree(
+                os.path.join(ROOT, "docs", "examples", "swift"), example, ignore=shutil.ignore_patterns(".build")
+            )
+            with open(os.path.join(example, "Package.swift"), "r+") as manifest:
+                text, local = manifest.read(), '.package(name: "martlet", path: "../../..")'
+                self.assertIn(local, text)
+                manifest.seek(0)
+                manifest.truncate()
+                manifest.write(text.replace(local, f'.package(url: "{self.tagged_copy(directory)}", from: "0.1.0")'))
+            self.call(example, "swift", "build")
+
+            objects = glob.glob(os.path.join(example, ".build", "*", "debug", "*.build", "**", "*.o"), recursive=True)
+            compiled = {
+                part.removesuffix(".build").removeprefix("_Martlet").lstrip("_")
+                for path in objects
+                for part in path.split(os.sep)
+                if part.endswith(".build")
+            }
+            self.assertLessEqual({"MartletClient", "ClientCore", "Model", "ClientRuntime"}, compiled)
+            for layer in "Server", "StateMachines", "Tools", "Simulation":
+                self.assertEqual(compiled & set(os.listdir(os.path.join(ROOT, "Sources", layer))), set())
+            self.assertNotIn("LogStorage", compiled)
+
+            with Cluster(1, **SETTINGS) as cluster:
+                cluster.start()
+                output = self.call(example, os.path.join(example, ".build", "debug", "shop"), cluster.bootstrap)
+            self.assertEqual(output, "ann ordered 2 x tea\nbob ordered 1 x coffee\n")

@@ -1,0 +1,313 @@
+"""Tests that `martlet connect verify` finds every difference between a table and its topic, and no false difference."""
+
+import signal
+import subprocess
+
+from confluent_kafka import Producer, TopicPartition
+from confluent_kafka.admin import AdminClient
+
+from support.cluster import BINARY, run
+from support.connect.change_capture import ITEMS
+from support.connect.databases import MariaDB, SQLite, eventually
+from support.connect.debezium_sink import LARGE, SinkTestCase
+from support.connect.distributed import distributed_worker
+from support.schemas.serde_scenarios import REGISTRY_URL, start_registry
+
+SIGNALS = "CREATE TABLE signals (id varchar(42) PRIMARY KEY, type varchar(32) NOT NULL, data varchar(2048));"
+TYPED = """CREATE TABLE items (id int PRIMARY KEY, amount numeric(10, 3), ratio float8, at timestamp, zoned timestamptz,
+    day date, doc jsonb, data bytea, flag boolean, note text);"""
+TYPED_ROWS = r"""INSERT INTO items VALUES (10, 1.256, 0.1, '2020-02-29 01:02:03.456789', '2020-02-29 01:02:03+05',
+    '2020-02-29', '{"b": 1,   "a": [2]}', 'a\000', true, 'it''s \ é');"""
+
+
+class VerificationTestCase(SinkTestCase):
+    def change_without_events(self, statements):
+        """Changes `items` while the table is not in the connector's publication."""
+        self.sql(f"""ALTER PUBLICATION dbz_publication DROP TABLE items; {statements};
+            ALTER PUBLICATION dbz_publication ADD TABLE items""")
+
+    def produce(self, key, value):
+        producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
+        producer.produce(self.topic, value, key, partition=0)
+        self.assertEqual(producer.flush(120), 0)
+
+
+class CapturedTables(VerificationTestCase):
+    def prepare_repairable(self, name, rows):
+        setup = ITEMS + SIGNALS + "CREATE PUBLICATION dbz_publication FOR TABLE items, signals;"
+        self.prepare(name, setup, rows, signal_data_collection="public.signals", incremental_snapshot_chunk_size=50)
+        self.start_streaming()
+
+    def repaired_keys(self):
+        return [event["after"]["id"] for event in self.events() if event["source"]["snapshot"] == "incremental"]
+
+    def test_connect_verify_finds_no_difference_between_a_table_and_its_copy_during_concurrent_writes(self):
+        self.prepare_pipeline("busy", rows=300, incremental_snapshot_chunk_size=20)
+        self.start_streaming()
+        self.start_sink()
+        # Each verification reads the whole topic, so the writer must be much slower than a debug build.
+        writer = self.start_writer(400, pause=0.4)
+        for name in ("busy", "busy-sink"):
+            writer.wait_for_rounds()
+            self.assertGreater(self.assert_findings({}, name=name)["rows"], 200)
+
+    def test_connect_verify_reports_and_repairs_only_the_rows_that_changed_without_a_change_event(self):
+        self.prepare_repairable("gaps", rows=200)
+        self.change_without_events("""UPDATE items SET version = 5 WHERE id IN (51, 200); INSERT INTO items VALUES (0);
+            DELETE FROM items WHERE id = 7""")
+        changed = {"id=0": "onlyInTable", "id=51": "different version", "id=200": "different version"}
+        report = run(*self.verify_command(), check=False)
+        self.assertRegex(report.stdout, r"public.items +gaps.public.items +different +200 +1 +1 +2 +0 +0\n")
+        self.assertIn("id=51 differs in version", report.stdout)
+        self.assertTrue(self.assert_findings({**changed, "id=7": "onlyInTopic"}, "--repair")["isSnapshotRequested"])
+        self.assert_findings({"id=7": "onlyInTopic"})
+        self.assertEqual(self.repaired_keys(), [0, 51, 200])
+        self.produce('{"id":7}', None)
+        self.assert_findings({})
+
+    def test_connect_verify_repairs_a_whole_key_range_with_one_snapshot_if_many_rows_differ(self):
+        self.prepare_repairable("range", rows=400)
+        self.change_without_events("UPDATE items SET version = 1 WHERE id BETWEEN 100 AND 320 AND id % 2 = 0")
+        (table,) = self.verify("--repair")["tables"]
+        self.assertEqual((table["findings"]["different"], len(table["examples"])), (111, 20))
+        self.assert_findings({})
+        self.assertEqual(self.repaired_keys(), list(range(100, 321)))
+
+    def test_connect_verify_ignores_the_metadata_that_transforms_add_to_flattened_records(self):
+        self.prepare(
+            "flat",
+            TYPED,
+            rows=3,
+            column_mask_with_3_chars="public.items.note",
+            transforms="flat,route",
+            transforms_flat_type="io.debezium.transforms.ExtractNewRecordState",
+            transforms_flat_add_fields="op,lsn,source.ts_ms,table",
+            transforms_flat_add_fields_prefix="",
+            transforms_flat_delete_tombstone_handling_mode="rewrite",
+            transforms_route_type="RegexRouter",
+            transforms_route_regex=".*",
+            transforms_route_replacement="routed",
+        )
+        self.start_streaming()
+        self.sql(TYPED_ROWS + "DELETE FROM items WHERE id = 1; ALTER TABLE items ADD empty int")
+        self.assertEqual(self.assert_findings({})["topics"], ["routed"])
+        self.sql("ALTER TABLE items ADD filled int DEFAULT 1; UPDATE items SET flag = false WHERE id > 2")
+        self.assert_findings({"id=2": "different filled"})
+
+    def test_connect_verify_does_not_report_toast_placeholders_or_truncate_events_as_differences(self):
+        self.prepare_pipeline("large", LARGE, rows=3, skipped_operations="none")
+        self.start_streaming()
+        self.start_sink(truncate_enabled="true")
+        self.sql("TRUNCATE items; INSERT INTO items (id) VALUES (4), (5); UPDATE items SET version = 1")
+        self.assert_copied()
+        for name in ("large", "large-sink"):
+            self.assertEqual(self.assert_findings({}, name=name)["rows"], 2)
+        self.target("UPDATE items SET body = 'short' WHERE id = 4")
+        self.assert_findings({'id="4"': "different body"}, name="large-sink")
+
+    def test_connect_verify_reports_an_incomplete_result_if_events_cannot_represent_a_column_or_a_value(self):
+        tables = """CREATE TABLE amounts AS SELECT 1 AS id, 'NaN'::numeric(5, 2) AS amount;
+            CREATE TABLE shapes AS SELECT 1 AS id, circle '<(1,1),2>';
+            ALTER TABLE amounts ADD PRIMARY KEY (id); ALTER TABLE shapes ADD PRIMARY KEY (id);"""
+        self.prepare("lossy", ITEMS + tables, rows=1)
+        self.start_streaming()
+        amounts, items, shapes = self.verify()["tables"]
+        self.assertEqual([each["outcome"] for each in (amounts, items, shapes)], ["incomplete", "equal", "incomplete"])
+        self.assertIn("outside the range", amounts["skipCause"])
+        self.assertIn("omit the column public.shapes.circle", shapes["skipCause"])
+
+    def test_connect_verify_reports_the_deleted_keys_if_a_table_was_emptied_without_change_events(self):
+        self.prepare("emptied", rows=2)
+        self.start_streaming()
+        self.sql("TRUNCATE items")
+        self.assert_findings({"id=1": "onlyInTopic", "id=2": "onlyInTopic"})
+
+    def test_connect_verify_reports_an_incomplete_result_if_a_table_has_no_key_or_a_record_is_undecodable(self):
+        self.prepare("partial", ITEMS + "CREATE TABLE notes (line text); INSERT INTO notes VALUES ('a');", rows=1)
+        self.start_streaming()
+        result = self.verify()
+        self.assertEqual(
+            [each["outcome"] for each in (result, *result["tables"])], ["incomplete", "equal", "incomplete"]
+        )
+        self.assertIn("have no key", result["tables"][1]["skipCause"])
+        self.assert_findings({}, "--table", "public.items")
+        self.produce('{"id":1}', "not JSON")
+        self.assert_verify_fails(
+            "The record at offset 1 of partial.public.items-0 cannot be", "--table", "public.items"
+        )
+
+    def test_connect_verify_warns_if_the_converter_replaces_null_values_with_column_defaults(self):
+        self.prepare("masked", "CREATE TABLE items (id int PRIMARY KEY, rank int DEFAULT 7);")
+        self.start_streaming()
+        self.sql("INSERT INTO items VALUES (1, NULL)")
+        self.assertIn("replaced NULL in the field 'rank'", self.verify()["warnings"][0])
+
+    def test_connect_verify_warns_that_rows_may_be_missing_from_the_topic_if_kafka_has_deleted_old_records(self):
+        self.prepare("expired", rows=3)
+        self.start_streaming()
+        admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
+        for deletion in admin.delete_records([TopicPartition(self.topic, 0, 1)]).values():
+            deletion.result(120)
+        self.assert_findings({"id=1": "onlyInTable"})
+        self.assertIn("Kafka has deleted the oldest records", self.verify()["warnings"][0])
+
+    def test_connect_verify_fails_for_a_stopped_connector_instead_of_reporting_its_lag_as_differences(self):
+        self.prepare("lagging", rows=1)
+        self.start_streaming()
+        self.stop_connector()
+        self.assert_findings({})
+        self.sql("INSERT INTO items VALUES (2)")
+        self.assert_verify_fails("it is paused or stopped")
+
+    def test_connect_verify_fails_if_the_table_is_unknown_or_the_connector_or_repair_is_not_supported(self):
+        self.prepare_pipeline("refused", rows=1)
+        self.start_streaming()
+        self.start_sink()
+        self.create("file", {"connector.class": "FileStreamSink", "topics": "none", "file": self.directory + "/out"})
+        self.assert_verify_fails("no table named items", "--table", "items")
+        self.assert_verify_fails("signal.data.collection", "--repair")
+        self.assert_verify_fails("reset its offsets", "--repair", name="refused-sink")
+        self.assert_verify_fails("cannot be verified", name="file")
+        self.assert_verify_fails("not found", name="missing")
+
+    def test_interrupting_connect_verify_cancels_a_verification_that_is_waiting_for_a_table_lock(self):
+        self.prepare("locked", rows=1)
+        self.start_streaming()
+        holder = subprocess.Popen(self.postgres.client("locked"), stdin=subprocess.PIPE, text=True)
+        self.addCleanup(holder.communicate)
+        print("BEGIN; LOCK items;", file=holder.stdin, flush=True)
+        locks = "SELECT count(*) FROM pg_locks WHERE relation = 'items'::regclass AND "
+        eventually(lambda: self.sql(locks + "mode = 'AccessExclusiveLock'") == [["1"]], "the lock")
+        with subprocess.Popen([BINARY, *self.verify_command()], stderr=subprocess.PIPE, text=True) as command:
+            try:
+                self.assertRegex(command.stderr.readline(), "connecting|listing the tables")
+                eventually(lambda: self.sql(locks + "NOT granted") != [["0"]], "the verification to wait")
+                path = "/connectors/locked/verification"
+                self.assertEqual(self.worker.request("POST", path, {"repair": True})[0], 409)
+            finally:
+                command.send_signal(signal.SIGINT)
+            self.assertEqual(command.wait(120), 130)
+        eventually(lambda: "cancelled" in self.worker.request("GET", path)[1].get("error", ""), "the cancellation")
+
+
+class WrittenTables(VerificationTestCase):
+    def check_sink(self, sql, connection, quote='"'):
+        """Copies rows of many types to `items` in another database, and damages the copy with the function `sql`."""
+        sink = f"{self.name}-sink"
+        self.start_streaming()
+        self.sql(TYPED_ROWS + "DELETE FROM items WHERE id = 4; UPDATE items SET note = 'later' WHERE id = 3")
+        self.start_sink(connection)
+        self.assert_target("SELECT id FROM items WHERE note = 'later'", [["3"]], run=sql)
+        self.assertEqual(self.assert_findings({}, name=sink)["rows"], 4)
+        sql("""DELETE FROM items WHERE id = 1; INSERT INTO items (id) VALUES (4);
+            UPDATE items SET amount = 1.27, note = NULL WHERE id = 10""")
+        expected = {1: "onlyInTopic", 4: "onlyInTable", 10: "different amount note"}
+        self.assert_findings({f"id={quote}{key}{quote}": text for key, text in expected.items()}, name=sink)
+
+    def test_connect_verify_reports_no_false_differences_for_postgresql_columns_that_round_their_values(self):
+        target = """CREATE TABLE items (id bigint PRIMARY KEY, amount numeric(8, 2), ratio real, at timestamp(0),
+            zoned timestamptz, day date, doc jsonb, data bytea, flag boolean, note char(20), own int DEFAULT 3)"""
+        self.prepare_pipeline("rounded", TYPED, rows=4, target=target)
+        self.check_sink(self.target, None)
+
+    def test_connect_verify_reports_no_false_differences_for_a_mariadb_table(self):
+        mariadb = MariaDB(self.cluster.port_base + 51)
+        self.addCleanup(mariadb.stop)
+        mariadb.sql("""CREATE TABLE items (id bigint PRIMARY KEY, amount decimal(8, 2), ratio float, at datetime,
+            zoned timestamp NULL, day date, doc json, data blob, flag boolean, note char(20)) CHARACTER SET utf8mb4""")
+        self.prepare_pipeline("maria", TYPED, rows=4)
+        self.check_sink(mariadb.sql, mariadb.jdbc_settings())
+
+    def test_connect_verify_reports_no_false_differences_for_a_sqlite_table(self):
+        sqlite = SQLite(self.directory)
+        self.prepare_pipeline("lite", TYPED, rows=4)
+        self.check_sink(sqlite.sql, {"connection.user": None, **sqlite.jdbc_settings()}, quote="")
+
+    def test_connect_verify_reports_a_record_that_the_sink_skipped_until_a_later_record_replaces_it(self):
+        self.prepare_pipeline("skipped", rows=2, target="CREATE TABLE items (id int PRIMARY KEY, version smallint)")
+        self.start_streaming()
+        self.start_sink(errors_tolerance="all", errors_log_enable="true")
+        self.sql("UPDATE items SET version = 100000 WHERE id = 2; UPDATE items SET version = 1 WHERE id = 1")
+        self.assert_target("SELECT version FROM items ORDER BY id", [["1"], ["0"]])
+        self.assert_findings({'id="2"': "different version"}, name="skipped-sink")
+        self.sql("UPDATE items SET version = 2 WHERE id = 2")
+        self.assert_copied()
+        self.assert_findings({}, name="skipped-sink")
+
+    def test_connect_verify_reports_a_skipped_string_that_is_too_long_even_if_the_row_has_its_prefix(self):
+        setup = "CREATE TABLE items (id int PRIMARY KEY, code text DEFAULT 'abc', codes text[] DEFAULT '{abc}');"
+        target = "CREATE DOMAIN code AS char(3); CREATE TABLE items (id int PRIMARY KEY, code varchar(3), codes code[])"
+        self.prepare_pipeline("prefix", setup, rows=3, target=target)
+        self.start_streaming()
+        self.start_sink(errors_tolerance="all", errors_log_enable="true")
+        self.sql("""UPDATE items SET code = 'abcd' WHERE id = 1; UPDATE items SET codes = '{abcd}' WHERE id = 2;
+            INSERT INTO items VALUES (4, 'a', '{a}')""")
+        self.assert_target("SELECT count(*) FROM items", [["4"]])
+        examples = self.verify(name="prefix-sink")["tables"][0]["examples"]
+        self.assertEqual([each["key"] for each in examples], ['id="1"', 'id="2"'])
+
+    def test_connect_verify_reports_an_incomplete_result_if_kafka_has_deleted_the_records_with_a_sinks_values(self):
+        self.prepare_pipeline("expired", LARGE + "CREATE TABLE other AS SELECT 1 AS id;", rows=1)
+        self.config["message.key.columns"] = "public.other:id"
+        self.start_streaming()
+        other = "expired.public.other"
+        self.start_sink(topics=f"{self.topic},{other}", table_name_format="${source.table}")
+        self.sql("UPDATE items SET version = 1")
+        self.assert_copied()
+        self.assert_copied("TABLE other")
+        self.assertEqual(self.verify(name="expired-sink")["outcome"], "equal")
+        admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
+        for deletion in admin.delete_records([TopicPartition(topic, 0, 1) for topic in (self.topic, other)]).values():
+            deletion.result(120)
+        items, unknown = self.verify(name="expired-sink")["tables"]
+        self.assertEqual((items["outcome"], items["findings"]["undecided"]), ("incomplete", 1))
+        self.assertEqual((unknown["outcome"], unknown["topics"]), ("incomplete", [other]))
+
+    def test_connect_verify_reports_an_incomplete_result_if_row_level_security_hides_rows_of_a_sinks_table(self):
+        target = f"""{ITEMS} CREATE USER writer PASSWORD 'test'; GRANT ALL ON items TO writer;
+            INSERT INTO items VALUES (9);
+            ALTER TABLE items ENABLE ROW LEVEL SECURITY; CREATE POLICY low ON items USING (id < 9)"""
+        self.prepare_pipeline("secured", rows=1, target=target)
+        self.start_streaming()
+        login = {"connection.user": "writer", "connection.password": "test"}
+        self.start_sink(self.postgres.jdbc_settings("secured_copy") | login)
+        self.assert_target("SELECT count(*) FROM items", [["2"]])
+        self.assertIn("Row-level security", self.verify(name="secured-sink")["tables"][0]["skipCause"])
+
+
+class WorkerCluster(VerificationTestCase):
+    """Tests verification on two workers with exactly-once sources."""
+
+    @classmethod
+    def make_worker(cls, number=0):
+        port = cls.cluster.port_base + 60 + number
+        return distributed_worker(cls.cluster, cls.directory, port, "verify", exactly_once_source_support="enabled")
+
+    def test_connect_verify_finds_the_differences_in_an_exactly_once_pipeline_that_uses_avro(self):
+        start_registry(type(self), self.cluster)
+        follower = self.make_worker(1)
+        self.addCleanup(follower.kill)
+        follower.start()
+        avro = {}
+        for converter in ("key.converter", "value.converter"):
+            avro[converter] = "io.confluent.connect.avro.AvroConverter"
+            avro[f"{converter}.schema.registry.url"] = REGISTRY_URL
+        self.prepare_pipeline(
+            "avro",
+            TYPED + "CREATE PUBLICATION dbz_publication FOR TABLE items;",
+            rows=9,
+            exactly_once_support="required",
+            topic_creation_default_partitions=3,
+            topic_creation_default_replication_factor=1,
+        )
+        self.config.update(avro)
+        self.start_streaming()
+        self.start_sink(**avro, consumer_override_isolation_level="read_committed")
+        self.sql(TYPED_ROWS + "DELETE FROM items WHERE id = 4; UPDATE items SET note = 'later' WHERE id = 3")
+        self.assert_copied("SELECT id, note FROM items ORDER BY id")
+        self.change_without_events("UPDATE items SET amount = 2 WHERE id = 10")
+        self.target("DELETE FROM items WHERE id = 5")
+        for worker in (self.worker, follower):
+            self.worker = worker
+            self.assert_findings({"id=10": "different amount"})
+            self.assert_findings({'id="5"': "onlyInTopic"}, name="avro-sink")

@@ -1,0 +1,459 @@
+"""Tests that change data capture fails or warns whenever PostgreSQL no longer delivers every change."""
+
+import json
+import os
+import shutil
+import signal
+import subprocess
+
+from support.connect.change_capture import ITEMS
+from support.connect.databases import eventually
+from support.connect.postgres_capture import SIGNALS, CaptureTestCase
+
+SNAPSHOT = """INSERT INTO signals (type, data) VALUES ('execute-snapshot', '{"data-collections": ["public.%s"]}')"""
+
+
+class History(CaptureTestCase):
+    """A copy of the stopped server's directory serves as a lagging standby with a slot, or as a disk snapshot."""
+
+    def start_and_copy_server(self, name):
+        self.prepare(name, rows=2)
+        self.start_streaming()
+        self.postgres.halt(signal.SIGINT)
+        self.copy = f"{self.postgres.data}.{name}"
+        subprocess.run(["cp", "-a", self.postgres.data, self.copy], check=True)
+        self.postgres.start()
+
+    def switch_to_copy(self, promotes):
+        """Replaces the server with the copy, which then writes far beyond the connector's offset."""
+        ((end,),) = self.sql("SELECT pg_current_wal_lsn() - '0/0'")
+        self.wait(lambda: self.worker.offset(self.name)["lsn_commit"] >= int(end), "the offset")
+        self.stop_connector()
+        self.postgres.kill()
+        shutil.rmtree(self.postgres.data)
+        os.rename(self.copy, self.postgres.data)
+        if promotes:
+            marker = os.path.join(self.postgres.data, "standby.signal")
+            open(marker, "w").close()
+            self.postgres.give(marker)
+        self.postgres.start()
+        if promotes:
+            self.sql("SELECT pg_promote()")
+        self.sql("".join(f"INSERT INTO items SELECT generate_series({n}, {n + 99});" for n in range(1000, 3000, 100)))
+        self.resume_connector()
+
+    def assert_fails_until_a_snapshot_is_allowed(self, cause):
+        self.wait_for_status("FAILED", cause, "snapshot.mode=when_needed")
+        self.worker.create(self.name, {**self.config, "snapshot.mode": "when_needed"})
+        expected = {int(key) for (key,) in self.sql("SELECT id FROM items")}
+        eventually(lambda: self.replayed().keys() >= expected, "all rows")
+        self.wait_for_status("RUNNING", cause)
+
+    def test_the_task_fails_if_a_postgresql_failover_loses_a_transaction_that_was_already_captured(self):
+        self.start_and_copy_server("diverged")
+        self.sql("INSERT INTO items SELECT generate_series(100, 400)")
+        self.switch_to_copy(promotes=True)
+        self.assert_fails_until_a_snapshot_is_allowed("which the server has lost")
+
+    def test_capture_resumes_after_a_postgresql_failover_that_loses_no_captured_transaction(self):
+        self.start_and_copy_server("rewound")
+        self.postgres.sql("CREATE TABLE rewound AS SELECT generate_series(1, 300)")
+        self.switch_to_copy(promotes=True)
+        self.assert_converges()
+        self.stop_connector()
+        self.sql("INSERT INTO items VALUES (3)")
+        self.resume_connector()
+        self.assert_converges()
+        self.assert_no_duplicates()
+        self.assertNotIn("warnings", self.status())
+
+    def test_task_fails_if_postgresql_was_restored_from_a_backup_and_its_wal_differs_at_the_offset(self):
+        self.start_and_copy_server("restored")
+        self.sql("INSERT INTO items SELECT generate_series(100, 400)")
+        self.switch_to_copy(promotes=False)
+        self.assert_fails_until_a_snapshot_is_allowed("differs from the WAL that the connector has read")
+
+    def test_the_task_fails_on_an_offset_from_another_postgresql_cluster_unless_it_is_set_to_trust_the_slot(self):
+        self.prepare("foreign_system", rows=1)
+        self.start_streaming()
+        self.stop_connector()
+        offset = {**self.worker.offset(self.name), "system_id": "7"}
+        body = {"offsets": [{"partition": {"server": self.name}, "offset": offset}]}
+        eventually(
+            lambda: self.worker.request("PATCH", f"/connectors/{self.name}/offsets", body)[0] == 200, "the patch"
+        )
+        self.sql("INSERT INTO items VALUES (2)")
+        self.resume_connector()
+        self.wait_for_status("FAILED", "belongs to the database system 7")
+        self.worker.create(self.name, {**self.config, "offset.mismatch.strategy": "trust_slot"})
+        self.assert_converges()
+
+    def test_restarted_connector_emits_no_duplicates_although_its_replication_slot_lags(self):
+        self.prepare("lagging", rows=1, lsn_flush_mode="manual")
+        self.start_streaming()
+        for key in (2, 3, 4):
+            self.sql(f"INSERT INTO items VALUES ({key})")
+            self.assert_converges()
+            self.stop_connector()
+            self.resume_connector()
+        self.assert_no_duplicates()
+
+
+class Publications(CaptureTestCase):
+    def prepare_publication(self, name, publication, setup=""):
+        statement = f"CREATE PUBLICATION dbz_publication {publication};"
+        self.prepare(name, rows=3, setup=ITEMS + SIGNALS + setup + statement, signal_data_collection="public.signals")
+
+    def while_stopped(self, statements):
+        self.stop_connector()
+        self.sql(statements)
+        self.resume_connector()
+
+    def wait_for_check_of(self, table):
+        self.wait(lambda: f'"public.{table}"' in self.worker.offset(self.name)["captured_tables"], "the check")
+
+    def test_connector_warns_about_each_kind_of_change_that_its_publication_omits(self):
+        self.prepare_publication(
+            "omitting",
+            "FOR TABLE items (id) WHERE (id > 1) WITH (publish = 'insert')",
+            setup="CREATE UNLOGGED TABLE scratch (id int);",
+        )
+        self.start_streaming()
+        self.wait_for_status(
+            "omits them: update, delete.",
+            "has a row filter for them: public.items.",
+            "dbz_publication: public.items.version.",
+            "write no WAL: public.scratch.",
+            "receives no signals",
+        )
+
+    def test_connector_warns_until_the_next_snapshot_if_a_table_was_temporarily_removed_from_the_publication(self):
+        self.prepare_publication("readded", "FOR TABLE items, signals")
+        self.start_streaming()
+        self.while_stopped("""ALTER PUBLICATION dbz_publication DROP TABLE items; INSERT INTO items VALUES (4);
+            ALTER PUBLICATION dbz_publication ADD TABLE items""")
+        self.wait(lambda: "republished" in self.worker.offset(self.name)["captured_tables"], "the stored gap")
+        self.while_stopped("SELECT")
+        self.wait_for_status("did not always contain them: public.items.")
+        self.sql(SNAPSHOT % "items")
+        self.assert_converges()
+        eventually(lambda: "warnings" not in self.status(), self.status)
+
+    def test_warnings_about_past_changes_survive_restarts_until_a_signal_clears_them(self):
+        setup = (
+            "CREATE TABLE prices (id int PRIMARY KEY, price numeric(5, 2)); CREATE TABLE dropped (id int PRIMARY KEY);"
+        )
+        self.prepare_publication("lasting", "FOR ALL TABLES", setup)
+        self.start_streaming()
+        self.sql("TRUNCATE items; INSERT INTO prices VALUES (1, 'NaN'); DROP TABLE dropped")
+        texts = "public.items was truncated", "in public.prices.price", "no delete events: public.dropped"
+        self.wait(
+            lambda: all(text in self.worker.offset(self.name).get("warnings", "") for text in texts), "the offset"
+        )
+        self.while_stopped("ALTER PUBLICATION dbz_publication SET (publish_via_partition_root = true)")
+        self.wait_for_status(*texts, "their publication was altered", "clear-warnings")
+        self.sql("INSERT INTO signals (type) VALUES ('clear-warnings')")
+        self.wait(lambda: "warnings" not in self.worker.offset(self.name), "the offset without warnings")
+        self.assertNotIn("republished", self.worker.offset(self.name)["captured_tables"])
+        eventually(lambda: "warnings" not in self.status(), self.status)
+
+    def test_connector_warns_that_it_cannot_capture_foreign_partitions_and_generated_columns(self):
+        self.prepare_publication(
+            "remote",
+            "FOR ALL TABLES",
+            setup="""CREATE FOREIGN DATA WRAPPER nothing; CREATE SERVER nowhere FOREIGN DATA WRAPPER nothing;
+            CREATE TABLE parts (id int) PARTITION BY RANGE (id);
+            CREATE FOREIGN TABLE far PARTITION OF parts DEFAULT SERVER nowhere;
+            ALTER TABLE items ADD twice int GENERATED ALWAYS AS (id * 2) STORED;""",
+        )
+        self.start_streaming()
+        self.wait_for_status("write no WAL: public.far.", "dbz_publication: public.items.twice.")
+
+    def test_connector_warns_if_the_publication_temporarily_excluded_deletes(self):
+        self.prepare_publication("toggled", "FOR ALL TABLES")
+        self.start_streaming()
+        self.sql("""BEGIN; ALTER PUBLICATION dbz_publication SET (publish = 'insert'); DELETE FROM items;
+            ALTER PUBLICATION dbz_publication SET (publish = 'insert, update, delete, truncate'); COMMIT""")
+        self.wait_for_status("their publication was altered")
+
+    def test_connector_warns_about_ddl_that_changes_rows_without_change_events(self):
+        tables = "".join(
+            f"CREATE TABLE {name} (id int PRIMARY KEY); INSERT INTO {name} VALUES (1);"
+            for name in ("unlogged", "swapped", "dropped", "hidden")
+        )
+        self.prepare_publication(
+            "silent",
+            "FOR ALL TABLES WITH (publish_via_partition_root = true)",
+            setup=tables
+            + """CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY RANGE (id);
+            CREATE TABLE old_part PARTITION OF parts FOR VALUES FROM (10) TO (20);""",
+        )
+        self.config |= {"table.exclude.list": "public.hidden,public.old_part", "fail.on.missing.rows": "false"}
+        self.start_streaming()
+        self.while_stopped("""ALTER TABLE items ALTER version TYPE int USING version + 1;
+            ALTER TABLE unlogged SET UNLOGGED; INSERT INTO unlogged VALUES (2); ALTER TABLE unlogged SET LOGGED;
+            DROP TABLE swapped, dropped; CREATE TABLE swapped (id int PRIMARY KEY);
+            ALTER TABLE parts ATTACH PARTITION hidden FOR VALUES FROM (0) TO (10);
+            ALTER TABLE parts DETACH PARTITION old_part""")
+        self.wait_for_status(
+            "unlogged for a time: public.items, public.unlogged.",
+            "have replaced them: public.swapped.",
+            "attached or renamed: public.hidden.",
+            "no delete events: public.dropped, public.old_part.",
+        )
+
+    def test_connector_warns_if_a_table_had_another_name_or_schema_for_a_time(self):
+        self.prepare_publication("renamed", "FOR TABLES IN SCHEMA public", setup="CREATE SCHEMA other;")
+        self.start_streaming()
+        self.while_stopped("""ALTER TABLE items RENAME TO hidden; DELETE FROM hidden;
+            ALTER TABLE hidden RENAME TO items;
+            ALTER TABLE signals SET SCHEMA other; ALTER TABLE other.signals SET SCHEMA public""")
+        self.wait_for_status("another name or schema for a time: public.items, public.signals.")
+
+    def test_connector_warns_if_rows_were_removed_from_a_partition_or_an_unlogged_table_without_events(self):
+        self.prepare_publication(
+            "emptied",
+            "FOR ALL TABLES WITH (publish_via_partition_root = true)",
+            setup="""CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY LIST (id); CREATE TABLE never_used (id int);
+            CREATE TABLE one PARTITION OF parts FOR VALUES IN (1); CREATE TABLE two PARTITION OF parts DEFAULT;
+            INSERT INTO parts VALUES (1), (2);""",
+        )
+        self.start_streaming()
+        self.while_stopped("""TRUNCATE one, two; INSERT INTO parts VALUES (3);
+            ALTER TABLE never_used ALTER id TYPE bigint;
+            ALTER TABLE items SET UNLOGGED; DELETE FROM items; ALTER TABLE items SET LOGGED""")
+        self.wait_for_status("truncated without an event", "for a time: public.items, public.one, public.two.")
+
+    def test_connector_warns_about_keys_that_do_not_identify_a_row(self):
+        self.prepare_publication(
+            "ambiguous",
+            "FOR ALL TABLES WITH (publish_via_partition_root = true)",
+            setup="""CREATE TABLE deferred (id int PRIMARY KEY DEFERRABLE); CREATE TABLE nullable (id int UNIQUE);
+            CREATE TABLE parts (id int PRIMARY KEY, code int NOT NULL) PARTITION BY LIST (id);
+            CREATE TABLE part PARTITION OF parts DEFAULT; CREATE UNIQUE INDEX codes ON part (code);
+            ALTER TABLE part REPLICA IDENTITY USING INDEX codes;""",
+        )
+        self.start_streaming()
+        self.wait_for_status(
+            "public.nullable can have the same key, because its unique constraint allows NULL",
+            "have no replica identity: public.deferred, public.nullable.",
+            "is not the primary key: public.part.",
+        )
+        self.assertRegex(self.worker.log(), "public.deferred can have the same key.* is deferrable")
+
+    def test_the_warning_about_a_wrong_key_remains_after_the_replica_identity_is_corrected(self):
+        self.prepare_publication(
+            "identity",
+            "FOR ALL TABLES",
+            setup="ALTER TABLE items ADD code serial; CREATE UNIQUE INDEX c ON items (code);",
+        )
+        self.start_streaming()
+        self.sql("""ALTER TABLE items REPLICA IDENTITY USING INDEX c; DELETE FROM items WHERE id = 1;
+            ALTER TABLE items REPLICA IDENTITY DEFAULT; INSERT INTO items VALUES (4)""")
+        self.wait(lambda: 4 in self.replayed(), "the last event")
+        self.wait_for_status("public.items have a wrong key")
+
+    def test_connector_warns_about_uncaptured_child_tables_and_tables_that_share_a_topic(self):
+        self.prepare_publication(
+            "family",
+            "FOR ALL TABLES",
+            setup="""CREATE TABLE child () INHERITS (items); CREATE TABLE excluded () INHERITS (items);
+            CREATE TABLE "a b" (id int PRIMARY KEY); CREATE TABLE a_b (id int PRIMARY KEY);""",
+        )
+        self.config |= {"table.include.list": "public.items,public.a.b", "table.exclude.list": "public.excluded"}
+        self.start_streaming()
+        self.wait_for_status("their rows are not captured: public.child.", "their names: public.a b, public.a_b.")
+
+    def test_connector_warns_about_each_table_or_column_pattern_that_matches_nothing(self):
+        self.prepare_publication("patterns", "FOR ALL TABLES")
+        self.config |= {
+            "table.exclude.list": "t1",
+            "snapshot.include.collection.list": "public.items,t2",
+            "snapshot.select.statement.overrides": "t3",
+            "replica.identity.autoset.values": "t4:FULL",
+            "message.key.columns": "t5:id;public.items:id,c1",
+            "column.exclude.list": "items.version,public.items.vers.*",
+            "column.mask.with.5.chars": "c2",
+        }
+        self.start_streaming()
+        entries = "t1", "t2", "t3", "t4", "t5", "c1", "items.version", "c2"
+        self.wait_for_status(*(f"have no effect: {entry}. " for entry in entries))
+
+    def assert_only_warns_of(self, tables):
+        self.wait_for_status(f"may have had rows before they were published, attached or renamed: {tables}.")
+        self.sql("CREATE TABLE later (id int PRIMARY KEY); INSERT INTO items VALUES (1000)")
+        self.wait_for_check_of("later")
+        self.assert_converges()
+        self.assertNotIn("they had rows", self.status())
+        self.assertNotIn("have rows, but", self.status())
+
+    def wait_for_horizon(self):
+        self.wait(lambda: "horizon" in self.worker.offset(self.name).get("captured_tables", ""), "the horizon")
+
+    def test_new_tables_that_the_connector_may_not_read_cause_only_a_warning(self):
+        self.prepare_publication(
+            "unreadable",
+            "FOR ALL TABLES WITH (publish_via_partition_root = true)",
+            setup="""CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY RANGE (id);
+            CREATE ROLE reader LOGIN REPLICATION PASSWORD 'pw'; GRANT SELECT ON items, signals, parts TO reader;""",
+        )
+        self.config |= {"database.user": "reader", "database.password": "pw", "table.include.list": "public..*"}
+        self.start_streaming()
+        self.wait_for_horizon()
+        self.sql("CREATE TABLE part PARTITION OF parts DEFAULT; CREATE UNLOGGED TABLE scratch (id int)")
+        self.assert_only_warns_of("public.part")
+
+    def test_tables_whose_rows_all_have_events_cause_only_a_warning(self):
+        self.prepare_publication(
+            "unsure",
+            "FOR ALL TABLES WITH (publish_via_partition_root = true)",
+            setup="""CREATE TABLE vacant (id int PRIMARY KEY); CREATE ROLE heir;
+            CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY RANGE (id);
+            CREATE TABLE part PARTITION OF parts DEFAULT; INSERT INTO parts VALUES (1);""",
+        )
+        self.config["table.exclude.list"] = "public.vacant"
+        self.start_streaming()
+        self.wait_for_horizon()
+        self.stop_connector()
+        self.sql("CREATE TABLE owned (id int PRIMARY KEY)")
+        self.sql("INSERT INTO owned VALUES (1); INSERT INTO vacant VALUES (1)")
+        self.sql("ALTER TABLE owned OWNER TO heir; ALTER TABLE part RENAME TO renamed")
+        self.worker.create(self.name, self.config | {"table.exclude.list": ""})
+        self.resume_connector()
+        self.assert_only_warns_of("public.owned, public.renamed, public.vacant")
+
+    def test_a_detached_partition_fails_the_task_only_after_a_row_is_written_to_it(self):
+        self.prepare_publication(
+            "detached",
+            "FOR TABLE items, signals, parts WITH (publish_via_partition_root = true)",
+            setup="""CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY RANGE (id);
+            CREATE TABLE part PARTITION OF parts DEFAULT; INSERT INTO parts VALUES (1);""",
+        )
+        self.config["table.include.list"] = "public.items,public.part.*,public.later"
+        self.start_streaming()
+        self.wait_for_horizon()
+        self.while_stopped("INSERT INTO parts VALUES (2); ALTER TABLE parts DETACH PARTITION part")
+        self.wait_for_status("lacks them: public.part. Add the tables")
+        self.sql("VACUUM FULL part; CREATE TABLE later (id int PRIMARY KEY)")
+        self.wait_for_check_of("later")
+        self.while_stopped("INSERT INTO items VALUES (4)")
+        self.assert_converges()
+        self.assertNotIn("have rows, but", self.status())
+        self.sql("INSERT INTO part VALUES (3)")
+        self.wait_for_status("FAILED", "lacks them: public.part. Publish the tables")
+
+    def test_a_newly_included_table_fails_the_task_although_the_offset_cannot_list_all_tables(self):
+        tables = "".join(f"CREATE TABLE table_with_a_long_name_{n} (id int);" for n in range(330))
+        self.prepare_publication("numerous", "FOR ALL TABLES", tables)
+        self.config |= {"table.exclude.list": "public.items", "snapshot.include.collection.list": "public.signals"}
+        self.start_streaming()
+        self.wait_for_horizon()
+        self.assertNotIn("long_name", self.worker.offset(self.name)["captured_tables"])
+        self.worker.create(self.name, self.config | {"table.exclude.list": ""})
+        self.wait_for_status("FAILED", "they had rows before they were published, attached or renamed: public.items.")
+
+    def test_a_snapshot_repairs_a_newly_included_table_although_the_task_restarts_during_the_snapshot(self):
+        setup = """CREATE TABLE slow (id int PRIMARY KEY); INSERT INTO slow SELECT generate_series(1, 10000);
+            CREATE SEQUENCE gate; CREATE FUNCTION delay() RETURNS bool LANGUAGE plpgsql AS $$ BEGIN
+                IF (SELECT is_called FROM gate) THEN RETURN false; END IF;
+                PERFORM pg_sleep(0.05); RETURN true; END $$;"""
+        self.prepare_publication("interrupted", "FOR ALL TABLES", setup)
+        self.config |= {"table.exclude.list": "public.items", "max.batch.size": "1"}
+        self.config |= {"incremental.snapshot.chunk.size": "2", "snapshot.include.collection.list": "public.signals"}
+        self.start_streaming()
+        self.wait_for_horizon()
+        self.config["table.exclude.list"] = ""
+        self.worker.create(self.name, self.config)
+        self.wait_for_status("FAILED", "they had rows before they were published, attached or renamed: public.items.")
+        # The snapshot reads items, and then reads the second table slowly until the sequence is used.
+        condition = {"data-collection": "public.slow", "filter": "delay()"}
+        data = json.dumps({"data-collections": ["public.items", "public.slow"], "additional-conditions": [condition]})
+        self.sql(f"INSERT INTO signals (type, data) VALUES ('execute-snapshot', '{data}')")
+        eventually(
+            lambda: '"next":["public","slow"' in self.worker.offset(self.name).get("snapshot_requests", ""), self.status
+        )
+        self.stop_connector()
+        self.sql("SELECT nextval('gate')")
+        self.resume_connector()
+        self.assert_converges()
+        self.wait(lambda: "earlier_rows" not in self.worker.offset(self.name)["captured_tables"], "the repair")
+        self.wait(lambda: "they had rows" not in self.status(), "the end of the warning")
+
+    def test_table_maintenance_and_new_tables_cause_no_warning_about_missing_change_events(self):
+        self.prepare_publication("routine", "FOR TABLE items, signals")
+        self.config["skipped.operations"] = "none"
+        self.start_streaming()
+        self.sql("""VACUUM FULL items; CREATE INDEX ON items (version); ALTER TABLE items ADD note text;
+            VACUUM FULL signals; CREATE ROLE new_owner; ALTER TABLE items OWNER TO new_owner;
+            GRANT SELECT ON items TO PUBLIC; VACUUM FULL pg_publication, pg_publication_rel;
+            BEGIN; CREATE TABLE fresh (id int PRIMARY KEY); ALTER PUBLICATION dbz_publication ADD TABLE fresh; COMMIT;
+            INSERT INTO fresh VALUES (1)""")
+        self.wait_for_check_of("fresh")
+        self.assertNotIn("warnings", self.status())
+
+
+class Sessions(CaptureTestCase):
+    def test_paused_connector_does_not_block_a_fast_shutdown_of_postgresql(self):
+        self.prepare("paused", rows=1)
+        self.start_streaming()
+        self.worker.request("PUT", f"/connectors/{self.name}/pause")
+        eventually(lambda: json.loads(self.status())["tasks"][0]["state"] == "PAUSED", "the pause")
+        self.sql("INSERT INTO items VALUES (2)")
+        self.postgres.halt(signal.SIGINT)
+        self.postgres.start()
+        self.resume_connector()
+        self.assert_converges()
+        self.assert_no_duplicates()
+
+    def test_the_slot_failover_setting_applies_from_postgresql_17_and_causes_a_warning_on_older_servers(self):
+        self.prepare("standbys", slot_failover="true")
+        self.start_streaming()
+        if int(self.sql("SHOW server_version_num")[0][0]) >= 170_000:
+            self.assertEqual(self.slot("failover"), "t")
+        else:
+            self.wait_for_status("slot.failover is ignored")
+
+    def test_the_task_warns_while_its_replication_slot_lags_by_more_than_the_wal_retention_limit(self):
+        self.prepare("retained", lsn_flush_mode="manual")
+        self.start_streaming()
+        reset = "ALTER SYSTEM RESET max_slot_wal_keep_size; SELECT pg_reload_conf()"
+        self.addCleanup(self.sql, reset)
+        self.sql("ALTER SYSTEM SET max_slot_wal_keep_size = '1MB'; SELECT pg_reload_conf()")
+        self.sql("".join(f"INSERT INTO items VALUES ({key}); SELECT pg_switch_wal();" for key in range(3)))
+        self.wait_for_status("lags by more than max_slot_wal_keep_size")
+        self.sql(reset)
+        eventually(lambda: "warnings" not in self.status(), self.status)
+
+    def test_the_task_warns_that_it_ignores_the_surrogate_key_of_a_snapshot_signal(self):
+        self.prepare("surrogate", ITEMS + SIGNALS, rows=1, signal_data_collection="public.signals")
+        self.start_streaming()
+        self.sql(SNAPSHOT.replace("]}", '], "surrogate-key": "version"}') % "items")
+        self.wait_for_status("The surrogate-key of the signal 1 is ignored")
+        self.wait(lambda: len(self.events()) == 2, "the snapshot")
+
+    def test_connector_that_never_advances_its_slot_does_not_block_a_fast_shutdown_of_postgresql(self):
+        self.prepare("manual", lsn_flush_mode="manual", status_update_interval_ms=600_000)
+        self.start_streaming()
+        self.postgres.halt(signal.SIGINT)
+        self.postgres.start()
+
+    def test_captured_values_are_the_same_whatever_the_postgresql_session_settings_are(self):
+        formats = ("DateStyle = 'SQL, DMY'", "bytea_output = 'escape'", "extra_float_digits = -10")
+        timeouts = ("wal_sender_timeout = 100", "idle_session_timeout = 300", "quote_all_identifiers = on")
+        self.prepare(
+            "defaults",
+            rows=1,
+            setup=ITEMS
+            + """ALTER TABLE items ADD day date DEFAULT '2020-03-04', ADD data bytea DEFAULT 'ab',
+            ADD ratio float8 DEFAULT 0.123456789012345;""",
+            database_initial_statements=";".join(f"SET {setting}" for setting in formats),
+        )
+        self.sql("".join(f"ALTER DATABASE defaults SET {setting};" for setting in formats + timeouts))
+        self.start_streaming()
+        process = self.slot("active_pid")
+        # The offset shows the new table after a periodic check, by which time the timeouts would have expired.
+        self.sql("INSERT INTO items VALUES (2); CREATE TABLE later (id int PRIMARY KEY)")
+        self.wait(lambda: "later" in self.worker.offset(self.name)["captured_tables"], "the check")
+        row = {"version": 0, "day": 18325, "data": "YWI=", "ratio": 0.123456789012345}
+        self.assertEqual([event["after"] for event in self.events()], [{"id": 1, **row}, {"id": 2, **row}])
+        self.assertEqual(self.slot("active_pid"), process)

@@ -1,0 +1,153 @@
+"""Tests full disks on loop-mounted 64 MiB file systems, filled by the workload or by a ballast file."""
+
+import os
+import time
+import unittest
+
+from confluent_kafka import Consumer, Producer, TopicPartition
+
+from support.cluster import Cluster, run
+from support.storage.small_disk import MIB, SKIP_REASON, SmallDisk
+
+
+@unittest.skipIf(SKIP_REASON, SKIP_REASON)
+class FullDisk(unittest.TestCase):
+    def begin(self, **settings):
+        self.cluster = Cluster(1, **settings)
+        self.addCleanup(self.cluster.stop)
+        self.node = self.cluster.nodes[1]
+        self.disk = SmallDisk(os.path.join(self.node.directory, "data"))
+        self.addCleanup(self.disk.unmount)
+        self.addCleanup(self.end)
+        self.cluster.start()
+
+    def end(self):
+        if self.node.process.poll() is None:
+            self.node.kill()
+
+    def producer(self, **settings):
+        return Producer(
+            {
+                "bootstrap.servers": self.cluster.bootstrap,
+                "acks": "all",
+                "log_level": 0,
+                "message.timeout.ms": 60_000,
+                "retry.backoff.ms": 50,
+                **settings,
+            }
+        )
+
+    def write(self, producer, topic, count, size=100_000):
+        """Produces `count` records. Returns the offsets of acknowledged records by number, and the others' errors."""
+        done, failed = {}, []
+
+        def delivered(error, message):
+            number = int(message.value().split(b":")[0])
+            if error is None:
+                done[number] = message.offset()
+            else:
+                failed.append(error)
+
+        for number in range(count):
+            producer.produce(topic, f"{number}:".encode() + os.urandom(size), partition=0, on_delivery=delivered)
+            producer.poll(0)
+        producer.flush(90)
+        return done, failed
+
+    def read(self, topic, count, timeout=30):
+        consumer = Consumer({"bootstrap.servers": self.cluster.bootstrap, "group.id": "r", "enable.auto.commit": False})
+        try:
+            consumer.assign([TopicPartition(topic, 0, 0)])
+            found = {}
+            deadline = time.monotonic() + timeout
+            while len(found) < count and time.monotonic() < deadline:
+                message = consumer.poll(0.5)
+                if message is not None and message.error() is None:
+                    found[message.offset()] = int(message.value().split(b":")[0])
+            return found
+        finally:
+            consumer.close()
+
+    def wait_for(self, word, timeout=30):
+        deadline = time.monotonic() + timeout
+        while word not in self.node.tail(10_000):
+            self.assertLess(time.monotonic(), deadline, f"no {word} in the log:\n{self.node.tail()}")
+            time.sleep(0.05)
+
+    def test_full_disk_fails_writes_but_serves_reads_and_recovers_when_space_is_freed(self):
+        self.begin()
+        self.cluster.create_topic("orders", 1, 1)
+        producer = self.producer()
+        before, failed = self.write(producer, "orders", 20)
+        self.assertEqual(failed, [])
+        self.disk.fill()
+        short_timeout = self.producer(**{"message.timeout.ms": 2000})
+        done, failed = self.write(short_timeout, "orders", 100)
+        self.assertTrue(failed, "no write failed on a full disk")
+        self.wait_for("diskFull")
+        # Acknowledged records are readable while the disk is full.
+        found = self.read("orders", len(before) + len(done))
+        self.assertLessEqual(set(before.values()) | set(done.values()), set(found))
+        # The metadata log uses its reserved space, so topics can still be created.
+        self.cluster.create_topic("born-on-a-full-disk", 1, 1)
+        self.disk.free_space()
+        self.wait_for("diskSpaceAvailable")
+        after, failed = self.write(producer, "orders", 20)
+        self.assertEqual(failed, [])
+        self.assertEqual(len(after), 20)
+        # All acknowledged records survive a restart.
+        self.node.kill()
+        self.node.start()
+        self.node.wait_ready()
+        acknowledged = set(before.values()) | set(done.values()) | set(after.values())
+        self.assertLessEqual(acknowledged, set(self.read("orders", len(acknowledged) + 1, 10)))
+
+    def test_retrying_producer_loses_no_record_while_the_disk_is_full(self):
+        self.begin()
+        self.cluster.create_topic("orders", 1, 1)
+        self.disk.fill(leave=8 * MIB)
+        producer = self.producer(**{"enable.idempotence": True})
+        done = []
+        for number in range(150):
+            producer.produce(
+                "orders",
+                f"{number}:".encode() + bytes(100_000),
+                partition=0,
+                on_delivery=lambda error, message: done.append((error, message.offset())),
+            )
+        producer.poll(0)
+        self.wait_for("diskFull")
+        self.disk.free_space()
+        self.assertEqual(producer.flush(60), 0)
+        self.assertEqual([error for error, _ in done if error], [])
+        found = self.read("orders", 150)
+        self.assertEqual([found[offset] for offset in sorted(found)], list(range(150)))
+
+    def test_retention_frees_space_on_a_full_disk(self):
+        self.begin(log_retention_check_interval_ms=1000)
+        self.cluster.create_topic("orders", 1, 1, segment_bytes=1 * MIB, retention_bytes=-1)
+        producer = self.producer()
+        done, failed = self.write(producer, "orders", 100)
+        self.assertEqual(failed, [])
+        self.disk.fill()
+        short_timeout = self.producer(**{"message.timeout.ms": 2000})
+        _, failed = self.write(short_timeout, "orders", 60)
+        self.assertTrue(failed)
+        self.wait_for("diskFull")
+        # Setting the retention limit needs a write to the metadata log. Retention then frees space for all logs.
+        run(
+            "configs",
+            "--bootstrap-server",
+            self.cluster.bootstrap,
+            "--alter",
+            "--entity-type",
+            "topics",
+            "--entity-name",
+            "orders",
+            "--add-config",
+            f"retention.bytes={2 * MIB}",
+        )
+        self.wait_for("diskSpaceAvailable")
+        after, failed = self.write(producer, "orders", 20)
+        self.assertEqual(failed, [])
+        self.assertEqual(len(after), 20)
