@@ -244,10 +244,10 @@ class MutantBuilds(unittest.TestCase):
 
     def setUp(self):
         work = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.tree, self.patched = work / "tree", work / "patched"
-        self.enterContext(unittest.mock.patch.multiple(mutants, TREE=self.tree, MUTATED=self.patched))
+        self.tree, self.mutated = work / "tree", work / "mutated"
+        self.enterContext(unittest.mock.patch.multiple(mutants, TREE=self.tree, MUTATED=self.mutated))
         self.tree.mkdir()
-        self.patched.mkdir()
+        self.mutated.mkdir()
         (self.tree / "Counter.swift").write_text(self.SOURCE)
         (self.tree / "sources").write_text(str(self.tree / "Counter.swift"))
         self.command = [
@@ -258,7 +258,7 @@ class MutantBuilds(unittest.TestCase):
         subprocess.run(self.command, cwd=self.tree, check=True)
 
     def compile(self, old, new):
-        (self.patched / "Counter.swift").write_text(self.SOURCE.replace(old, new))
+        (self.mutated / "Counter.swift").write_text(self.SOURCE.replace(old, new))
         return mutants.Builder([]).compile(self.command)
 
     def test_a_changed_function_body_is_compiled_without_changing_the_base_build(self):
@@ -266,11 +266,11 @@ class MutantBuilds(unittest.TestCase):
         self.assertNotEqual(self.compile("{ 2 }", "{ 4 }").read_bytes(), self.compile("{ 2 }", "{ 5 }").read_bytes())
         self.assertEqual({path: path.stat().st_mtime_ns for path in self.tree.iterdir()}, before)
 
-    def test_a_patch_that_adds_a_private_stored_property_is_rejected(self):
+    def test_a_mutant_that_adds_a_private_stored_property_is_rejected(self):
         with self.assertRaisesRegex(mutants.Failure, "changes a declaration or inlinable code of Counting"):
             self.compile("var count = 1", "var count = 1; private var extra = 0")
 
-    def test_a_patch_that_changes_an_inlinable_function_is_rejected(self):
+    def test_a_mutant_that_changes_an_inlinable_function_is_rejected(self):
         with self.assertRaisesRegex(mutants.Failure, "changes a declaration or inlinable code of Counting"):
             self.compile("{ 3 }", "{ 4 }")
 
