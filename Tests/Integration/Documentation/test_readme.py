@@ -1,4 +1,4 @@
-"""Runs the README's commands verbatim, except for ports and directories, and checks their results."""
+"""Runs the commands of the README and of the first guides, except for ports and directories, and checks the results."""
 
 import glob
 import os
@@ -16,6 +16,17 @@ from support.cluster import BINARY, ROOT
 from support.pages import BASE, LIMIT, Page, blocks, on_our_ports
 
 pytestmark = pytest.mark.core
+
+# The pages whose commands build Martlet or run its tests and benchmarks. These commands are checked, but not run.
+TESTING_PAGES = [
+    "README.md",
+    "docs/testing.md",
+    "docs/test-results.md",
+    "docs/performance.md",
+    "Tests/Fuzz/README.md",
+    "Tests/Interop/README.md",
+    "Tests/Mutants/README.md",
+]
 
 
 class Pages(unittest.TestCase):
@@ -40,58 +51,21 @@ class Readme(Page):
             ["make", "--dry-run", target], cwd=ROOT, env=own, capture_output=True, text=True, check=True, timeout=LIMIT
         ).stdout
 
-    def test_readme_commands_start_a_cluster_with_martlet_up(self):
-        first, second = blocks("README.md")["A cluster in one command"]
-        self.assertEqual(first, "make cluster")
-        plan = self.plan(first.split()[1])
-        self.assertEqual(plan.splitlines()[-1], ".build/quick/martlet up")
-
-        process = self.up(BASE)
-        printed = self.shell(on_our_ports(second))
-        self.assertIn("Created topic orders.", printed)
-        self.assertIn("\nhello\n", printed)
-        self.assertRegex(printed, r"Topic: orders\s.*PartitionCount: 6\s+ReplicationFactor: 3")
-        self.assertEqual(len(re.findall(r"Partition: \d+\s+Leader: [123]\s", printed)), 6)
-        self.assertRegex(printed, r"LeaderId:\s+[123]\n")
-        self.assertEqual(len(re.findall(r"\b(?:Leader|Follower)\b\s*$", printed, re.MULTILINE)), 3)
-        process.send_signal(signal.SIGINT)
-        self.assertEqual(process.wait(LIMIT), 0)
-
-    def test_readme_commands_start_a_single_node_manually(self):
-        (block,) = blocks("README.md")["By hand"]
-        self.assertTrue(block.splitlines()[-1].startswith("martlet server-start "))
-        os.makedirs(os.path.join(self.directory, "cluster-configs"))
-        with open(os.path.join(ROOT, "cluster-configs", "single.properties")) as file:
-            config = on_our_ports(file.read())
-        self.assertRegex(config, r"(?m)^log\.dirs=/tmp/[^/]+$", "a user who is not root can create it")
-        config, count = re.subn(r"(?m)^log\.dirs=.*$", "log.dirs=data", config)
-        self.assertEqual(count, 1)
-        with open(os.path.join(self.directory, "cluster-configs", "single.properties"), "w") as file:
-            file.write(config)
-        script = "export PATH=$PWD/.build/quick:$PATH\n" + block
-        process, output = self.background(["bash", "-euo", "pipefail", "-c", script])
-
-        def responses(path):
-            try:
-                with urllib.request.urlopen(f"http://127.0.0.1:{BASE + 552}{path}", timeout=1) as response:
-                    return response.status == 200 and response.read()
-            except (urllib.error.URLError, OSError):
-                return False
-
-        self.wait_for("readiness", process, output, lambda: responses("/ready") is not False)
-        self.assertIn(b"# TYPE ", responses("/metrics"))
+    def test_readme_commands_start_a_cluster_with_martlet_up_and_run_the_tests(self):
+        (block,) = blocks("README.md")["Build and test"]
+        self.assertEqual(re.findall(r"(?m)^(.+?) *#", block), ["make cluster", "make test"])
+        self.assertEqual(self.plan("cluster").splitlines()[-1], ".build/quick/martlet up")
+        self.assertIn("Tests/Runner/stages.py", self.plan("test"))
 
     def test_every_documented_make_target_exists(self):
-        for page in ("README.md", "docs/testing.md", "docs/performance.md"):
+        for page in TESTING_PAGES:
             targets = re.findall(r"(?m)^make ([\w-]+)", "\n".join(sum(blocks(page).values(), [])))
-            self.assertIn("bench", targets)
-            for target in targets:
+            self.assertNotEqual(targets, [], page)
+            for target in set(targets):
                 self.assertNotEqual(self.plan(target), "")
 
     def test_every_file_and_test_named_in_the_testing_docs_exists(self):
-        commands = "\n".join(
-            command for page in ("docs/testing.md", "docs/performance.md") for command in sum(blocks(page).values(), [])
-        )
+        commands = "\n".join(command for page in TESTING_PAGES for command in sum(blocks(page).values(), []))
         files = re.findall(r"\bTests/[\w/.]+", commands)
         self.assertLessEqual({"Tests/Bench/counts.py"}, set(files))
         for file in files:
@@ -116,17 +90,50 @@ class Quickstart(Page):
     def test_every_command_in_the_quickstart_works(self):
         found = blocks("docs/quickstart.md")
         self.assertEqual(found.pop("Start"), ["martlet up"])
-        self.up(BASE, directory="martlet-data")
+        # The single node needs the cluster's ports, so it has its own test.
+        del found["Start a node by hand"]
+        process = self.up(BASE, directory="martlet-data")
         printed = {}
         for heading, scripts in found.items():
             for script in scripts:
                 printed[heading] = printed.get(heading, "") + self.shell(self.path + on_our_ports(script))
+        self.assertIn("Created topic greetings.", printed["Write and read"])
         self.assertIn("ann\thello\n", printed["Write and read"])
         self.assertRegex(printed["Write and read"], r"readers\s+greetings\s+\d\s")
+        self.assertRegex(printed["Look around"], r"Topic: greetings\s.*PartitionCount: 3\s+ReplicationFactor: 3")
+        self.assertEqual(len(re.findall(r"Partition: \d+\s+Leader: [123]\s", printed["Look around"])), 3)
+        self.assertRegex(printed["Look around"], r"LeaderId:\s+[123]\n")
+        self.assertEqual(len(re.findall(r"(?m)\b(?:Leader|Follower)\b\s*$", printed["Look around"])), 3)
         self.assertIn("The replicas of all 3 partitions agree.", printed["Look around"])
         self.assertIn("0 errors", printed["Look around"])
         self.assertIn('"sent":2000,"acked":2000', printed["Break it"])
         self.assertIn("Node 2 is started.", printed["Break it"])
+        process.send_signal(signal.SIGINT)
+        self.assertEqual(process.wait(LIMIT), 0)
+
+    def test_quickstart_commands_start_a_single_node_manually(self):
+        (block,) = blocks("docs/quickstart.md")["Start a node by hand"]
+        self.assertTrue(block.splitlines()[-1].startswith("martlet server-start "))
+        os.makedirs(os.path.join(self.directory, "cluster-configs"))
+        with open(os.path.join(ROOT, "cluster-configs", "single.properties")) as file:
+            config = on_our_ports(file.read())
+        self.assertRegex(config, r"(?m)^log\.dirs=/tmp/[^/]+$", "a user who is not root can create it")
+        config, count = re.subn(r"(?m)^log\.dirs=.*$", "log.dirs=data", config)
+        self.assertEqual(count, 1)
+        with open(os.path.join(self.directory, "cluster-configs", "single.properties"), "w") as file:
+            file.write(config)
+        script = "export PATH=$PWD/.build/quick:$PATH\n" + block
+        process, output = self.background(["bash", "-euo", "pipefail", "-c", script])
+
+        def responses(path):
+            try:
+                with urllib.request.urlopen(f"http://127.0.0.1:{BASE + 552}{path}", timeout=1) as response:
+                    return response.status == 200 and response.read()
+            except (urllib.error.URLError, OSError):
+                return False
+
+        self.wait_for("readiness", process, output, lambda: responses("/ready") is not False)
+        self.assertIn(b"# TYPE ", responses("/metrics"))
 
 
 class FromKafka(Page):
