@@ -41,25 +41,25 @@ let sources: KeyValuePairs<String, [Target]> = [
         plugin("AssetGeneratorPlugin", runs: "asset-generator"),
     ],
     "Sources/Core": [
-        module("Bytes", uses: "CCRC", for: .dataPath),
-        module("Model", uses: "Bytes", for: .dataPath),
-        module("Ports", uses: "Model", for: .dataPath),
+        module("Bytes", uses: "CCRC", for: .innerLoop),
+        module("Model", uses: "Bytes", for: .innerLoop),
+        module("Ports", uses: "Model", for: .innerLoop),
     ],
     "Sources/Formats": [
         module("TextFormats", uses: "Model"),
         module("Serialization", uses: "TextFormats"),
-        module("Wire", uses: "TextFormats", for: .dataPath).generatingWireCode(),
+        module("Wire", uses: "TextFormats", for: .innerLoop).generatingWireCode(),
         module("WireMessages", uses: "Wire").generatingWireCode(),
         module("InternalRecords", uses: "Wire").generatingWireCode(),
-        module("Compression", uses: "Bytes", "CLZ4", "CSnappy", "CZlib", "CZstd", for: .dataPath),
-        module("Records", uses: "Compression", "Model", for: .dataPath),
+        module("Compression", uses: "Bytes", "CLZ4", "CSnappy", "CZlib", "CZstd", for: .innerLoop),
+        module("Records", uses: "Compression", "Model", for: .innerLoop),
         module("Parquet", uses: "Compression"),
         module("Patterns", uses: "CPCRE2", "CRE2"),
         module("Cryptography", uses: "COpenSSL", "Model"),
         module("SASL", uses: "Cryptography", "WireMessages", for: .size),
         module("Settings", uses: "TextFormats"),
         module("Configuration", uses: "Settings", for: .size),
-        module("Telemetry", uses: "TextFormats", for: .dataPath),
+        module("Telemetry", uses: "TextFormats", for: .innerLoop),
     ],
     "Sources/StateMachines": [
         module("Raft", uses: "TextFormats"),
@@ -68,7 +68,7 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("Balancing", uses: "TextFormats"),
         module("Controller", uses: "Balancing", "ClientMetrics", "Metadata"),
         module("Replication", uses: "Model", for: .dataPath),
-        module("ProducerState", uses: "Records", for: .dataPath),
+        module("ProducerState", uses: "Records", for: .innerLoop),
         module("LogCompaction", uses: "ProducerState", for: .dataPath),
         module("Groups", uses: "Metadata"),
         module("Transactions", uses: "Configuration", "InternalRecords"),
@@ -78,8 +78,8 @@ let sources: KeyValuePairs<String, [Target]> = [
     "Sources/IO": [
         module("LogDirectories", uses: "Ports", "ProducerState", "TextFormats", for: .dataPath),
         module("LogStorage", uses: "LogCompaction", "LogDirectories", for: .dataPath),
-        module("Platform", uses: "CPlatform", "Ports", for: .dataPath),
-        module("Networking", uses: "CTLS", "Platform", for: .dataPath),
+        module("Platform", uses: "CPlatform", "Ports", for: .innerLoop),
+        module("Networking", uses: "CTLS", "Platform", for: .innerLoop),
         module("HTTP", uses: "Ports", "Telemetry", for: .size),
         module("HTTPClient", uses: "CCurl", "Networking"),
         module("HTTPServer", uses: "CMicroHTTP", "HTTP", "Networking", for: .size),
@@ -123,8 +123,9 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("RemoteLogClient", uses: "ClientRuntime", "TieredStorage", for: .size)
     ],
     "Sources/Simulation": [
-        module("SimulatedIO", uses: "Ports", "Wire"),
-        module("InvariantChecking", uses: "Broker", "ClientRuntime", "SimulatedIO"),
+        module("SimulatedIO", uses: "Ports", "Wire", for: .innerLoop),
+        module(
+            "InvariantChecking", uses: "Broker", "ClientRuntime", "SimulatedIO", for: .innerLoop),
         module("Simulation", uses: "InvariantChecking", "RemoteLogClient"),
     ],
     "Sources/Streams": [
@@ -341,7 +342,8 @@ let package = Package(
 // MARK: - Kinds of targets
 
 /// Returns the targets of the tables. Each target gets the path `<folder>/<name>`, and the test target `XTests` gets a
-/// dependency on the module `X` if that module exists.
+/// dependency on the module `X` if that module exists. If `MARTLET_TEST_TARGETS` is set, the other test targets are
+/// omitted, because SwiftPM builds all test targets to run one test.
 func targets(in tables: KeyValuePairs<String, [Target]>...) -> [Target] {
     let all = tables.joined().flatMap(\.value)
     for (folder, targets) in tables.joined() {
@@ -352,7 +354,8 @@ func targets(in tables: KeyValuePairs<String, [Target]>...) -> [Target] {
             }
         }
     }
-    return all
+    let selected = Context.environment["MARTLET_TEST_TARGETS"]?.split(separator: ",")
+    return all.filter { !$0.isTest || selected?.contains($0.name[...]) ?? true }
 }
 
 /// Returns a Swift module that has a documentation page `<name>.md`.
@@ -427,8 +430,10 @@ func profileFlags() -> [String] {
         .flatMap { ["-Xfrontend", $0] }
 }
 
-/// How the release configuration compiles a module. Decision 0168 has the measurements.
+/// How a module is compiled. Decisions 0168 and 0303 have the measurements.
 enum Optimization {
+    /// For small modules in which tests and simulations spend most of their time. The debug build optimizes them too.
+    case innerLoop
     /// For the broker's code that runs for every Produce and Fetch request. Both profiles optimize this code.
     case dataPath
     /// The default. Only the release profile optimizes this code.
@@ -440,9 +445,13 @@ enum Optimization {
     /// For the modules that `Tests/Mutants/mutants.py` replaces. No other module inlines their code (decision 0299).
     case mutation
 
+    /// The flags of the debug configuration, in which assertions are always enabled.
+    var debugFlags: [String] { self == .innerLoop ? ["-O", "-assert-config", "Debug"] : [] }
+
+    /// The flags of the release configuration.
     var flags: [String] {
         switch (self, isQuickProfile()) {
-        case (.dataPath, _), (.speed, false): ["-cross-module-optimization"]
+        case (.innerLoop, _), (.dataPath, _), (.speed, false): ["-cross-module-optimization"]
         case (.size, false): ["-Osize", "-disable-cmo", "-no-emit-module-separately-wmo"]
         case (.speed, true), (.size, true), (.buildTime, _):
             ["-Onone", "-assert-config", "Release", "-no-emit-module-separately-wmo"]
@@ -463,6 +472,7 @@ func settings(_ optimization: Optimization = .speed) -> [SwiftSetting] {
         .unsafeFlags(
             ["-enforce-exclusivity=unchecked"] + optimization.flags + profileFlags(),
             .when(configuration: .release)),
+        .unsafeFlags(optimization.debugFlags, .when(configuration: .debug)),
         .define(
             isQuickProfile() ? "QUICK_PROFILE" : "RELEASE_PROFILE", .when(configuration: .release)),
     ]
