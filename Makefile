@@ -14,12 +14,12 @@ BUILD_LOG := $(BUILD)/build.log
 SWIFT_BUILD = Tests/Runner/swift-build $(BUILD_LOG)
 # Line tables are enough for backtraces. Omitting the other debug information shortens every debug build.
 DEBUG_FLAGS := -Xswiftc -use-ld=lld $(if $(DEBUG_INFO),,-Xswiftc -gline-tables-only)
-# WHOLE_MODULE=1 compiles each module of a debug build in one process. This option shortens a clean build, and lengthens
-# the build after a small change, so only CI sets it. The code remains unoptimized, and assertions remain enabled.
-ifdef WHOLE_MODULE
+# Each module is compiled as a whole. Compiling single files is slower for a clean build, and keeps outdated object
+# files after a build has failed (decision 0303).
 DEBUG_FLAGS += $(addprefix -Xswiftc ,-whole-module-optimization -no-emit-module-separately-wmo -num-threads 1 \
 	-Xfrontend -enable-single-module-llvm-emission -Xfrontend -disable-llvm-verify)
-endif
+# The compiler runs about 6 % faster with the mimalloc allocator. The built programs do not use mimalloc.
+DEBUG_BUILD = env LD_PRELOAD=libmimalloc.so $(SWIFT_BUILD) $(DEBUG_FLAGS)
 # With a static standard library, the binary starts in a millisecond and runs without a Swift installation.
 # The packages and the image are stripped, so debug information is generated only with DEBUG_INFO=1.
 RELEASE_FLAGS := -c release --static-swift-stdlib $(if $(DEBUG_INFO),,-debug-info-format none)
@@ -59,12 +59,14 @@ TESTED := $(BUILD)/debug/martlet
 SIMULATE := $(BUILD)/release/simulate
 STAGES = python3 Tests/Runner/stages.py
 STAGE_OPTIONS = $(if $(MINUTES),--minutes $(MINUTES)) $(if $(RERUN),--rerun)
-CORE_STAGES := unit codec core
-EXTENDED_STAGES := counts seeds extended
+CORE_STAGES := unit core
+EXTENDED_STAGES := counts seeds extended quick
+# Builds only what the tests of the given name need, and runs those tests.
+RUN_BY_NAME = python3 Tests/Runner/run_by_name.py --build '$(DEBUG_BUILD)'
 ACTIONLINT := $(BUILD)/actionlint/bin/actionlint
 BIOME := $(BUILD)/biome/bin/biome
 
-.PHONY: deps packages python java build quick quick-test debug-build test test-extended test-all unit seeds tested-binary integration \
+.PHONY: deps packages python java build quick quick-test debug-build executables lint-sources test test-all unit seeds integration \
 	test-packages all-packages core-python deps-notice simulate simulate-soak simulate-mutants fuzz lint api format bench failover-bench counts cluster \
 	debezium-bench librdkafka-suite interop upgrade-drill install install-files dist docker-image docker-test clean help \
 	coverage seaweedfs opensearch mysql helm console-screenshots docs release-check kubernetes kubernetes-test
@@ -91,7 +93,7 @@ test-packages: packages ## also install the Debian packages of MartletStreams an
 all-packages: test-packages
 	@$(INSTALL_PACKAGES) $(EXTENDED_PACKAGES)
 
-debug-build coverage tested-binary: test-packages
+coverage: test-packages
 integration fuzz bench debezium-bench failover-bench counts console-screenshots librdkafka-suite upgrade-drill: all-packages
 
 core-python: .venv/.core-installed
@@ -196,56 +198,47 @@ $(BIOME):
 build: packages ## build the fully optimized release profile, .build/release/martlet; DEBUG_INFO=1 adds line numbers for backtraces
 	@$(SWIFT_BUILD) $(RELEASE_FLAGS) --product martlet
 
-# The compiler runs about 6 % faster with the mimalloc allocator. The binary does not use mimalloc.
-# The quick build has its own log, because CI runs the quick build and the debug build at the same time.
+# The quick build has its own log, because `make test-all` can run the quick build and the debug build at the same time.
 quick: BUILD_LOG := $(BUILD)/quick.log
 quick: packages ## build the quick profile, .build/quick/martlet, which optimizes only the path of Produce and Fetch
 	@MARTLET_PROFILE=quick LD_PRELOAD=libmimalloc.so \
 	  $(SWIFT_BUILD) $(RELEASE_FLAGS) --scratch-path $(QUICK_BUILD) --product martlet
 	@ln -sf release/martlet $(QUICK_BUILD)/martlet
 
-# One debug build serves `make lint` and all test stages. It contains the Swift tests and the executables.
-debug-build: packages
-	@LD_PRELOAD=libmimalloc.so $(SWIFT_BUILD) $(DEBUG_FLAGS) --build-tests
+# All tests share one debug build, which has assertions enabled. The process tests need only its executables, so they
+# run while the Swift tests are being compiled.
+executables: test-packages
+	@$(DEBUG_BUILD)
 
-test: core-python debug-build ## run the Swift tests, the codec check and the core process tests; installs no system service
-	@$(STAGES) $(CORE_STAGES)
+debug-build: test-packages
+	@$(DEBUG_BUILD) --build-tests
 
-test-extended: deps debug-build ## run the tests that `make test` omits
-	@$(STAGES) $(EXTENDED_STAGES) $(STAGE_OPTIONS)
+test: export TEST_NAME := $(value ONLY)
+test: core-python $(if $(ONLY),test-packages,executables) ## run the Swift tests and the core process tests; ONLY=name builds and runs only one test, suite or module
+	@$(if $(ONLY),$(RUN_BY_NAME) "$$TEST_NAME",$(STAGES) $(CORE_STAGES))
 
-test-all: deps debug-build ## run test and test-extended; MINUTES=n defers some tests after n minutes, RERUN=1 reruns a failed test once
-	@$(STAGES) $(CORE_STAGES) $(EXTENDED_STAGES) $(STAGE_OPTIONS)
+test-all: deps executables $(ACTIONLINT) $(BIOME) ## run the linters and all tests; MINUTES=n defers some tests on a slow machine, RERUN=1 reruns a failed test once
+	@$(STAGES) lint $(CORE_STAGES) $(EXTENDED_STAGES) $(STAGE_OPTIONS)
 
-unit: debug-build ## run the Swift tests and the codec check; FILTER=regex selects Swift tests
-	@$(STAGES) unit $(if $(FILTER),--filter '$(value FILTER)',codec)
+unit: test-packages ## run the Swift tests and the codec check
+	@$(STAGES) unit
 
 coverage: packages ## run the Swift tests in an instrumented build, and print the line coverage of each module
 	@$(SWIFT_BUILD) $(DEBUG_FLAGS) --scratch-path $(BUILD)/coverage --enable-code-coverage --build-tests
 	@python3 Tests/Runner/line_coverage.py $(BUILD)/coverage
 
-# Process tests use the debug build, which has assertions enabled.
-tested-binary: packages
-	@$(SWIFT_BUILD) $(DEBUG_FLAGS) --product martlet
-	@$(SWIFT_BUILD) $(DEBUG_FLAGS) --product ClientScenarios
-	@for product in SchemaScenarios SerdeScenarios StreamsScenarios WordCount OrderConfirmations OrderTotals \
-		ConnectScenarios CounterWorker ObjectStoreScenarios; do \
-	  $(SWIFT_BUILD) $(DEBUG_FLAGS) --product $$product; \
-	done
-
-integration: tested-binary python java ## run both tiers of the process tests; TESTS=arguments selects tests with pytest's arguments
+integration: executables python java ## run both tiers of the process tests; TESTS=arguments selects tests with pytest's arguments
 	$(if $(TESTS),$(PYTEST) $(TESTS),@$(STAGES) core extended)
 
-quick-test: core-python quick ## run the commands of the README and of the quickstart on the quick profile
-	$(PYTEST) --binary=$(QUICK_BUILD)/martlet \
-	  $(addprefix Tests/Integration/Documentation/test_readme.py::,Readme Quickstart BuildProfile)
+quick-test: core-python ## run the commands of the README and of the quickstart on the quick profile
+	@$(STAGES) quick
 
 simulate: packages ## simulate clusters for 200 seeds; SEEDS=a-b selects a range, SEED=n prints the timeline of one seed
 	$(SWIFT_BUILD) $(RELEASE_FLAGS) --product simulate
 	$(SIMULATE) $(if $(SEED),$(SEED) --timeline,$(or $(SEEDS),1-200))
 
 seeds: packages ## simulate the seeds that CI runs, with assertions enabled
-	@$(SWIFT_BUILD) $(DEBUG_FLAGS) --product simulate
+	@$(DEBUG_BUILD) --product simulate
 	@$(STAGES) seeds
 
 # Two processes run the same seeds in parallel. Any difference in their output is a determinism bug. A round that the
@@ -269,12 +262,15 @@ simulate-soak: packages ## simulate new seeds for MINUTES=n, each twice to check
 simulate-mutants: packages ## check that seeds 1 to 1,000 detect every injected bug; MUTANTS=a,b and MINUTES=n limit the run
 	Tests/Mutants/mutants.py $(subst $(COMMA), ,$(MUTANTS)) $(if $(MINUTES),--minutes $(MINUTES))
 
-fuzz: tested-binary python ## fuzz real nodes and a Connect worker for MINUTES=20; KIND=protocol or services; SEED=n ROUND=n reproduce a finding
+fuzz: executables python ## fuzz real nodes and a Connect worker for MINUTES=20; KIND=protocol or services; SEED=n ROUND=n reproduce a finding
 	Tests/Fuzz/run $(TESTED) $(if $(MINUTES),--minutes $(MINUTES)) $(if $(SEED),--seed $(SEED)) \
 	  $(if $(ROUND),--round $(ROUND)) $(if $(PASSES),--passes $(PASSES)) $(if $(ONLY),--only $(ONLY)) \
 	  $(if $(REPEATS),--repeats-max $(REPEATS)) $(if $(KIND),--kind $(KIND))
 
-lint: debug-build python $(ACTIONLINT) $(BIOME) ## check the Swift, Python and JavaScript code, the workflow files and the mutants, and run the architecture tests
+lint: lint-sources test-packages ## check the Swift, Python and JavaScript code, the workflow files and the mutants, and run the architecture tests
+	@$(RUN_BY_NAME) ArchitectureTests
+
+lint-sources: python $(ACTIONLINT) $(BIOME)
 	$(PYTHON) -m ruff check --quiet Tests docs/site
 	$(PYTHON) -m ruff format --quiet --check Tests docs/site
 	@! grep -rnE --include='*.py' '^\s*(from|import)\s(.*[ .])?test_\w+' Tests \
@@ -283,10 +279,9 @@ lint: debug-build python $(ACTIONLINT) $(BIOME) ## check the Swift, Python and J
 	swift format lint --strict --parallel --recursive Package.swift Sources Tests docs/examples/streams
 	$(ACTIONLINT) .github/workflows/*.yml
 	Tests/Mutants/mutants.py --check
-	@$(STAGES) unit --filter ArchitectureTests
 
-api: debug-build ## record the public API of the libraries in docs/api, which `make lint` compares with the sources
-	@MARTLET_REGENERATE=1 $(STAGES) unit --filter PublicAPITests
+api: test-packages ## record the public API of the libraries in docs/api, which `make lint` compares with the sources
+	@MARTLET_REGENERATE=1 $(RUN_BY_NAME) PublicAPITests
 
 format: python $(BIOME) ## format the Swift, Python and JavaScript code
 	$(PYTHON) -m ruff check --quiet --select I --fix Tests docs/site
@@ -319,16 +314,16 @@ failover-bench: $(if $(BINARY),,build) python java ## failover per partition; KA
 	  PYTHONPATH=Tests/Integration $(PYTHON) -m support.clients.client_failover $(if $(TRIALS),--trials $(TRIALS)) $(if $(JOBS),--jobs $(JOBS)) \
 	  $(if $(FAULTS),--faults $(FAULTS)) $(if $(CLIENTS),--clients $(CLIENTS))
 
-counts: tested-binary python ## count instructions and allocations per request; RECORD=1 updates the baseline for CI
+counts: executables python ## count instructions and allocations per request; RECORD=1 updates the baseline for CI
 	MARTLET_BINARY=$(abspath $(TESTED)) $(PYTHON) Tests/Bench/counts.py debug $(if $(RECORD),--record)
 
 console-screenshots: EXTENDED_PACKAGES += fonts-inter fonts-dejavu-core pngquant
-console-screenshots: tested-binary python ## retake the console's pictures in docs/images; ALL=directory saves every page in both themes instead
+console-screenshots: executables python ## retake the console's pictures in docs/images; ALL=directory saves every page in both themes instead
 	MARTLET_BINARY=$(abspath $(TESTED)) PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=Tests/Integration \
 	  $(PYTHON) Tests/Integration/Console/console_screenshots.py $(if $(ALL),--all '$(ALL)')
 
 librdkafka-suite: EXTENDED_PACKAGES += rapidjson-dev
-librdkafka-suite: tested-binary python java ## run librdkafka's own test suite (half an hour); TESTS='0081 0113' selects tests
+librdkafka-suite: executables python java ## run librdkafka's own test suite (half an hour); TESTS='0081 0113' selects tests
 	MARTLET_BINARY=$(abspath $(TESTED)) PYTHONPATH=Tests/Integration \
 	  $(PYTHON) Tests/Integration/Clients/librdkafka_suite.py $(BUILD)/librdkafka $(TESTS)
 

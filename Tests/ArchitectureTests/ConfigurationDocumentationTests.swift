@@ -12,7 +12,7 @@ struct ConfigurationDocumentationTests {
         } else {
             #expect(
                 tree.text(ConfigurationPage.path) == ConfigurationPage.text,
-                "run MARTLET_REGENERATE=1 swift test --filter ArchitectureTests")
+                "run MARTLET_REGENERATE=1 make test ONLY=ArchitectureTests")
         }
     }
 
@@ -43,7 +43,7 @@ struct GeneratedDocumentationTests {
         } else {
             #expect(
                 tree.text(path) == text,
-                "run MARTLET_REGENERATE=1 swift test --filter ArchitectureTests")
+                "run MARTLET_REGENERATE=1 make test ONLY=ArchitectureTests")
         }
     }
 

@@ -18,7 +18,7 @@ import typing
 
 INTERVAL_SECONDS = 20
 STEP = re.compile(r"\[\d+/\d+\] (?:Compiling (?P<module>\S+))?|Building for ")
-# The compiler prints these notices for every module of a debug build with WHOLE_MODULE=1.
+# The compiler prints these notices for every module of the debug build.
 WHOLE_MODULE_NOTICE = re.compile(
     r"warning: ignoring '-enable-batch-mode' because|remark: Incremental compilation has been disabled"
 )

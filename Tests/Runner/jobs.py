@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import re
+import resource
 import signal
 import subprocess
 import time
@@ -13,6 +14,7 @@ from isolation import NAMESPACES, can_isolate
 LOGS = ".build/logs"
 SIMULATE = ".build/debug/simulate"
 PYTHON = ".venv/bin/python"
+SWIFT_TESTS = ".build/debug/martletPackageTests.xctest"
 WIRE_DUMP = ".build/wire-dump.txt"
 FAILURE_LINES_MAX = 60
 STOP_SECONDS_MAX = 20
@@ -20,6 +22,19 @@ PYTEST_TESTS_FAILED = 1
 # Unoptimized simulations allocate heavily, and run faster with the mimalloc allocator. Other tests use the C library's
 # allocator, as the shipped binary does.
 SIMULATION_ENVIRONMENT = {"LD_PRELOAD": "libmimalloc.so"}
+
+# A command prefix that selects the lowest scheduling priority. Linux first divides the processor time among sessions
+# (see "autogroup" in sched(7)), so the command's session gets that priority too. The Swift tools reset their own
+# priority if they are allowed to, so a command of root loses that capability.
+LOWEST_PRIORITY = [
+    *("sh", "-c", '{ echo 19 > /proc/self/autogroup; } 2>/dev/null; exec nice -n 19 "$@"', "sh"),
+    *(("setpriv", "--bounding-set=-sys_nice") if os.geteuid() == 0 else ()),
+]
+
+
+def children_processor_seconds():
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
 
 
 class Job:
@@ -33,20 +48,22 @@ class Job:
     wants_namespaces = False
     # Whether the runner prints the command's output while the command runs.
     is_streamed = False
-    # A background job computes without waiting, and its result does not depend on timing. It runs at a lower
-    # scheduling priority, so that it mainly uses the processor time that the other jobs leave.
+    # A background job computes without waiting, and its result does not depend on timing. It runs at the lowest
+    # scheduling priority, so that it uses the processor time that the other jobs leave.
     is_background = False
     # No deferrable job starts after the deadline of the run.
     is_deferrable = False
+    # Another job that must have succeeded before this job starts.
+    prerequisite = None
 
     def __init__(self, name, command, summary=None, unit=None, **environment):
         self.name, self.command, self.summary, self.unit, self.environment = name, command, summary, unit, environment
         self.log = f"{LOGS}/{name}.log"
         self.process = None
-        # One of "ok", "FAILED", "FLAKY" (passed when rerun) and "NOT RUN".
+        # One of "ok", "FAILED", "FLAKY" (passed when rerun), "BLOCKED" (its prerequisite failed) and "NOT RUN".
         self.status = "NOT RUN"
         self.count = 0
-        self.seconds = 0
+        self.seconds = self.processor_seconds = 0
         self.skipped = []
         self.not_run = []
         self.streamed_bytes = 0
@@ -54,13 +71,14 @@ class Job:
     def start(self):
         os.makedirs(LOGS, exist_ok=True)
         self.started = time.monotonic()
-        prefix = ["nice", "-n", "5"] * self.is_background + NAMESPACES * self.has_namespaces()
+        prefix = LOWEST_PRIORITY * self.is_background + NAMESPACES * self.has_namespaces()
         with open(self.log, "w") as log:
             self.process = subprocess.Popen(
                 prefix + self.command,
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
+                start_new_session=self.is_background,
                 env={**os.environ, "PYTHONUNBUFFERED": "1", **self.environment},
             )
 
@@ -69,16 +87,20 @@ class Job:
 
     def has_ended(self):
         """Whether the command has ended. Stops a command that has exceeded its time limit."""
+        before = children_processor_seconds()
         if self.process.poll() is None and time.monotonic() - self.started > self.seconds_max:
             self.stop()
             with open(self.log, "a") as log:
                 log.write(f"\nerror: The runner stopped this command, because it ran for {self.seconds_max} seconds.\n")
-        return self.process.poll() is not None
+        has_ended = self.process.poll() is not None
+        self.processor_seconds += children_processor_seconds() - before
+        return has_ended
 
     def stop(self):
         # Without namespaces, only the command itself can stop its servers, so it gets time to clean up.
         if not self.has_namespaces():
-            self.process.send_signal(self.stop_signal)
+            with contextlib.suppress(ProcessLookupError):
+                (os.killpg if self.is_background else os.kill)(self.process.pid, self.stop_signal)
             with contextlib.suppress(subprocess.TimeoutExpired):
                 self.process.wait(STOP_SECONDS_MAX)
         self.process.kill()
@@ -110,13 +132,27 @@ class Job:
         return "\n".join(self.output().splitlines()[-FAILURE_LINES_MAX:])
 
 
+class Make(Job):
+    """A target of the Makefile that computes without waiting, such as a build."""
+
+    # A background job advances slowly while the process tests run.
+    seconds_max = 3 * 60 * 60
+    # SwiftPM ends its compiler processes after SIGINT.
+    stop_signal = signal.SIGINT
+    is_background = True
+
+    def __init__(self, target, is_streamed=False):
+        self.is_streamed = is_streamed
+        super().__init__(target, ["make", "--no-print-directory", target])
+
+
 class SwiftTests(Job):
-    """A run of the Swift tests. `arguments` select the tests."""
+    """A run of the Swift tests that have been built. `arguments` select the tests."""
 
     def __init__(self, name, arguments, **environment):
         super().__init__(
             name,
-            ["swift", "test", "--skip-build", *arguments],
+            [os.path.abspath(SWIFT_TESTS), "--testing-library", "swift-testing", *arguments],
             r"Test run with (?P<count>\d+) tests?\b.*",
             "Swift tests",
             MARTLET_WIRE_DUMP=os.path.abspath(WIRE_DUMP),

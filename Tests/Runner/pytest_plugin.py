@@ -54,7 +54,7 @@ def pytest_configure(config):
 
 
 def pytest_report_header(config):
-    note = "" if os.path.exists(config.option.binary) else " (missing; `make debug-build` builds it)"
+    note = "" if os.path.exists(config.option.binary) else " (missing; `make executables` builds it)"
     return f"binary: {config.option.binary}{note}"
 
 

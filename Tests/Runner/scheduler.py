@@ -23,6 +23,8 @@ def duration(seconds):
 
 def may_start(job, running, processors=PROCESSORS):
     """Decides whether `job` can start in addition to the `running` jobs."""
+    if job.prerequisite and job.prerequisite.status != "ok":
+        return False
     if job.is_background:
         # Background jobs that shared the spare time among too many processes would reach their time limits.
         limit = max(1, processors // 2) if any(not other.is_background for other in running) else processors
@@ -54,7 +56,10 @@ def run(jobs, deadline):
         while waiting or running:
             waiting = [job for job in waiting if not (job.is_deferrable and time.time() > deadline)]
             for job in list(waiting):
-                if may_start(job, running):
+                if job.prerequisite and job.prerequisite.status in ("FAILED", "BLOCKED"):
+                    job.status = "BLOCKED"
+                    waiting.remove(job)
+                elif may_start(job, running):
                     job.start()
                     waiting.remove(job)
                     running.append(job)
@@ -68,7 +73,8 @@ def run(jobs, deadline):
             for job in ended:
                 running.remove(job)
                 summary = job.finish()
-                say(f"{job.status:7} {job.name:44} {duration(job.seconds):>11}  {summary}".rstrip())
+                times = f"{job.seconds:5.0f} s, {job.processor_seconds:4.0f} processor s"
+                say(f"{job.status:7} {job.name:52} {times}{', ' * bool(summary)}{summary}")
                 if job.status == "FAILED" and not job.is_streamed:
                     say(failure_excerpt(job.failure_details()))
             if running and time.monotonic() > next_progress:

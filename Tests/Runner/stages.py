@@ -1,4 +1,4 @@
-"""Runs test stages against the existing build. `make test` and the related targets call this script.
+"""Runs test stages against the existing executables. `make test` and the related targets call this script.
 
 The script prints one line per job and per module of process tests, then the failures, then a summary. The
 full output is in .build/logs.
@@ -14,7 +14,7 @@ import sys
 import time
 
 import scheduler
-from jobs import SIMULATION_ENVIRONMENT, WIRE_DUMP, Counts, Job, ProcessTests, Seeds, SwiftTests
+from jobs import SIMULATION_ENVIRONMENT, WIRE_DUMP, Counts, Job, Make, ProcessTests, Seeds, SwiftTests
 from scheduler import duration, say
 
 SEEDS = (
@@ -33,6 +33,12 @@ SEEDS = (
 DEFERRABLE_SEEDS = ("regressions", "11-20", "21-30")
 # The Swift tests that simulate whole clusters. They take most of the time of the Swift tests.
 SIMULATING_TESTS = r"^(Simulation|StreamsRuntime|ConnectCore|Registry)Tests\."
+QUICK_BINARY = ".build/quick/martlet"
+QUICK_TESTS = [
+    f"Tests/Integration/Documentation/test_readme.py::{name}" for name in ("Readme", "Quickstart", "BuildProfile")
+]
+# The process tests may use this share of a time budget, because much of the background work remains when they end.
+PROCESS_TESTS_SHARE = 0.65
 # More failures than this are not caused by timing, so the runner does not spend time on rerunning them.
 RERUNS_MAX = 25
 
@@ -43,33 +49,46 @@ def process_tests(options):
     tiers = tuple(tier for tier in ("core", "extended") if tier in options.stages)
     if not tiers:
         return []
-    return [ProcessTests("processes", options.binary, [*selections[tiers], f"--deadline={options.deadline}"])]
+    deadline = time.time() + 60 * options.minutes * PROCESS_TESTS_SHARE
+    return [ProcessTests("processes", options.binary, [*selections[tiers], f"--deadline={deadline}"])]
 
 
-def phases(options):
-    """Yields lists of jobs. The jobs of one list run concurrently, after the previous list has ended."""
-    concurrent = []
-    if options.filter:
-        yield [SwiftTests("unit", ["--filter", options.filter])]
-    elif "unit" in options.stages:
-        # Some of these tests use real sockets and timers, so they do not compete with other jobs.
-        yield [SwiftTests("unit", ["--skip", SIMULATING_TESTS])]
-        concurrent.append(SwiftTests("unit-simulation", ["--filter", SIMULATING_TESTS], **SIMULATION_ENVIRONMENT))
-        concurrent[-1].is_background = True
-    if "codec" in options.stages:
+def after(prerequisite, job):
+    job.prerequisite = prerequisite
+    return job
+
+
+def plan(options):
+    """Returns the jobs that run concurrently, and the jobs that then run one at a time on the idle machine.
+
+    The process tests mostly wait. The builds, the linters and the simulations use the processor time that remains.
+    """
+    builds, computations, exclusive = [], [], []
+    if "unit" in options.stages:
+        builds.append(build := Make("debug-build", is_streamed="extended" not in options.stages))
+        simulation = SwiftTests("unit-simulation", ["--filter", SIMULATING_TESTS], **SIMULATION_ENVIRONMENT)
+        simulation.is_background = True
+        computations.append(after(build, simulation))
+        # Some of the other Swift tests use real sockets and timers.
+        exclusive.append(unit := after(build, SwiftTests("unit", ["--skip", SIMULATING_TESTS])))
         command = ["python3", "Tests/Formats/WireMessagesTests/independent_codec.py", "check", WIRE_DUMP]
-        concurrent.append(Job("codec", command, r"^(?P<count>\d+) messages compared.*", "codec comparisons"))
+        codec = Job("codec", command, r"^(?P<count>\d+) messages compared.*", "codec comparisons")
+        exclusive.append(after(unit, codec))
+    if "quick" in options.stages:
+        builds.append(build := Make("quick", is_streamed=options.stages == ["quick"]))
+        exclusive.append(after(build, ProcessTests("quick-test", QUICK_BINARY, QUICK_TESTS, workers=1)))
+    if "lint" in options.stages:
+        builds.insert(0, Make("lint-sources"))
     if "seeds" in options.stages:
-        concurrent += map(Seeds, SEEDS)
-        concurrent += [Seeds(selection, is_deferrable=True) for selection in DEFERRABLE_SEEDS]
+        computations += map(Seeds, SEEDS)
+        computations += [Seeds(selection, is_deferrable=True) for selection in DEFERRABLE_SEEDS]
     if "counts" in options.stages:
         # On a busy machine, the requests take longer, and the node's timers add more instructions to each count.
-        yield [Counts(options.binary, "release" if "/release/" in options.binary else "debug")]
-    # The process tests start before the background jobs, so that the scheduler limits the number of background jobs.
-    background = [job for job in concurrent if job.is_background]
-    yield [job for job in concurrent if not job.is_background] + process_tests(options) + background
+        exclusive.append(Counts(options.binary, "release" if "/release/" in options.binary else "debug"))
     if "interop" in options.stages:
-        yield [ProcessTests("interop", options.binary, ["Tests/Interop"])]
+        exclusive.append(ProcessTests("interop", options.binary, ["Tests/Interop"]))
+    # The process tests start before the background jobs, so that the scheduler limits the number of background jobs.
+    return process_tests(options) + builds + computations, exclusive
 
 
 def rerun_failures(jobs):
@@ -115,14 +134,13 @@ def report(jobs, seconds, skips_fail):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument(
-        "stages", nargs="+", choices=("unit", "codec", "core", "counts", "seeds", "extended", "interop")
+        "stages", nargs="+", choices=("lint", "unit", "core", "counts", "seeds", "extended", "quick", "interop")
     )
     parser.add_argument("--binary", default=".build/debug/martlet", help="the binary that the process tests run")
-    parser.add_argument("--filter", help="run only the Swift tests that match this regular expression")
     parser.add_argument("--minutes", type=float, default=math.inf, help="start no deferrable test after this time")
     parser.add_argument("--rerun", action="store_true", help="rerun a failed process test once, and report it as flaky")
     options = parser.parse_args()
-    options.deadline = time.time() + 60 * options.minutes
+    deadline = time.time() + 60 * options.minutes
     os.chdir(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", ".."))
     # Jobs are stopped with SIGINT, which they would ignore if a shell had started this script in the background.
     signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -131,10 +149,10 @@ def main():
             os.remove(WIRE_DUMP)
 
     started = time.monotonic()
-    finished = []
-    for jobs in phases(options):
-        scheduler.run(jobs, options.deadline)
-        finished += jobs
+    concurrent, exclusive = plan(options)
+    for jobs in [concurrent, *([job] for job in exclusive)]:
+        scheduler.run(jobs, deadline)
+    finished = concurrent + exclusive
     if options.rerun:
         rerun_failures(finished)
     return report(finished, time.monotonic() - started, skips_fail=bool(os.environ.get("CI")))

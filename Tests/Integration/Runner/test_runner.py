@@ -25,6 +25,7 @@ import isolation
 import jobs
 import mutants
 import release_check
+import run_by_name
 import scheduler
 import stages
 
@@ -96,6 +97,18 @@ class Results(unittest.TestCase):
         self.assertIn("line 100.", self.output.getvalue())
         self.assertNotIn("line 90.", self.output.getvalue())
 
+    def test_a_job_starts_after_its_prerequisite_and_is_blocked_if_the_prerequisite_fails(self):
+        built, broken = job("built", "sleep 0.3; touch program"), job("broken", "exit 1")
+        follower, blocked = job("follower", "test -e program", prerequisite=built), job("blocked", prerequisite=broken)
+        last = job("last", prerequisite=blocked)
+        scheduler.run([last, follower, blocked, built, broken], math.inf)
+        self.assertEqual([each.status for each in (follower, blocked, last)], ["ok", "BLOCKED", "BLOCKED"])
+
+    def test_a_background_job_cannot_raise_its_priority_again(self):
+        background = job(command="renice -n 0 $$; echo priority $(nice)", is_background=True)
+        scheduler.run([background], math.inf)
+        self.assertIn("priority 19", background.output())
+
     def test_a_command_that_runs_no_test_fails(self):
         empty = jobs.Job("empty", ["echo", "Ran 0 tests"], r"Ran (?P<count>\d+) tests")
         scheduler.run([empty], math.inf)
@@ -105,6 +118,30 @@ class Results(unittest.TestCase):
         skipping = job(status="ok", skipped=["test_a: a server is not installed"])
         self.assertEqual(stages.report([skipping], 0, skips_fail=False), 0)
         self.assertEqual(stages.report([skipping], 0, skips_fail=True), 1)
+
+
+class SelectionByName(unittest.TestCase):
+    def setUp(self):
+        self.enterContext(contextlib.chdir(ROOT))
+
+    def test_a_swift_target_suite_or_test_name_selects_only_the_target_that_contains_it(self):
+        for name in "ArchitectureTests", "SizeTests", "no line exceeds 120":
+            self.assertEqual(run_by_name.swift_tests(name).units, ["ArchitectureTests"], name)
+
+    def test_a_python_module_class_or_test_name_selects_only_the_module_that_contains_it(self):
+        module = pathlib.Path(__file__).relative_to(ROOT)
+        for name in "test_runner", "SelectionByName", "selects_only_the_module_that", f"{module}::SelectionByName":
+            self.assertEqual(run_by_name.python_tests(name).units, [module], name)
+
+    def test_an_unknown_name_selects_no_test(self):
+        self.assertEqual(run_by_name.swift_tests("unknown.*").units + run_by_name.python_tests("unknown.*").units, [])
+
+    def test_a_python_module_needs_only_the_programs_that_it_or_its_support_code_starts(self):
+        def products(name):
+            return run_by_name.products_for(run_by_name.python_tests(name).units)
+
+        self.assertEqual(products("test_failover"), ["martlet"])
+        self.assertIn("StreamsScenarios", products("test_streams_state"))
 
 
 class BuildProgress(unittest.TestCase):
