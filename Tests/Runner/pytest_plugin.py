@@ -136,6 +136,8 @@ class Controller:
     def pytest_configure_node(self, node):
         owner = os.path.join(self.directory, node.gateway.id)
         node.workerinput.update(directory=self.directory, owner=owner, has_namespaces=isolation.can_isolate())
+        # After Ctrl-C, pytest-xdist ends the workers without calling `pytest_testnodedown`.
+        node.config.add_cleanup(lambda: isolation.end_processes(owner))
 
     def pytest_testnodedown(self, node):
         isolation.end_processes(node.workerinput["owner"])

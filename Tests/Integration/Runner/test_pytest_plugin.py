@@ -111,7 +111,7 @@ class Plugin(unittest.TestCase):
         job = self.run_modules(
             "-m",
             "core",
-            test_included=f"@pytest.mark.{'core'}\ndef test_a(self): pass\ndef test_b(self): self.fail()",
+            test_included="@pytest.mark.core\ndef test_a(self): pass\ndef test_b(self): self.fail()",
             test_omitted="raise RuntimeError",
         )
         self.assertEqual((job.status, job.count), ("ok", 1), job.output())
