@@ -108,6 +108,8 @@ class Quickstart(Page):
         self.assertIn("0 errors", printed["Look around"])
         self.assertIn('"sent":2000,"acked":2000', printed["Break it"])
         self.assertIn("Node 2 is started.", printed["Break it"])
+        # Ctrl-C stops the cluster cleanly after the restarted node serves again.
+        self.shell(self.path + on_our_ports("martlet topics --bootstrap-server localhost:9093 --list"))
         process.send_signal(signal.SIGINT)
         self.assertEqual(process.wait(LIMIT), 0)
 
