@@ -16,7 +16,7 @@ from cluster import Cluster, Node, run
 # The default timeout in seconds.
 WAIT_LIMIT = 30
 # Error messages with which the leader rejects a voter change that may succeed on retry.
-LATER = "lagging behind|Another voter change|not committed|cannot contact voter"
+LATER = "lagging behind|Another voter change|not committed|cannot contact voter|are not fetching"
 # The error message for a change that was appended but not committed in time. It may still take effect.
 COMMIT_TIMED_OUT = "not committed before the timeout"
 

@@ -108,7 +108,7 @@ extension Raft {
         return nil
     }
 
-    func rejectionOfRemoval(_ voter: ReplicaKey) -> Response.VoterChangeResponse? {
+    func rejectionOfRemoval(_ voter: ReplicaKey, now: Instant) -> Response.VoterChangeResponse? {
         guard voters.voters.contains(where: { $0.key == voter }) else {
             return voterChangeError(
                 .voterNotFound, "\(voter) is not among the voters \(voterNames)")
@@ -116,7 +116,26 @@ extension Raft {
         guard voters.voters.count > 1 else {
             return voterChangeError(.invalidRequest, "\(voter) is the only voter")
         }
-        return nil
+        return rejectionIfMajorityIsInactive(in: voters.removing(voter), now: now)
+    }
+
+    /// Rejects a voter set in which no majority has fetched within the check-quorum timeout. A voter set takes effect
+    /// when it is appended, so the quorum could neither commit that change nor undo it. Kafka has no such check.
+    private func rejectionIfMajorityIsInactive(in remaining: VoterSet, now: Instant)
+        -> Response.VoterChangeResponse?
+    {
+        guard case .leader(let state) = role else { return rejectionIfNotLeader() }
+        let inactive = remaining.voters.filter { voter in
+            guard !voter.matches(key) else { return false }
+            guard let progress = state.progress(of: voter) else { return true }
+            return progress.lastFetch <= now - checkQuorumTimeout
+        }
+        guard remaining.voters.count - inactive.count < remaining.majority else { return nil }
+        let names = inactive.map { "\($0.key.id.rawValue)" }.joined(separator: ", ")
+        return voterChangeError(
+            .requestTimedOut,
+            "The removal would stop the quorum, because these remaining voters are not fetching: "
+                + "\(names). Start or remove those voters first")
     }
 
     private var voterNames: String {

@@ -39,7 +39,7 @@ extension Raft {
     ) {
         if let rejection = rejectionIfNotLeader() ?? rejectionIfKeyIsInvalid(remove.voter)
             ?? rejectionOfVoterChange()
-            ?? rejectionOfRemoval(remove.voter)
+            ?? rejectionOfRemoval(remove.voter, now: now)
         {
             effects.append(.reply(token, .change(rejection)))
             return
