@@ -2,11 +2,14 @@
 
 import glob
 import hashlib
+import json
 import os
 import re
 import shutil
 import signal
 import subprocess
+import tempfile
+import time
 import unittest
 
 from confluent_kafka import Producer
@@ -16,6 +19,7 @@ from checker import read_all
 from cluster import BINARY, Cluster, run
 from pages import BASE, Page, play
 from test_quorum_changes import Quorum, poll_until
+from tiering import TieredCluster, objects_in
 
 # The timeout in seconds for any single step.
 LIMIT = 120
@@ -79,7 +83,7 @@ class QuorumTest(unittest.TestCase):
         records, errors = self.records.setdefault(topic, []), []
         for _ in range(10):
             records.append(f"record {len(records)}".encode())
-            producer.produce(topic, records[-1], on_delivery=lambda error, _: errors.append(error))
+            producer.produce(topic, records[-1], b"key", on_delivery=lambda error, _: errors.append(error))
         self.assertEqual(producer.flush(LIMIT), 0)
         self.assertEqual(errors, [None] * 10)
 
@@ -218,7 +222,8 @@ class WipedVoters(QuorumTest):
         self.kill(controllers[0], broker)
         self.assertIn("is not a controller", self.recover(broker, "--yes", check=False).stderr)
         self.assertRegex(self.recover(broker, "--dry-run").stdout, r"Position: +epoch \d+, offset \d+")
-        self.recover(controllers[0], "--from", data(broker), "--yes")
+        # The other broker may have received one more no-op record.
+        self.recover(controllers[0], "--from", data(broker), "--yes", "--allow-older-metadata")
         self.serve(controllers[0], broker)
         self.assert_records_are_served()
 
@@ -350,7 +355,7 @@ class LostMajority(QuorumTest):
         self.kill(*lost)
         doctor = run("doctor", "--bootstrap-server", self.cluster.bootstrap, check=False, timeout=LIMIT)
         self.assertIn("martlet storage recover-quorum", doctor.stdout)
-        self.recover(survivor, "--yes")
+        self.recover(survivor, "--yes", "--allow-older-metadata")
         self.serve(survivor)
         for broker in first, second:
             self.logged(broker, "snapshotInstalled offset=1000000")
@@ -455,6 +460,183 @@ class LostMajority(QuorumTest):
         self.recover(node, "--yes")
         self.serve(node)
         self.assert_records_are_served()
+
+
+class OutdatedMetadata(QuorumTest):
+    """Recoveries on a controller that has missed metadata changes."""
+
+    # With these settings, a broker deletes whatever it may delete within a fraction of a second.
+    EAGER = {
+        "log.retention.check.interval.ms": 100,
+        "log.cleaner.backoff.ms": 100,
+        "log.flush.offset.checkpoint.interval.ms": 500,
+        "log.segment.delete.delay.ms": 0,
+        "log.set.aside.retention.ms": 0,
+    }
+    # The time in seconds after which a test concludes that a broker has not deleted something.
+    GRACE = 3
+
+    def begin_with_eager_deletion(self):
+        cluster = Quorum()
+        for node in cluster.nodes.values():
+            node.write_config(**self.EAGER)
+        self.survivor, *self.lost, first, second = self.begin(cluster)
+        return first, second
+
+    def tool(self, name, *arguments, check=True):
+        return run(name, "--bootstrap-server", self.cluster.bootstrap, *arguments, check=check, timeout=LIMIT)
+
+    def confirm(self, *flags, check=True):
+        return self.tool("metadata-quorum", "confirm-recovery", *flags, check=check)
+
+    def stop_survivor(self, topic):
+        """Stops the controller that will be recovered, as soon as its metadata contains `topic`."""
+        log = os.path.join(data(self.survivor), METADATA, "0" * 20 + ".log")
+        poll_until(
+            f"the survivor knows {topic}",
+            lambda: topic in run("dump-log", "--files", log, "--cluster-metadata-decoder").stdout,
+            LIMIT,
+        )
+        self.assertEqual(self.survivor.terminate(LIMIT), 0)
+
+    def move_while_survivor_is_down(self):
+        """Moves the topic `moved` from broker 1 to broker 2, which then has the only copy of 20 records."""
+        self.tool("topics", "--create", "--topic", "moved", "--replica-assignment", "1")
+        self.produce("moved")
+        self.stop_survivor("moved")
+        plan = os.path.join(self.cluster.directory, "plan.json")
+        with open(plan, "w") as file:
+            json.dump({"version": 1, "partitions": [{"topic": "moved", "partition": 0, "replicas": [2]}]}, file)
+        self.tool("reassign-partitions", "--execute", "--reassignment-json-file", plan)
+        old_log = os.path.join(data(self.cluster.nodes[1]), "moved-0")
+        poll_until("the reassignment completes", lambda: not os.path.exists(old_log), LIMIT)
+        self.produce("moved")
+
+    def wait_for_status(self, *texts):
+        """Waits until `status` prints all `texts`, and checks that it does not report a healthy cluster."""
+
+        def shown():
+            done = self.tool("status", check=False)
+            return done if all(text in done.stdout for text in texts) else None
+
+        self.assertNotEqual(poll_until(f"status prints {texts}", shown, LIMIT).returncode, 0)
+
+    def set_aside(self, node, partition):
+        """Returns the ID and the record values of the node's set-aside entry for a partition."""
+        rows = [line.split() for line in run("set-aside", "list", "-c", node.config).stdout.splitlines()]
+        (entry,) = [row[0] for row in rows if partition in row]
+        exported = run("set-aside", "export", "-c", node.config, "--id", entry).stdout
+        return entry, [json.loads(line)["value"].encode() for line in exported.splitlines()]
+
+    def values(self, topic):
+        return [value for _, value in read_all(self.cluster.bootstrap, topic, 0, LIMIT, log_level=0)]
+
+    def test_recovery_names_a_broker_with_newer_metadata_and_keeps_all_records_with_that_metadata(self):
+        self.begin_with_eager_deletion()
+        self.move_while_survivor_is_down()
+        self.kill(*self.lost)
+        before = contents(data(self.survivor))
+        refused = self.recover(self.survivor, "--yes", check=False)
+        self.assertEqual((refused.returncode, contents(data(self.survivor))), (1, before))
+        newest = self.cluster.nodes[int(re.search(r"Broker (\d) has newer metadata", refused.stderr)[1])]
+        newest.kill()
+        self.recover(self.survivor, "--yes", "--from", data(newest))
+        self.serve(self.survivor, newest)
+        self.assert_records_are_served()
+        self.wait_for_status("recovery-unconfirmed", "brokers: 1, 2")
+
+    def test_a_moved_replica_stays_set_aside_across_restarts_until_the_operator_confirms_the_recovery(self):
+        _, second = self.begin_with_eager_deletion()
+        self.move_while_survivor_is_down()
+        self.kill(*self.lost)
+        self.recover(self.survivor, "--yes", "--allow-older-metadata")
+        self.serve(self.survivor)
+        self.wait_for_status("recovery-unconfirmed", "broker 2 has moved-0 offsets 0 to 19", "confirm-recovery")
+        self.kill(self.survivor, second)
+        self.serve(self.survivor, second)
+        time.sleep(self.GRACE)
+        self.wait_for_status("brokers: 1, 2", "moved-0")
+        self.assertIn("broker 2 has moved-0", self.confirm(check=False).stderr)
+        entry, values = self.set_aside(second, "moved-0")
+        self.assertEqual(values, self.records["moved"])
+        where = ["-c", second.config, "--id", entry]
+        run("set-aside", "restore", *where, "--topic", "moved", "--bootstrap-server", self.cluster.bootstrap)
+        run("set-aside", "discard", *where)
+        poll_until("the confirmation", lambda: self.confirm(check=False).returncode == 0, LIMIT)
+        poll_until("a healthy cluster", lambda: self.tool("status", check=False).returncode == 0, LIMIT)
+        self.assertEqual(self.values("moved"), self.records["moved"])
+        self.assertIn("No running broker is waiting", self.confirm().stdout)
+
+    def test_outdated_retention_and_cleanup_configs_delete_nothing_until_the_recovery_is_confirmed(self):
+        self.begin_with_eager_deletion()
+        # Each topic has an outdated config that deletes records, and a lost config that keeps them.
+        configs = {
+            "aged": ("retention.ms", "1", "-1"),
+            "sized": ("retention.bytes", "0", "-1"),
+            "compacted": ("cleanup.policy", "compact", "delete"),
+            "corrected": ("retention.ms", "1", "-1"),
+        }
+        for topic, (name, outdated, _) in configs.items():
+            self.cluster.create_topic(topic, segment_ms=1, min_cleanable_dirty_ratio=0, **{name: outdated})
+        self.stop_survivor("corrected")
+        for topic, (name, _, current) in configs.items():
+            self.tool("configs", "--alter", "--topic", topic, "--add-config", f"{name}={current}")
+        self.create("later")
+        for topic in [*configs, *configs]:
+            self.produce(topic)
+        self.kill(*self.lost)
+        self.recover(self.survivor, "--yes", "--allow-older-metadata")
+        self.serve(self.survivor)
+        self.wait_for_status("brokers: 1, 2", "later-0")
+        time.sleep(self.GRACE)
+        for topic in configs:
+            self.assertEqual(self.values(topic), self.records[topic])
+        self.tool("configs", "--alter", "--topic", "corrected", "--add-config", "retention.ms=-1")
+        self.confirm("--allow-data-loss")
+        for topic in "aged", "sized", "compacted":
+            poll_until(f"{topic} loses records", lambda topic=topic: len(self.values(topic)) < 20, LIMIT)
+        self.assertEqual(self.values("corrected"), self.records["corrected"])
+
+    def test_a_broker_that_returns_after_the_confirmation_keeps_its_records_until_a_second_confirmation(self):
+        first, second = self.begin_with_eager_deletion()
+        self.move_while_survivor_is_down()
+        # The recovered ISR still contains the first broker, which misses ten records.
+        self.assertEqual(first.terminate(LIMIT), 0)
+        self.produce("orders")
+        self.kill(second, *self.lost)
+        self.assertIn("2 (not checked)", self.recover(self.survivor, "--yes").stdout)
+        self.serve(self.survivor, first)
+        self.wait_for_status("recovery-unconfirmed")
+        self.assertRegex(self.confirm().stdout, r"resume deleting records: 1\.\n.* were not examined.*: 2\.")
+        self.assertEqual(self.values("orders"), self.records["orders"][:10])
+        self.serve(second)
+        self.wait_for_status("brokers: 2;", "moved-0 offsets 0 to 19", "orders-0 offsets 10 to 19")
+        time.sleep(self.GRACE)
+        self.assertEqual(self.set_aside(second, "moved-0")[1], self.records["moved"])
+        self.assertEqual(self.set_aside(second, "orders-0")[1], self.records["orders"][10:])
+        self.confirm("--allow-data-loss")
+        poll_until("the entries expire", lambda: "moved-0" not in run("set-aside", "list", "-c", second.config).stdout)
+
+    def test_remote_segments_and_deleted_topics_stay_until_the_recovery_is_confirmed(self):
+        bucket = self.enterContext(tempfile.TemporaryDirectory())
+        self.cluster = cluster = self.enterContext(TieredCluster(1, f"file://{bucket}", deleted_topic_retention_ms=0))
+        node = cluster.start(LIMIT).nodes[1]
+        topics = "expired", "disabled", "deleted"
+        for topic in topics:
+            cluster.create_tiered_topic(topic, 60)
+        node.kill()
+        self.recover(node, "--yes")
+        self.serve(node)
+        objects = [objects_in(bucket, topic) for topic in topics]
+        cluster.alter_topic("expired", "retention.bytes=1")
+        cluster.alter_topic("disabled", "remote.storage.enable=false,remote.log.delete.on.disable=true")
+        self.tool("topics", "--delete", "--topic", "deleted")
+        time.sleep(self.GRACE)
+        self.assertEqual([objects_in(bucket, topic) for topic in topics], objects)
+        self.wait_for_status("broker 1 has deleted-0")
+        self.confirm("--allow-data-loss")
+        for topic in topics:
+            poll_until(f"{topic} loses its objects", lambda topic=topic: not objects_in(bucket, topic), LIMIT)
 
 
 class Runbook(Page):

@@ -126,7 +126,9 @@ final class DeletedTopicManager {
         let me = LoopBound(self, on: loop)
         let now = loop.wallTime
         let limit = node.configuration.settings.duration("deleted.topic.retention.ms")
+        let isHeld = image.deletionHold.covers(node.configuration.nodeID)
         let retention: @Sendable (DeletedLog) -> DeletedLogInventory.Retention = { log in
+            guard !isHeld else { return .hold }
             guard log.metadataOffset <= image.position.lastOffset else { return .keep }
             if let topic = image.deletedTopic(log.key.topicID) {
                 return topic.attemptInProgress == nil ? .keep : .keepUnlessFull

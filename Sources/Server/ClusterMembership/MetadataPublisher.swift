@@ -187,6 +187,7 @@ package final class MetadataPublisher {
         }
         guard !dynamicConfigs.isHolding else { return }
         let (image, delta) = replay.takeUpdate()
+        publishDeletionHold(of: image)
         lastOffset.set(image.position.lastOffset.rawValue)
         lastTimestamp.set(image.position.timestamp.rawValue)
         listenerShard?.post { $0.replaceImage(with: image) }
@@ -202,6 +203,22 @@ package final class MetadataPublisher {
             logComparisonMayHaveStarted?()
         }
         published?(delta)
+    }
+
+    /// Passes the deletion hold to the set-aside store, before a shard can set records aside because of `image`.
+    private func publishDeletionHold(of image: MetadataImage) {
+        let wasHeld = node.setAside.isDeletionHeld == true
+        let isHeld = image.deletionHold.covers(node.configuration.nodeID)
+        node.setAside.isDeletionHeld = isHeld
+        if wasHeld, !isHeld { node.log.info("deletionsResumed", [:]) }
+        guard isHeld, !wasHeld else { return }
+        node.log.warn(
+            "deletionsHeld",
+            [
+                "cause": "The quorum was recovered from metadata that may be outdated.",
+                "remedy": "Check the output of martlet status and the topics' configs, and run "
+                    + "martlet metadata-quorum confirm-recovery.",
+            ])
     }
 
     /// Publishes ACLs independently of the image, because a combined node serves controller requests before its broker

@@ -42,7 +42,8 @@ extension Controller {
     /// Handles the legacy AlterConfigs, which replaces all configs of a resource and deletes the keys that it omits.
     ///
     /// The balancer's configs are kept if they are omitted, and `balancer.state` is ignored. A client that replaces
-    /// other configs must not cancel a drain, or write back the state that it read earlier.
+    /// other configs must not cancel a drain, or write back the state that it read earlier. The configs of a quorum
+    /// recovery are kept too, so that such a client does not confirm the recovery.
     public mutating func replaceConfigs(
         _ resources: [(resource: ConfigResource, configs: [(name: String, value: String?)])],
         validateOnly: Bool, isForwarded: Bool = true
@@ -51,6 +52,7 @@ extension Controller {
             let isBroker = resource.kind == .broker
             let configs = configs.filter { !isBroker || $0.name != BalancerState.key }
             let named = Set(configs.map(\.name))
+                .union([DeletionHold.configName, DeletionHold.recoveryOffsetConfigName])
             let present = image.config(of: resource).keys.filter {
                 !named.contains($0) && !(isBroker && BalancerRequests.isBalancerConfig($0))
             }

@@ -177,9 +177,10 @@ extension Controller {
             .sorted {
                 ($0.topic?.retainedSince.rawValue ?? 0) < ($1.topic?.retainedSince.rawValue ?? 0)
             }
+        let isHeld = image.deletionHold.coversAllNodes
         var count = 0
         for (id, topic) in oldestFirst {
-            let isExpired = topic.map { date >= $0.retainedSince + retention } ?? true
+            let isExpired = !isHeld && (topic.map { date >= $0.retainedSince + retention } ?? true)
             guard isExpired || oldestFirst.count - count > Self.deletedTopicsMax,
                 draft.records.count < ControllerSettings.electionsMax
             else { break }

@@ -106,6 +106,10 @@ public struct MetadataPosition: Hashable, Sendable {
         self.timestamp = timestamp
     }
 
+    /// The private tagged field of DescribeCluster in which a broker returns the term of its position, as an int32. The
+    /// broker's health report has the offset (decision 0301).
+    public static let termTag: UInt32 = 0x4d77
+
     /// The position before the first record of the metadata log.
     public static let start = MetadataPosition(lastOffset: .none, term: .zero, timestamp: .none)
 }

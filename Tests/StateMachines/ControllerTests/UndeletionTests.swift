@@ -123,6 +123,32 @@ struct UndeletionTests {
         #expect(!cluster.image.hasDeletedTopics)
     }
 
+    @Test mutating func `a deleted topic does not expire until a quorum recovery is confirmed`()
+        throws
+    {
+        cluster = ControllerFixture(fileSettings: ["deleted.topic.retention.ms": "3000"])
+        try deleteTopic()
+        cluster.append([.config(ConfigRecord(.broker, "", DeletionHold.configName, "*,1,2,3"))])
+        let held = try cluster.advanceTime(.seconds(5), alive: [1, 2, 3])
+        cluster.append([.config(ConfigRecord(.broker, "", DeletionHold.configName, "3"))])
+        let confirmed = try cluster.advanceTime(.seconds(2), alive: [1, 2, 3])
+        #expect(held.isEmpty && confirmed == [.deletedTopicsExpired(count: 1)])
+    }
+
+    @Test mutating func `a legacy AlterConfigs request does not confirm a quorum recovery`() throws
+    {
+        try cluster.start([1, 2, 3])
+        cluster.append([.config(ConfigRecord(.broker, "", DeletionHold.configName, "*"))])
+        let configs: [(name: String, value: String?)] = [
+            ("log.retention.ms", "5000"), ("min.insync.replicas", "1"),
+        ]
+        let result = cluster.controller.replaceConfigs(
+            [(ConfigResource(.broker, ""), configs)], validateOnly: false)
+        cluster.applyResult(result)
+        #expect(cluster.image.clusterConfig("log.retention.ms") == "5000")
+        #expect(cluster.image.deletionHold.coversAllNodes)
+    }
+
     @Test mutating func `a topic that sets a file deletion delay is not retained`() throws {
         try deleteTopic(configs: [("file.delete.delay.ms", "10")])
         #expect(cluster.image.topicCount == 0 && !cluster.image.hasDeletedTopics)

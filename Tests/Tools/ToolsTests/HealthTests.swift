@@ -226,6 +226,29 @@ struct StatusReportTests {
         StatusReport(snapshot: DoctorTests.snapshot(change), groups: GroupLags())
     }
 
+    @Test
+    func `martlet status is degraded and names unserved records until a recovery is confirmed`()
+        throws
+    {
+        let hold = try #require(SetAsideSummary(line: "unconfirmed\t0\t0\t"))
+        let stray = try #require(SetAsideSummary(line: "committed\t2\t9\tt-0 (stray-log)"))
+        let pending = report { $0.setAsideRecords = [.init(broker: 1, result: .success([hold]))] }
+        #expect(pending.health == .degraded)
+        #expect(pending.problems.map(\.check) == ["recovery-unconfirmed"])
+        let unserved = report {
+            $0.setAsideRecords = [.init(broker: 2, result: .success([stray, hold]))]
+        }
+        let evidence = try #require(unserved.problems.first?.evidence)
+        #expect(evidence.hasSuffix("broker 2 has t-0 (stray-log) and 1 more"))
+    }
+
+    @Test func `martlet status is unverified if a broker does not return its set-aside records`() {
+        let unknown = report {
+            $0.setAsideRecords = [.init(broker: 1, result: .failure(ProbeRoundTests.timeout))]
+        }
+        #expect(unknown.health == .unverified)
+    }
+
     @Test func `martlet status counts a dead leader's partition as unavailable after quorum loss`()
     {
         let lost = report {

@@ -111,6 +111,23 @@ struct RecoveredMetadataTests {
         #expect(second.partition.lastKnownELR == first.partition.lastKnownELR)
     }
 
+    @Test func `recovery holds deletions on all nodes and lists every broker with a replica`()
+        throws
+    {
+        let first = try recover(try makeImage(isr: [1, 2, 3]), lost: [2])
+        #expect(first.image.deletionHold.configValue == "*,1,2,3")
+        #expect(first.image.recoveryOffset == first.metadata.snapshotID.offset)
+    }
+
+    @Test func `a second recovery keeps the unconfirmed brokers of the first recovery`() throws {
+        var image = try makeImage(isr: [1, 2, 3])
+        let earlier = ConfigRecord(
+            resourceType: ConfigResourceKind.broker.rawValue, resourceName: "",
+            name: DeletionHold.configName, value: "7")
+        try image.apply(.config(earlier))
+        #expect(try recover(image).image.deletionHold.configValue == "*,1,2,3,7")
+    }
+
     @Test func `recovery fails if a leader epoch is close to its limit`() throws {
         let image = try makeImage(isr: [1, 2, 3], leaderEpoch: .max - 5)
         #expect(throws: ToolFailure.self) { try recover(image) }

@@ -34,7 +34,7 @@ package struct PartitionRecordsFinding: Sendable {
 extension BrokerSetAsideRecords {
     /// The broker's findings with their partitions. The array is empty if the request failed.
     package var partitionFindings: [PartitionRecordsFinding] {
-        (result.value ?? []).map { summary in
+        (result.value ?? []).filter { !$0.reportsDeletionHold }.map { summary in
             let partitions = summary.examples.split(separator: ",").compactMap { example in
                 example.split(separator: " ").first.flatMap { TopicPartition(parsing: String($0)) }
             }
@@ -69,12 +69,15 @@ extension ClusterChecks {
     }
 
     /// Reports the records that brokers have set aside. Lost, missing and corrupt records are an error, committed
-    /// records are a warning, and other records are a note.
+    /// records are a warning, and other records are a note. An unconfirmed quorum recovery is a warning.
     package static func setAsideFindings(_ responses: [BrokerSetAsideRecords]) -> [HealthFinding] {
-        responses.flatMap { response -> [HealthFinding] in
+        let findings = responses.flatMap { response -> [HealthFinding] in
             let id = response.broker.rawValue
             switch response.result {
-            case .success(let summaries): return summaries.map { setAsideFinding($0, of: id) }
+            case .success(let summaries):
+                return summaries.filter { !$0.reportsDeletionHold }.map {
+                    setAsideFinding($0, of: id)
+                }
             case .failure(let error):
                 return [
                     HealthFinding(
@@ -87,6 +90,8 @@ extension ClusterChecks {
                 ]
             }
         }
+        guard let pending = RecoveryConfirmation(responses).finding else { return findings }
+        return [pending] + findings
     }
 
     fileprivate static func setAsideFinding(_ summary: SetAsideSummary, of id: Int32)

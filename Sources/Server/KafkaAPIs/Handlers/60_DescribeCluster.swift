@@ -50,6 +50,12 @@ enum DescribeClusterHandler {
         if request.unknownTaggedFields.contains(where: { $0.tag == BrokerHealthReport.tag }) {
             response.unknownTaggedFields.append(shard.context.healthReport.field)
         }
+        if request.unknownTaggedFields.contains(where: { $0.tag == MetadataPosition.termTag }) {
+            var writer = ByteWriter(capacity: 4)
+            writer.int32(shard.context.image.position.term.rawValue)
+            response.unknownTaggedFields.append(
+                RawTaggedField(tag: MetadataPosition.termTag, data: writer.finish()))
+        }
         if request.endpointType == brokersType {
             response.controllerID = shard.context.advertisedController(on: name).rawValue
             let duplicates = shard.context.node.duplicateBrokerAddresses

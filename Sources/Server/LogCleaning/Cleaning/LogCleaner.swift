@@ -93,7 +93,7 @@ final class LogCleaner {
         metrics.recordCheck(
             in: directory.id, dirtiest: dirtiest, longest: longest,
             uncleanable: uncleanable.values.count { $0 == directory.id })
-        if let best { begin(best.partition, best.dirtiness) }
+        if let best, !context.isDeletionHeld { begin(best.partition, best.dirtiness) }
     }
 
     /// Orders logs by how overdue their compaction is, then by dirty ratio.

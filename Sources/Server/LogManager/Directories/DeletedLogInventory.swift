@@ -13,6 +13,8 @@ package final class DeletedLogInventory: Sendable {
         case keep
         /// The topic is being undeleted, so its logs are released only if the disk is completely full.
         case keepUnlessFull
+        /// The deletion hold covers this broker, so the logs are not released even if the disk is full.
+        case hold
         case release
     }
 
@@ -209,7 +211,9 @@ extension DeletedLogInventory {
                     continue
                 }
                 kept += logs
-                if decision == .keep || directory.isFull { releasable.append(logs) }
+                if decision == .keep || decision == .keepUnlessFull && directory.isFull {
+                    releasable.append(logs)
+                }
             }
             for logs in releasable where logs.contains(where: \.hasFiles) {
                 guard try isLowOnSpace() else { break }

@@ -77,7 +77,7 @@ package final class SetAsideMonitor: Sendable {
         }
         withStore(of: directory) { store throws(FileError) in
             for (entry, _) in registry.entries(in: directory.path)
-            where entry.isExpired(after: registry.retention, now: now) {
+            where registry.isExpired(entry, now: now) {
                 try store.remove(entry)
                 node.log.info(
                     "setAsideRecordsExpired", ["partition": entry.partition, "id": entry.id])

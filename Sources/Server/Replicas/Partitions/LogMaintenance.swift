@@ -149,6 +149,7 @@ package final class LogMaintenance: LogMaintainer {
         guard partition.role != .idle else { return }
         do throws(LogError) {
             removeSegmentsBelowStart(of: partition)
+            guard !context.isDeletionHeld else { return }
             partition.forgetRemoteSegmentsIfDisabled()
             let removal = try partition.log.deleteOldSegments(
                 highWatermark: partition.highWatermark, now: context.loop.wallTime)

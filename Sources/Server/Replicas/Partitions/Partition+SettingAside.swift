@@ -68,9 +68,9 @@ extension Partition {
     func setAside(
         _ removal: Removal, then remove: @escaping (String?) throws(LogError) -> Void
     ) throws(LogError) {
-        guard let impact = removal.impact, context.node.setAside.isEnabled,
-            let tail = try removal.tail(of: log)
-        else { return try remove(nil) }
+        guard let impact = impactOfKeeping(removal), let tail = try removal.tail(of: log) else {
+            return try remove(nil)
+        }
         var entry = SetAsideEntry(
             removal.reason, of: name, topicID: key.topicID, offsets: tail.offsets,
             at: context.loop.wallTime, uniqueID: context.node.world.entropy.next())
@@ -103,6 +103,16 @@ extension Partition {
         replicaManager.followerListener?.followerOffsetsChanged(self)
         let bound = LoopBound(finish, on: context.loop)
         directory.background.run(task) { error in bound.post { $0(error) } }
+    }
+
+    /// Returns the impact with which the records must be set aside, or nil if they may be deleted.
+    private func impactOfKeeping(_ removal: Removal) -> SetAsideImpact? {
+        guard context.isDeletionHeld else {
+            return context.node.setAside.isEnabled ? removal.impact : nil
+        }
+        // The assessment assumes that the leader was elected from a current ISR. An outdated ISR can name a replica
+        // that lacks committed records.
+        return removal.impact == nil ? .possiblyCommitted : .committed
     }
 
     private func setAsideFailed(

@@ -199,6 +199,7 @@ extension Partition {
     /// storage (KIP-950).
     func forgetRemoteSegmentsIfDisabled() {
         guard log.hasTieredMarker || log.remoteStartOffset != nil, !isOffline,
+            !context.isDeletionHeld,
             let topic = context.image.topic(key.topicID),
             replicaManager.topicSettings.settings(of: topic.name).tiering == nil,
             log.remoteStartOffset == nil || isRemoteDeletionConfirmed

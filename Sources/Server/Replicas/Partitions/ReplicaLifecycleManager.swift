@@ -277,8 +277,9 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
     /// be created, and is deleted after `file.delete.delay.ms`. The log of a topic that can be undeleted is retained.
     ///
     /// - Parameter isStray: True if no deletion is known to have been requested. The files are then kept as a stray
-    ///   log.
+    ///   log. During the deletion hold, every log that has records is kept as a stray log.
     func discard(_ partition: Partition, isStray: Bool = false) {
+        let isHeld = context.isDeletionHeld && partition.log.size > 0
         partition.retire()
         // Keep the move markers if a duplicate log of this replica stays in use.
         if replicaManager.partitions[partition.key] == nil { removeMoveMarkers(of: partition.key) }
@@ -288,7 +289,7 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
             context.controlPlane?.run { $0.requestCheckpoints() }
         }
         if replicaManager.deletedLogs.retain(partition) { return }
-        guard isStray else {
+        guard isStray || isHeld else {
             remove(partition.log, of: partition, in: partition.directory)
             context.node.log.info("replicaRemoved", ["partition": partition.name])
             return
@@ -324,7 +325,7 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
         directory.markCheckpointsStale(name)
         context.controlPlane?.run { $0.requestCheckpoints() }
         let (path, fileSystem) = (directory.path(of: name), context.node.world.fileSystem)
-        if isStray {
+        if isStray || context.isDeletionHeld {
             keepStray(name, in: directory) { id throws(LogError) in
                 try PartitionLog.rename(path, to: LogDirectoryName.stray(name, id), on: fileSystem)
             }

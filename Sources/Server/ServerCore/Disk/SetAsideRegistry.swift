@@ -26,6 +26,7 @@ public final class SetAsideRegistry: Sendable {
     /// The descriptions of each replica's corrupt records whose repair has failed.
     private let corrupt = Mutex<[PartitionKey: [String]]>([:])
     private let changes = Atomic<Int>(0)
+    private let held = Mutex<Bool?>(nil)
 
     public init(_ settings: BrokerSettings) {
         retention = settings.limit("log.set.aside.retention.ms")
@@ -33,6 +34,18 @@ public final class SetAsideRegistry: Sendable {
 
     /// False if the operator has chosen to delete records instead of setting them aside.
     public var isEnabled: Bool { retention != .zero }
+
+    /// The value of `ShardContext.isDeletionHeld` for the latest published metadata, which background threads can read.
+    /// Nil until the node has published metadata.
+    public var isDeletionHeld: Bool? {
+        get { held.withLock { $0 } }
+        set { held.withLock { $0 = newValue } }
+    }
+
+    /// Returns true if the entry must be removed. No entry expires until the metadata shows that deletions are allowed.
+    public func isExpired(_ entry: SetAsideEntry, now: Timestamp) -> Bool {
+        isDeletionHeld == false && entry.isExpired(after: retention, now: now)
+    }
 
     /// The number of calls to `requestScan`.
     public var changeCount: Int { changes.load(ordering: .acquiring) }
@@ -89,6 +102,7 @@ public final class SetAsideRegistry: Sendable {
     /// entries: the impact, the number of entries, their bytes and a description of the oldest entries, separated by
     /// tabs. Lines with the impacts `missing` and `corrupt` describe the records that have not been repaired. The
     /// descriptions are separated by a comma and a space, and each description starts with its partition and a space.
+    /// A line with the impact `unconfirmed` and no entries reports that the deletion hold covers this broker.
     public var summaryField: RawTaggedField {
         var lines = SetAsideImpact.allCases.compactMap { impact -> String? in
             let found = entries(with: impact)
@@ -106,6 +120,7 @@ public final class SetAsideRegistry: Sendable {
             let examples = descriptions.prefix(Self.maxExamples).joined(separator: ", ")
             lines.append("\(impact)\t\(descriptions.count)\t0\t\(examples)")
         }
+        if isDeletionHeld == true { lines.append("unconfirmed\t0\t0\t") }
         return RawTaggedField(tag: Self.tag, data: SharedBytes(utf8: lines.joined(separator: "\n")))
     }
 }

@@ -4,7 +4,7 @@ public import Model
 internal import Synchronization
 
 /// The past assignments and elections of this broker's replicas. The node collects them while it replays the metadata
-/// log, so they include the time during which it was down, back to its latest snapshot.
+/// log, so they include the time during which it was down, back to its latest snapshot or quorum recovery.
 public final class ReplicaHistory: Sendable {
     private struct Leadership {
         /// The last broker that was the leader.
@@ -16,11 +16,19 @@ public final class ReplicaHistory: Sendable {
 
     /// One value for each existing partition that the replayed metadata has assigned to this broker at some time.
     private let topics = Mutex<[TopicID: [Int32: Leadership]]>([:])
+    /// The offset of the quorum recovery that `topics` starts from, or nil if the quorum was never recovered.
+    private let recoveryOffset = Mutex<Offset?>(nil)
 
     init() {}
 
     /// Adds the partition changes in `records`. `image` is the result of replaying them.
     public func record(_ records: [MetadataRecord], image: MetadataImage, node: BrokerID) {
+        let recovery = image.recoveryOffset
+        if recoveryOffset.withLock({ exchange(&$0, with: recovery) }) != recovery {
+            // The recovered metadata may never have contained the earlier assignments. If it lacks an assignment, that
+            // does not mean that the replica was moved to another broker.
+            topics.withLock { $0 = [:] }
+        }
         for record in records {
             if case .partition(let created) = record {
                 update(PartitionKey(TopicID(created.topicID), created.partitionID), image, node)

@@ -97,6 +97,13 @@ public final class ShardContext {
 }
 
 extension ShardContext {
+    /// True if this broker must keep the records that `image` would make it delete, because `image` comes from an
+    /// unconfirmed quorum recovery (decision 0301).
+    ///
+    /// Every deletion that the metadata causes must check this property. Retention, compaction and expiry wait. A
+    /// replica that must give up records to take its assigned role sets those records aside.
+    public var isDeletionHeld: Bool { image.deletionHold.covers(nodeID) }
+
     /// True if the finalized `share.version` enables share groups (KIP-932).
     public var servesShareGroups: Bool { image.level(of: FeatureName.shareVersion) >= 1 }
 

@@ -62,7 +62,9 @@ final class DeletedTopicCleaner {
     }
 
     private func deletion(of key: PartitionKey) -> SegmentDeletion? {
-        guard let list = service.metadata[key], isGone(key.topicID) else { return nil }
+        guard let list = service.metadata[key], isGone(key.topicID), !context.isDeletionHeld else {
+            return nil
+        }
         let rank = context.image.allBrokers.count {
             $0.id < context.nodeID && $0.isMartlet && !$0.isFenced
         }

@@ -17,9 +17,10 @@ extension TieredPartition {
         partition.log.sealedSegments.map { LocalSegment($0.offsets, size: Int64($0.size)) }
     }
 
-    /// The limits for the remote segments. A topic that is not tiered may be compacted, so it has no limits.
+    /// The limits for the remote segments. A topic that is not tiered may be compacted, so it has no limits. No
+    /// limits apply during the deletion hold either.
     private var retention: RemoteRetention {
-        guard partition.settings.tiering != nil else {
+        guard partition.settings.tiering != nil, !context.isDeletionHeld else {
             return RemoteRetention(age: nil, bytes: nil)
         }
         let configuration = partition.log.configuration
@@ -154,7 +155,7 @@ extension TieredPartition {
     /// The record that starts a deletion can be committed after tiered storage is enabled again. The announcement is
     /// committed before the leader sends that record, so the replicas keep their local copies of the deleted records.
     func withdrawSegments() {
-        guard mayLead, deleting.mayStart(at: context.loop.now),
+        guard mayLead, !context.isDeletionHeld, deleting.mayStart(at: context.loop.now),
             let segments = segmentsOfDisabledTopic, !segments.isEmpty,
             withdrawal == nil || !segments.allSatisfy(remoteLog().list.isWithdrawn)
         else { return }
@@ -166,6 +167,7 @@ extension TieredPartition {
     }
 
     func segmentsToDelete() -> [RemoteSegmentMetadata] {
+        guard !context.isDeletionHeld else { return [] }
         let (log, remote) = (partition.log, remoteLog())
         if let segments = segmentsOfDisabledTopic {
             let interval = context.brokerSettings.duration("remote.log.manager.task.interval.ms")

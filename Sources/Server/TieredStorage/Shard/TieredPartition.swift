@@ -216,7 +216,7 @@ final class TieredPartition {
 
     func applyLocalRetention() {
         guard isLoaded, metadataLoss == nil, let tiering = partition.settings.tiering,
-            !tiering.isCopyDisabled, !partition.areAppendsBlocked
+            !tiering.isCopyDisabled, !partition.areAppendsBlocked, !context.isDeletionHeld
         else { return }
         guard tiering == loadedSettings else { return reloadMetadata(for: tiering) }
         do throws(LogError) {

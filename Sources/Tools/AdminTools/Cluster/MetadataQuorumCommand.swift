@@ -4,11 +4,13 @@ internal import TextFormats
 package import ToolKit
 
 /// The `kafka-metadata-quorum` tool, which describes the KRaft quorum's leader, voters and replication lag, and adds or
-/// removes controllers.
+/// removes controllers. Martlet adds the confirmation of a quorum recovery.
 package enum MetadataQuorumCommand: Tool {
     package static let name = "metadata-quorum"
-    package static let summary = "Describe the controller quorum; add or remove controllers."
-    package static let synopsis = "(describe | add-controller | remove-controller)"
+    package static let summary =
+        "Describe the controller quorum; add or remove controllers; confirm a recovery."
+    package static let synopsis =
+        "(describe | add-controller | remove-controller | confirm-recovery)"
     package static let maxPositionals = 1
     package static let lastValueWins = true
     package static let helpExitCode: Int32 = ExitCode.success
@@ -33,6 +35,10 @@ package enum MetadataQuorumCommand: Tool {
             letter: "d"),
         Flag("dry-run", "Show the change without applying it."),
         Flag("unregister", "With remove-controller: also remove the controller's registration."),
+        Flag(
+            "allow-data-loss",
+            "With confirm-recovery: confirm although brokers have set aside committed records."
+        ).restricted(to: "confirm-recovery"),
     ]
 
     package static func run(
@@ -45,6 +51,9 @@ package enum MetadataQuorumCommand: Tool {
             return ExitCode.success
         case "remove-controller":
             try await removeController(arguments, on: host)
+            return ExitCode.success
+        case "confirm-recovery":
+            try await confirmRecovery(arguments, on: host)
             return ExitCode.success
         case let other: throw invalidSubcommand(other)
         }

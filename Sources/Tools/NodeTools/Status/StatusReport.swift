@@ -85,6 +85,7 @@ struct StatusReport: Sendable {
             let isReplicated = partitions.allSatisfy { $0.state == .reassigning }
             let isVerified =
                 snapshot.activeQuorum != nil && !nodes.contains { $0.state == "unchecked" }
+                && !setAside.contains { $0.check == "set-aside-unknown" }
             let isDegraded = !problems.isEmpty || !isReplicated || hasAbsentVoter
             health = isDegraded ? .degraded : isVerified ? .healthy : .unverified
         }

@@ -29,6 +29,7 @@ struct QuorumRecoveryPlan {
     /// The metadata in the node's own directory. It differs from `source` only with `--from`.
     let own: StoredMetadata
     let formerVoters: [FormerVoter]
+    let brokerPositions: BrokerMetadataPositions
 
     /// Returns the voters according to the stored metadata, or else according to `controller.quorum.voters`.
     static func formerVoters(in source: StoredMetadata, of node: NodeConfiguration) -> [FormerVoter]
@@ -66,7 +67,21 @@ struct QuorumRecoveryPlan {
             epoch: LeaderEpoch(terms.max() ?? 0))
         return try RecoveredMetadata(
             from: source.image, end: end, lostBrokers: lostBrokers, survivor: node.nodeID,
-            formerVoters: Set(formerVoters.map(\.id)))
+            formerVoters: Set(formerVoters.map(\.id)), probedBrokers: brokerPositions.brokers)
+    }
+
+    /// Throws if a running broker has applied metadata that the source lacks.
+    func checkSourceIsNewest() throws(ToolFailure) {
+        guard let newest = brokerPositions.newer(than: source.position).first else { return }
+        let id = newest.broker.rawValue
+        throw .failed(
+            "Broker \(id) has newer metadata (epoch \(newest.end.epoch.rawValue), offset "
+                + "\(newest.end.offset.rawValue)) than \(sourcePath) (epoch \(source.position.epoch.rawValue), "
+                + "offset \(source.position.offset.rawValue)). The older copy may lack topics, reassignments and "
+                + "config changes. Nothing was changed. To recover from the newer metadata, stop broker \(id), copy "
+                + "meta.properties and \(SnapshotStore.directoryName) from its metadata log directory into a "
+                + "directory on this machine, and run this command again with --from DIRECTORY. To give up the newer "
+                + "metadata instead, add --allow-older-metadata.")
     }
 
     /// Encodes the snapshot in which this node, at `endpoint`, is the only voter.
@@ -96,6 +111,7 @@ struct QuorumRecoveryPlan {
                 voter.id == node.nodeID ? "this node" : voter.isRunning ? "running" : "unreachable"
             return "\(voter.id.rawValue) (\(state))"
         }
+        let brokers = brokerPositions.comparison(with: source.position)
         return [
             "Cluster:   \(directories.clusterID)",
             "Metadata:  \(sourcePath)",
@@ -104,6 +120,7 @@ struct QuorumRecoveryPlan {
             "Contents:  topics: \(image.topicCount), partitions: \(partitionCount), brokers: "
                 + "\(image.allBrokers.count)",
             "Voters:    \(voters.joined(separator: ", "))",
+            "Brokers:   \(brokers.isEmpty ? "no other brokers" : brokers.joined(separator: ", "))",
         ]
     }
 
@@ -113,6 +130,7 @@ struct QuorumRecoveryPlan {
             "What changes:",
             "  Node \(node.nodeID.rawValue) becomes the only voter. The other controllers become observers.",
             "  Every node replaces its metadata with this copy, and every partition elects a new leader.",
+            "  Retention, compaction and the deletion of replicas stop until you confirm the recovery.",
         ]
         let unregistered = lostBrokers.filter { source.image.broker($0) != nil }.sorted()
         if !unregistered.isEmpty {
@@ -127,8 +145,16 @@ struct QuorumRecoveryPlan {
             "What may be lost:",
             "  Metadata changes after \(source.timestamp.iso8601): topics, configs, ACLs, users and ISR changes.",
             "  Records that only the lost nodes have, or that a replica missed after that time.",
-            "  Use the newest copy: compare the position with that of --dry-run on the other nodes and brokers.",
+            "  Use the newest copy: compare the position with that of --dry-run on the other stopped nodes.",
         ]
+        for (broker, _) in brokerPositions.newer(than: source.position) {
+            lines.append("  The newer metadata of broker \(broker.rawValue).")
+        }
+        for (broker, cause) in brokerPositions.unchecked {
+            lines.append(
+                "  Any newer metadata of broker \(broker.rawValue), which was not checked: \(cause)"
+            )
+        }
         if source.tornBytes > 0 {
             lines.append(
                 "  An incomplete write of \(source.tornBytes) bytes at the end of the log.")

@@ -18,6 +18,15 @@ struct RecoverQuorumCommand {
         Flag("yes", "With recover-quorum: do not ask for confirmation."),
         Flag("allow-data-loss", "With recover-quorum: accept a metadata log whose end is missing."),
         Flag(
+            "allow-older-metadata",
+            "With recover-quorum: continue although a running broker has newer metadata."),
+        Flag(
+            "bootstrap-server", .value("host:port,..."),
+            "With recover-quorum: further brokers to check for newer metadata."),
+        Flag(
+            "command-config", .value("file"),
+            "With recover-quorum: a file of client properties for connecting to the brokers."),
+        Flag(
             "from", .value("directory"),
             "With recover-quorum: read the metadata from this log directory of a stopped broker or "
                 + "controller, or from a copy of that directory."),
@@ -37,6 +46,7 @@ struct RecoverQuorumCommand {
             host.output.line(brokerInstructions)
             return ExitCode.success
         }
+        if !arguments.has("allow-older-metadata") { try plan.checkSourceIsNewest() }
         let recovered = try plan.recoveredMetadata()
         let snapshot = try plan.snapshot(
             of: recovered, endpoint: try ownEndpoint(), now: SystemClock.wall())
@@ -76,9 +86,26 @@ struct RecoverQuorumCommand {
             try source.checkComplete(in: sourcePath, on: host.fileSystem)
         }
         let voters = try await probe(QuorumRecoveryPlan.formerVoters(in: source, of: node))
+        let positions = try await probeBrokers(in: source.image, clusterID: directories.clusterID)
         return QuorumRecoveryPlan(
             node: node, directories: directories, sourcePath: sourcePath, source: source, own: own,
-            formerVoters: voters)
+            formerVoters: voters, brokerPositions: positions)
+    }
+
+    /// Returns the metadata positions of the other brokers.
+    private func probeBrokers(
+        in image: MetadataImage, clusterID: String
+    ) async throws(ToolFailure) -> BrokerMetadataPositions {
+        var client: ClientConfiguration?
+        if arguments.has("bootstrap-server") || arguments.has("command-config") {
+            client = try host.clientConfiguration(arguments)
+        }
+        let probe = BrokerMetadataProbe(
+            host: host, node: node, clusterID: clusterID, commandClient: client)
+        return try await probe.positions(
+            of: image.allBrokers.filter { $0.id != node.nodeID },
+            bootstrapServers: arguments.has("bootstrap-server")
+                ? client?.bootstrapServers ?? [] : [])
     }
 
     /// Returns the voters with their state. Throws if a controller has a leader, because the recovery would replace the
@@ -172,5 +199,8 @@ struct RecoverQuorumCommand {
         host.output.line(
             "Then start the other controllers and add each with `martlet metadata-quorum add-controller`."
         )
+        host.output.line(
+            "The brokers delete no records until you run `martlet metadata-quorum confirm-recovery`. Check "
+                + "`martlet status` and the topics' configs first.")
     }
 }

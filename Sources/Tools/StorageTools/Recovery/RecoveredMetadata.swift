@@ -8,6 +8,8 @@ internal import ToolKit
 /// The lost controllers may have committed records that the surviving copy lacks. Those records assigned offsets,
 /// epochs and producer IDs that brokers and clients still use. Each of these counters therefore advances by more than
 /// the lost records can have used, so that no value is assigned twice.
+///
+/// The lost records may also have moved replicas or changed retention, so the snapshot starts a `DeletionHold`.
 struct RecoveredMetadata {
     /// The increase of the metadata log offset. A broker epoch is an offset, so new broker epochs exceed lost epochs.
     static let offsetIncrease: Int64 = 1_000_000_000
@@ -29,10 +31,11 @@ struct RecoveredMetadata {
     ///   - lostBrokers: The brokers whose replicas are assumed to be lost together with their controllers.
     ///   - survivor: The node on which the quorum is recovered.
     ///   - formerVoters: The voters of the lost quorum. Those that are running may have lost their disks too.
+    ///   - probedBrokers: The brokers that the running brokers know, which `image` may lack.
     /// - Throws: A failure if a counter is too close to its limit.
     init(
         from image: MetadataImage, end: OffsetAndEpoch, lostBrokers: Set<BrokerID>,
-        survivor: BrokerID, formerVoters: Set<BrokerID>
+        survivor: BrokerID, formerVoters: Set<BrokerID>, probedBrokers: Set<BrokerID> = []
     ) throws(ToolFailure) {
         snapshotID = OffsetAndEpoch(
             offset: Offset(try Self.increase(end.offset.rawValue, by: Self.offsetIncrease)),
@@ -69,6 +72,26 @@ struct RecoveredMetadata {
         producerIDs.nextProducerID = try Self.increase(
             image.nextProducerID.rawValue, by: Self.producerIDIncrease)
         records.append(.producerIds(producerIDs))
+        startDeletionHold(in: image, probedBrokers: probedBrokers)
+    }
+
+    /// Appends the configs of the deletion hold, which replace the values of an earlier recovery. The hold names every
+    /// broker that may have logs, so that a broker which is down stays covered after the first confirmation.
+    private mutating func startDeletionHold(in image: MetadataImage, probedBrokers: Set<BrokerID>) {
+        var brokers = probedBrokers.union(image.deletionHold.brokers)
+        brokers.formUnion(image.allBrokers.map(\.id))
+        image.forEachPartition { _, _, partition in brokers.formUnion(partition.replicas) }
+        let hold = DeletionHold(coversAllNodes: true, brokers: brokers)
+        let configs: [(name: String, value: String?)] = [
+            (DeletionHold.configName, hold.configValue),
+            (DeletionHold.recoveryOffsetConfigName, "\(snapshotID.offset.rawValue)"),
+        ]
+        for (name, value) in configs {
+            let record = ConfigRecord(
+                resourceType: ConfigResourceKind.broker.rawValue, resourceName: "", name: name,
+                value: value)
+            records.append(.config(record))
+        }
     }
 
     /// Returns a partition without a leader, in which any surviving replica with all acknowledged records is eligible.

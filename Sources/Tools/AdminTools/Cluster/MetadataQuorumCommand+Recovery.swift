@@ -1,0 +1,76 @@
+internal import ClientRuntime
+internal import Diagnostics
+internal import Metadata
+internal import Model
+internal import ToolKit
+
+/// The `confirm-recovery` subcommand, which ends the deletion hold of a quorum recovery (decision 0301).
+extension MetadataQuorumCommand {
+    static func confirmRecovery(
+        _ arguments: Arguments, on host: ToolContext
+    ) async throws(ToolFailure) {
+        guard !arguments.has("bootstrap-controller") else {
+            throw .usage("confirm-recovery examines the brokers, so it needs --bootstrap-server")
+        }
+        let admin = try await host.admin(arguments)
+        let brokers = try await BalancerClient.registeredBrokers(admin)
+        let responses = await BrokerSetAsideRecords.fetch(
+            from: brokers.filter { !$0.isFenced }.map(\.id), using: admin)
+        let confirmation = RecoveryConfirmation(responses)
+        for (broker, error) in confirmation.failures {
+            host.output.error("Warning: Broker \(broker.rawValue) cannot be examined: \(error)")
+        }
+        guard let reader = confirmation.examined.min() else {
+            guard confirmation.failures.isEmpty, !responses.isEmpty else {
+                throw .failed("Nothing was confirmed, because brokers could not be examined.")
+            }
+            host.output.line("No running broker is waiting for the confirmation of a recovery.")
+            return await admin.close()
+        }
+        guard confirmation.unservedRecords.isEmpty || arguments.has("allow-data-loss") else {
+            throw .failed(
+                "Brokers have set aside records that may exist nowhere else: "
+                    + confirmation.unservedRecords.joined(separator: "; ")
+                    + ". After the confirmation, these records expire. Restore or discard them with "
+                    + "`martlet set-aside` on those brokers' machines, or add --allow-data-loss. Nothing was changed."
+            )
+        }
+        let remaining = try await hold(onBroker: reader, admin).confirmed(
+            for: confirmation.examined, among: brokers.map(\.id))
+        if !arguments.has("dry-run") {
+            let name = DeletionHold.configName
+            let change = remaining.configValue.map { ConfigChange.set(name, $0) } ?? .delete(name)
+            try await requireSuccess(
+                await admin.alterConfigs(of: .init(.broker, ""), [change], through: reader))
+        }
+        host.output.line(
+            (arguments.has("dry-run") ? "DRY RUN of confirming" : "Confirmed")
+                + " the recovery. These brokers resume deleting records: \(names(confirmation.examined))."
+        )
+        if !remaining.brokers.isEmpty {
+            host.output.line(
+                "These brokers were not examined, and delete no records until you repeat this command "
+                    + "while they run: \(names(remaining.brokers)).")
+        }
+        await admin.close()
+    }
+
+    private static func hold(onBroker broker: BrokerID, _ admin: Admin) async throws(ToolFailure)
+        -> DeletionHold
+    {
+        let described = try await requireSuccess(
+            await admin.describeConfigs([.init(.broker, Identifier(node: broker))]))
+        let entry = described.flatMap(\.entries).first { $0.name == DeletionHold.configName }
+        guard let entry, entry.source == .dynamicDefaultBroker else {
+            throw .failed(
+                "Broker \(broker.rawValue) does not return the cluster-wide value of \(DeletionHold.configName). "
+                    + "Delete any value that is set for that broker alone, and run this command again."
+            )
+        }
+        return DeletionHold(configValue: entry.value)
+    }
+
+    private static func names(_ brokers: Set<BrokerID>) -> String {
+        brokers.sorted().map { "\($0.rawValue)" }.joined(separator: ", ")
+    }
+}

@@ -1,0 +1,44 @@
+internal import Model
+
+/// The ends of the metadata that the running brokers have applied, and their comparison with the copy from which a
+/// quorum is recovered. This type performs no I/O.
+struct BrokerMetadataPositions {
+    private var ends: [BrokerID: OffsetAndEpoch] = [:]
+    /// The reason why the latest attempt to query each broker failed. A position takes precedence over a failure.
+    private var failures: [BrokerID: String] = [:]
+
+    /// All brokers that the probe has tried to query.
+    var brokers: Set<BrokerID> { Set(ends.keys).union(failures.keys) }
+
+    /// The brokers that reported no position, in the order of their IDs.
+    var unchecked: [(broker: BrokerID, cause: String)] {
+        failures.filter { ends[$0.key] == nil }.sorted { $0.key < $1.key }
+            .map { (broker: $0.key, cause: $0.value) }
+    }
+
+    mutating func record(_ end: OffsetAndEpoch, of broker: BrokerID) { ends[broker] = end }
+
+    mutating func recordFailure(of broker: BrokerID, cause: String) { failures[broker] = cause }
+
+    /// Returns the brokers that have applied records which a copy that ends at `end` lacks, with the newest metadata
+    /// first.
+    ///
+    /// A broker applies only committed records. A later epoch at a lower offset therefore means that the copy ends with
+    /// uncommitted records, which a later leader has replaced.
+    func newer(than end: OffsetAndEpoch) -> [(broker: BrokerID, end: OffsetAndEpoch)] {
+        ends.filter { $0.value.epoch > end.epoch || $0.value.offset > end.offset }
+            .sorted { ($0.value.offset, $1.key) > ($1.value.offset, $0.key) }
+            .map { (broker: $0.key, end: $0.value) }
+    }
+
+    /// Returns one phrase for each broker that compares the broker's metadata with a copy that ends at `end`.
+    func comparison(with end: OffsetAndEpoch) -> [String] {
+        let newerBrokers = Set(newer(than: end).map(\.broker))
+        return brokers.sorted().map { broker in
+            guard let position = ends[broker] else { return "\(broker.rawValue) (not checked)" }
+            let verdict = newerBrokers.contains(broker) ? "newer" : "not newer"
+            return "\(broker.rawValue) (\(verdict): epoch \(position.epoch.rawValue), offset "
+                + "\(position.offset.rawValue))"
+        }
+    }
+}
