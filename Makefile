@@ -38,7 +38,7 @@ EXTENDED_PACKAGES = librdkafka-dev valgrind default-jdk-headless golang-go \
 	krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit postgresql mariadb-server \
 	pgbouncer protobuf-compiler tinyproxy-bin \
 	golang-github-shopify-sarama-dev golang-github-confluentinc-confluent-kafka-go-dev \
-	chromium-driver chromium-headless-shell prometheus
+	chromium-driver chromium-headless-shell prometheus patchelf
 INSTALL_PACKAGES := Tests/Runner/install-packages
 PYTHON := .venv/bin/python
 PYTEST := $(PYTHON) -m pytest
@@ -68,7 +68,7 @@ BIOME := $(BUILD)/biome/bin/biome
 
 .PHONY: deps packages python java build quick quick-test debug-build executables lint-sources test test-all unit seeds integration \
 	test-packages all-packages core-python deps-notice simulate simulate-soak simulate-mutants fuzz lint api format bench failover-bench counts cluster \
-	debezium-bench librdkafka-suite interop upgrade-drill install install-files dist docker-image docker-test clean help \
+	debezium-bench librdkafka-suite interop upgrade-drill install install-files dist dist-test docker-image docker-test clean help \
 	coverage seaweedfs opensearch mysql helm console-screenshots docs release-check kubernetes kubernetes-test
 
 help: ## list the targets
@@ -195,6 +195,10 @@ $(BIOME):
 	  exit 1; \
 	fi
 
+# The soname of RE2 differs between distributions, so the executable contains RE2 (decision 0302). A version of RE2 that
+# needs Abseil, as on Debian 13, is linked dynamically.
+build quick: export MARTLET_RE2_LIBRARY = $(if $(shell pkg-config --print-requires re2 2>/dev/null),re2,:libre2.a)
+
 build: packages ## build the fully optimized release profile, .build/release/martlet; DEBUG_INFO=1 adds line numbers for backtraces
 	@$(SWIFT_BUILD) $(RELEASE_FLAGS) --product martlet
 
@@ -271,8 +275,8 @@ lint: lint-sources test-packages ## check the Swift, Python and JavaScript code,
 	@$(RUN_BY_NAME) ArchitectureTests
 
 lint-sources: python $(ACTIONLINT) $(BIOME)
-	$(PYTHON) -m ruff check --quiet Tests docs/site
-	$(PYTHON) -m ruff format --quiet --check Tests docs/site
+	$(PYTHON) -m ruff check --quiet Tests docs/site docker/packaging
+	$(PYTHON) -m ruff format --quiet --check Tests docs/site docker/packaging
 	@! grep -rnE --include='*.py' '^\s*(from|import)\s(.*[ .])?test_\w+' Tests \
 	  || { echo "A test module must not be imported. Move the shared code to Tests/Integration/support." >&2; exit 1; }
 	$(BIOME) check --error-on-warnings
@@ -284,8 +288,8 @@ api: test-packages ## record the public API of the libraries in docs/api, which 
 	@MARTLET_REGENERATE=1 $(RUN_BY_NAME) PublicAPITests
 
 format: python $(BIOME) ## format the Swift, Python and JavaScript code
-	$(PYTHON) -m ruff check --quiet --select I --fix Tests docs/site
-	$(PYTHON) -m ruff format --quiet Tests docs/site
+	$(PYTHON) -m ruff check --quiet --select I --fix Tests docs/site docker/packaging
+	$(PYTHON) -m ruff format --quiet Tests docs/site docker/packaging
 	$(BIOME) format --write
 	swift format --in-place --parallel --recursive Package.swift Sources Tests docs/examples/streams
 
@@ -375,8 +379,20 @@ install-files:
 	  $(INSTALLED) reference man $$tool > $(SHARED)/man/man1/martlet-$$tool.1; \
 	done
 
-dist: $(if $(BINARY),,build) ## build a tarball, a Debian package and SHA256SUMS in .build/dist; BINARY=path skips compiling
+dist: $(if $(BINARY),,build) ## build a tarball, a Debian package, a Python wheel and SHA256SUMS in .build/dist; BINARY=path skips compiling
+	@$(INSTALL_PACKAGES) patchelf
 	docker/packaging/build $(or $(BINARY),$(BUILD)/release/martlet) $(DIST)
+
+# A minimal system of one Debian release. The tests do not change it, so it is created only once.
+$(BUILD)/roots/%:
+	@[ $$(id -u) -eq 0 ] || { echo "debootstrap needs root. Run this command as root." >&2; exit 1; }
+	@$(INSTALL_PACKAGES) debootstrap debian-archive-keyring
+	rm -rf --one-file-system $@.partial && mkdir -p $(@D)
+	unshare --mount debootstrap --variant=minbase $* $@.partial > $@.log || { tail $@.log >&2; exit 1; }
+	mv $@.partial $@
+
+dist-test: test-packages dist $(BUILD)/roots/bookworm $(BUILD)/roots/trixie ## test the files of `make dist` on minimal Debian 12 and 13 systems, as root; BINARY=path skips compiling, TESTS=names
+	Tests/Distribution/run $(DIST) $(BUILD)/roots $(TESTS)
 
 # The copy of the binary is removed afterwards, so that a later `docker build` does not use a stale one.
 docker-image: $(if $(BINARY),,build) ## build the container image as IMAGE on BASE_IMAGE; BINARY=path skips compiling

@@ -22,7 +22,7 @@ let sources: KeyValuePairs<String, [Target]> = [
         cModule("CSQL"),
         // libprotobuf is linked statically, because a C++ library cannot be loaded on first use (decision 0130).
         cModule("CProtobuf", links: ":libprotobuf.a"),
-        cModule("CRE2", links: "re2"),
+        cModule("CRE2", links: Context.environment["MARTLET_RE2_LIBRARY"] ?? "re2"),
         cModule("CRocksDB", links: "rocksdb"),
         cModule("CTLS", links: "ssl", "crypto"),
         systemLibrary("CZlib", pkgConfig: "zlib", debianPackage: "zlib1g-dev"),
@@ -197,7 +197,7 @@ let sources: KeyValuePairs<String, [Target]> = [
     ],
     "Sources/Executables": [
         executable("martlet", uses: "Broker", "ChildSupervision", "RemoteLogClient", "Tools")
-            .linking(withoutExportedSymbols()),
+            .linking(symbolFlags()),
         executable(
             "simulate", uses: "BackupRuntime", "ConnectCore", "MartletStreamsSimulation",
             "Platform", "RegistryCore"
@@ -479,7 +479,8 @@ func settings(_ optimization: Optimization = .speed) -> [SwiftSetting] {
 }
 
 /// The static runtime exports every symbol by default, which adds 2 MiB to each process (decision 0131).
-func withoutExportedSymbols() -> [String] { ["-Xlinker", "--no-export-dynamic"] }
+/// The runtime also refers to a version of `hypotf` that glibc 2.34 lacks, so CPlatform replaces it (decision 0302).
+func symbolFlags() -> [String] { ["-Xlinker", "--no-export-dynamic", "-Xlinker", "--wrap=hypotf"] }
 
 /// The simulator is single-threaded, so its release build uses non-atomic reference counting. This is limited to x86-64
 /// Linux, because on other platforms `swift_retain` preserves registers that the non-atomic variant does not. The

@@ -1,4 +1,4 @@
-# Pushing a tag such as v0.1.0 publishes the tarballs, the Debian packages and the container image.
+# Pushing a tag such as v0.1.0 publishes the tarballs, the Debian packages, the wheels and the container image.
 name: Release
 
 on:
@@ -19,14 +19,25 @@ jobs:
           - { architecture: amd64, runner: ubuntu-24.04 }
           - { architecture: arm64, runner: ubuntu-24.04-arm }
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 90
-    # The binary links against the libraries of Debian 12, which is also the base of the image.
-    container: swift:6.3.1-bookworm
+    timeout-minutes: 150
+    container:
+      # The packages contain libraries of Debian 12, which is also the base of the image.
+      image: swift:6.3.1-bookworm
+      # The tests mount file systems and create namespaces.
+      options: --init --privileged
     steps:
       - name: Install make
         run: apt-get update -qq && apt-get install -y -qq --no-install-recommends make
+      - name: Install the security updates of the libraries that the packages contain
+        run: DEBIAN_FRONTEND=noninteractive apt-get upgrade -y -qq
       - uses: actions/checkout@v4
-      - run: make dist
+      - name: Build the packages, and test them on minimal Debian systems
+        run: make dist-test
+      # CI tests only a debug build on amd64. The debug build here provides the programs that the tests start.
+      - name: Run the core tests on the release binary
+        run: |
+          make core-python executables
+          python3 Tests/Runner/stages.py --binary .build/release/martlet core --rerun
       - name: Install the package and check its version and its build profile
         run: |
           apt-get install -y ./.build/dist/*.deb
@@ -63,8 +74,8 @@ jobs:
           TOKEN: ${{ github.token }}
         run: |
           image="ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}-$ARCHITECTURE"
-          tar -xzf .build/dist/*.tar.gz -C .build/dist --strip-components=1
-          make docker-image BINARY=.build/dist/bin/martlet IMAGE="$image"
+          dpkg-deb --extract .build/dist/*.deb .build/package
+          make docker-image BINARY=.build/package/usr/bin/martlet IMAGE="$image"
           docker run --rm "$image" martlet version
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
           docker push "$image"
@@ -91,7 +102,7 @@ jobs:
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
           docker buildx imagetools create --tag "$image:$version" --tag "$image:latest" \
             "$image:$version-amd64" "$image:$version-arm64"
-      - name: Create the release
+      - name: Create the release with the tarballs, the Debian packages and the wheels
         run: |
           sha256sum martlet* > SHA256SUMS
           gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes martlet* SHA256SUMS

@@ -61,6 +61,7 @@ def all_parts(fingerprint):
         Part("counts", [*stages, "counts"]),
         Part("core", [*stages, "core"]),
         Part("extended", [*stages, "extended"], needs_root),
+        Part("packages", ["make", "dist-test", f"BINARY={BINARY}"], needs_root),
         Part("containers", ["make", "docker-test", f"BINARY={BINARY}"], needs_container_engine),
         Part(
             "kubernetes",

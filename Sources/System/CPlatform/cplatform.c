@@ -86,8 +86,9 @@ int martlet_epoll_wait(
     } else if (!lacks_pwait2) {
         struct timespec timeout = {
             .tv_sec = timeout_nanoseconds / 1000000000, .tv_nsec = timeout_nanoseconds % 1000000000};
-        count = epoll_pwait2(
-            epoll, found, limit, timeout_nanoseconds < 0 ? NULL : &timeout, NULL);
+        // glibc has a wrapper for this system call only since version 2.35.
+        count = (int)syscall(
+            SYS_epoll_pwait2, epoll, found, limit, timeout_nanoseconds < 0 ? NULL : &timeout, NULL, (size_t)0);
     }
     if (count < 0 && (errno == ENOSYS || errno == EPERM)) {
         // Fallback for kernels before 5.11 and for the seccomp filters of some containers.

@@ -1,4 +1,7 @@
-"""Tests the tarball and the Debian package that `make dist` builds from the binary under test."""
+"""Tests the tarball, the Debian package and the wheel that `make dist` builds from the binary under test.
+
+Tests/Distribution installs the same files on minimal systems.
+"""
 
 import glob
 import os
@@ -16,7 +19,8 @@ from support.pages import BASE, Page, blocks, on_our_ports
 pytestmark = pytest.mark.deferrable
 
 
-TIMEOUT = 180
+TIMEOUT = 300
+CHECK_PORTABILITY = os.path.join(ROOT, "docker", "packaging", "check_portability.py")
 
 
 def output_of(*command, **options):
@@ -30,6 +34,11 @@ def read(*path):
         return file.read()
 
 
+def make_dist(binary, directory, *variables):
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("MAKE")}
+    output_of("make", "dist", f"BINARY={binary}", f"DIST={directory}", *variables, cwd=ROOT, env=environment)
+
+
 @unittest.skipUnless(shutil.which("dpkg-shlibdeps"), "dpkg-dev is not installed")
 class PackageTests(Page):
     @classmethod
@@ -37,10 +46,11 @@ class PackageTests(Page):
         scratch = tempfile.TemporaryDirectory(prefix="martlet-dist-")
         cls.addClassCleanup(scratch.cleanup)
         cls.dist = os.path.join(scratch.name, "dist")
-        environment = {name: value for name, value in os.environ.items() if not name.startswith("MAKE")}
-        output_of("make", "dist", f"BINARY={BINARY}", f"DIST={cls.dist}", cwd=ROOT, env=environment)
+        is_debug_build = "libswiftCore" in output_of("ldd", BINARY)
+        make_dist(BINARY, cls.dist, *["SKIP_PORTABILITY_CHECK=1"] * is_debug_build)
         (cls.tarball,) = glob.glob(os.path.join(cls.dist, "*.tar.gz"))
         (cls.package,) = glob.glob(os.path.join(cls.dist, "*.deb"))
+        (cls.wheel,) = glob.glob(os.path.join(cls.dist, "*.whl"))
         cls.version = run("version").stdout.split()[1]
         cls.root = os.path.join(scratch.name, "root")
         output_of("dpkg-deb", "--raw-extract", cls.package, cls.root)
@@ -64,10 +74,10 @@ class PackageTests(Page):
         )
         self.assertEqual(consumed, "Created topic events.\nhello\n")
 
-    def test_sha256_checksums_match_the_tarball_and_the_debian_package(self):
+    def test_sha256_checksums_match_the_tarball_the_debian_package_and_the_wheel(self):
         self.assertEqual(
             output_of("sha256sum", "--check", "SHA256SUMS", cwd=self.dist).splitlines(),
-            [f"{os.path.basename(path)}: OK" for path in (self.tarball, self.package)],
+            [f"{os.path.basename(path)}: OK" for path in (self.tarball, self.package, self.wheel)],
         )
 
     def test_tarball_has_kafka_layout_and_runs_the_quickstart(self):
@@ -76,7 +86,7 @@ class PackageTests(Page):
         os.symlink(self.tarball, os.path.join(self.directory, os.path.basename(self.tarball)))
         self.shell(extract)
         home = os.path.join(self.directory, f"martlet-{self.version}")
-        self.assertEqual(sorted(os.listdir(home)), ["LICENSE", "NOTICE", "bin", "config", "share"])
+        self.assertEqual(sorted(os.listdir(home)), ["LICENSE", "NOTICE", "bin", "config", "lib", "share"])
         for name in run("reference", "names").stdout.split():
             self.assertEqual(os.readlink(os.path.join(home, "bin", name)), "martlet")
         for path in "man/man1/martlet-topics.1", "bash-completion/completions/martlet":
@@ -88,10 +98,54 @@ class PackageTests(Page):
         self.write_test_config(config, config)
         self.assert_broker_serves_records(start, f"{home}/bin")
 
+    def test_binary_and_bundled_libraries_need_no_symbol_newer_than_glibc_2_34(self):
+        output_of("tar", "-xzf", self.tarball, "--strip-components=1", cwd=self.directory)
+        libraries = glob.glob(os.path.join(self.directory, "lib", "martlet", "*"))
+        done = subprocess.run([CHECK_PORTABILITY, BINARY, *libraries], capture_output=True, text=True)
+        # Only a debug build links the Swift runtime and RE2 dynamically.
+        debug_library = r"unexpected library lib(swift|Foundation|dispatch|BlocksRuntime|re2)"
+        problems = [line for line in done.stderr.splitlines() if " needs " in line]
+        self.assertEqual(bool(problems), done.returncode != 0, done.stderr)
+        self.assertEqual([line for line in problems if not re.search(debug_library, line)], [])
+
+    def test_make_dist_rejects_a_binary_with_a_newer_glibc_symbol_or_an_unexpected_library(self):
+        binary, dist = os.path.join(self.directory, "martlet"), os.path.join(self.directory, "dist")
+        # This program forwards to the binary under test, because `make dist` runs the binary to generate files.
+        source = f"""
+            #include <stdlib.h>
+            #include <unistd.h>
+            int main(int count, char **arguments) {{ arc4random(); return execv("{BINARY}", arguments); }}
+        """
+        output_of("gcc", "-x", "c", "-", "-o", binary, "-Wl,--no-as-needed", "-lre2", input=source)
+        with self.assertRaises(AssertionError) as failure:
+            make_dist(binary, dist)
+        self.assertIn("martlet needs GLIBC_2.36 for arc4random, but the limit is GLIBC_2.34.", str(failure.exception))
+        self.assertIn("martlet needs the unexpected library libre2.so", str(failure.exception))
+        self.assertEqual(os.listdir(dist), [])
+
+    def test_wheel_installs_the_executable_itself_with_its_libraries_and_the_pytest_plugin(self):
+        (block,) = blocks("docs/install.md")["Python wheel"]
+        os.symlink(self.wheel, os.path.join(self.directory, os.path.basename(self.wheel)))
+        self.assertIn(f"Martlet {self.version}".lower(), self.shell(block).lower())
+        self.assertRegex(self.wheel, rf"/martlet-{self.version}-py3-none-manylinux_2_34_\w+\.whl$")
+        environment = os.path.realpath(os.path.join(self.directory, "venv"))
+        executable = os.path.join(environment, "bin", "martlet")
+        self.assertIn("$ORIGIN/../lib/martlet", output_of("readelf", "--dynamic", executable))
+        self.assertIn("libmicrohttpd.so.12", os.listdir(os.path.join(environment, "lib", "martlet")))
+
+        def python(code, **variables):
+            return output_of(os.path.join(environment, "bin", "python"), "-c", code, env=variables).strip()
+
+        locate = "import martlet.binary; print(martlet.binary.path())"
+        self.assertEqual(python(locate), executable)
+        self.assertEqual(python(locate, MARTLET_BINARY="/opt/martlet"), "/opt/martlet")
+        plugins = "import importlib.metadata as m; print(*(each.value for each in m.entry_points(group='pytest11')))"
+        self.assertEqual(python(plugins), "martlet.pytest_plugin")
+
     def test_debian_package_declares_version_dependencies_and_conffile(self):
         self.assertEqual(output_of("dpkg-deb", "--field", self.package, "Version").strip(), self.version)
         depends = output_of("dpkg-deb", "--field", self.package, "Depends")
-        for name in "adduser", "libc6", "liblz4", "libre2", "libsnappy", "libssl", "libzstd", "zlib1g":
+        for name in "adduser", "libc6", "liblz4", "libsnappy", "libssl", "libzstd", "zlib1g":
             self.assertIn(name, depends)
         self.assertEqual(read(self.root, "DEBIAN", "conffiles"), "/etc/martlet/server.properties\n")
         output_of("md5sum", "--check", "DEBIAN/md5sums", cwd=self.root)
