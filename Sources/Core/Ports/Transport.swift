@@ -184,6 +184,17 @@ public enum HandOffDecision: Hashable, Sendable {
     public static let prefixBytesMax = 32
 }
 
+/// The time at which a listener starts to listen on the port that it has bound. Until then, the kernel refuses
+/// connections to the port.
+public enum ListenMode: Sendable {
+    case immediate
+    /// The listener listens after `Listener.startListening`.
+    case deferred
+    /// The listener never listens. It keeps the kernel from assigning the port to another socket, but another listener
+    /// may still bind the port by its number.
+    case reservation
+}
+
 /// The options of a listening or connecting socket. Zero or nil selects the kernel's default.
 public struct SocketOptions: Sendable {
     public var framing: Framing
@@ -215,6 +226,7 @@ public struct SocketOptions: Sendable {
     public var acceptDelay: (@Sendable () -> Duration)?
     /// Whether a listener on `0.0.0.0` or `::` accepts both IPv4 and IPv6, as a Java server socket does.
     public var wildcardIsDualStack = true
+    public var listenMode = ListenMode.immediate
     /// Lets two servers share a plaintext port. The function receives the first bytes of an accepted connection, which
     /// remain unread, and its socket descriptor. It runs on the connection's loop. Simulated listeners do not call it.
     public var handOff: (@Sendable (_ prefix: [UInt8], _ descriptor: Int32) -> HandOffDecision)?
@@ -241,6 +253,9 @@ public struct SocketOptions: Sendable {
 public protocol Listener: AnyObject, Sendable {
     /// The bound port. If port 0 was requested, this is the port that the kernel chose.
     var port: UInt16 { get }
+    /// Starts to listen, if the listener was created with `ListenMode.deferred` and is not closed. The kernel accepts
+    /// connections as soon as this method returns. Any thread may call it.
+    func startListening() throws(NetworkError)
     func close()
 }
 

@@ -3,18 +3,17 @@ internal import Glibc
 internal import Platform
 internal import Ports
 
-/// A bound, listening TCP socket that a listener owns.
+/// A bound TCP socket that a listener owns.
 final class BoundSocket: Sendable {
     private let descriptor: OwnedDescriptor
     var raw: Int32 { descriptor.raw }
 
-    /// Binds and listens. Accepted sockets inherit the options set here.
+    /// Binds the socket, and listens if the options have `ListenMode.immediate`. Accepted sockets inherit the options
+    /// set here.
     init(
         _ address: SocketAddress, _ options: SocketOptions, isDualStack: Bool
     ) throws(Errno) {
         let socket = try OwnedDescriptor(opening: martlet_socket(address.family))
-        // Let a restarted node bind its port immediately, while old connections are still in TIME_WAIT.
-        try socket.set(SOL_SOCKET, SO_REUSEADDR, 1)
         if address.family == AF_INET6 {
             try socket.set(Int32(IPPROTO_IPV6), IPV6_V6ONLY, isDualStack ? 0 : 1)
         }
@@ -22,10 +21,28 @@ final class BoundSocket: Sendable {
         // Accepted sockets inherit the congestion control. A socket that starts with BBR keeps pacing even if it is
         // switched later.
         socket.sendWithoutPacing(to: address)
-        let bound = unsafe address.withPointer { unsafe bind(socket.raw, $0, $1) == 0 ? 0 : errno }
-        guard bound == 0 else { throw Errno(bound) }
-        guard listen(socket.raw, Int32(clamping: options.backlog)) == 0 else { throw Errno(errno) }
+        let raw = socket.raw
+        let bind = {
+            unsafe address.withPointer { unsafe Glibc.bind(raw, $0, $1) == 0 ? 0 : errno }
+        }
+        // Sockets with SO_REUSEADDR can share a port until one of them listens. A socket that listens later therefore
+        // tries to bind without that option first, so that it keeps the port to itself.
+        let isExclusive = options.listenMode == .deferred && bind() == 0
+        if !isExclusive {
+            // Let a restarted node bind its port immediately, while old connections are still in TIME_WAIT.
+            try socket.set(SOL_SOCKET, SO_REUSEADDR, 1)
+            let code = bind()
+            guard code == 0 else { throw Errno(code) }
+        }
         descriptor = consume socket
+        if options.listenMode == .immediate { try listen(backlog: options.backlog) }
+    }
+
+    /// Starts to listen. Fails with EADDRINUSE if another socket has started to listen on the port since `init`.
+    func listen(backlog: Int) throws(Errno) {
+        // Connections inherit this option, and block the port during TIME_WAIT if they lack it.
+        try descriptor.set(SOL_SOCKET, SO_REUSEADDR, 1)
+        guard Glibc.listen(raw, Int32(clamping: backlog)) == 0 else { throw Errno(errno) }
     }
 
     /// The port that the socket is bound to.

@@ -11,8 +11,8 @@ internal import Synchronization
 /// If the process runs out of descriptors, epoll would report a pending connection forever. The listener therefore
 /// keeps a spare descriptor. It releases the spare, accepts and closes the connection, and then reopens the spare.
 final class TCPListener: Listener, @unchecked Sendable {
-    // SAFETY: `port`, `options`, `acceptorLoop` and the closures never change; the rest is used on `acceptorLoop` only,
-    // after `init`.
+    // SAFETY: `port`, `options`, `acceptorLoop` and the closures never change, and `idleSockets` has a lock. The rest
+    // is used on `acceptorLoop` only, after `init`.
 
     /// The maximum number of connections accepted before the listener yields to other work.
     private static let acceptsPerIterationMax = 64
@@ -28,7 +28,9 @@ final class TCPListener: Listener, @unchecked Sendable {
     private let acceptorLoop: EpollLoop
     private let adopt: Adopt
     private let report: @Sendable (ListenerProblem) -> Void
-    private var listeningSockets: [ListeningSocket]
+    /// The sockets that are bound but do not listen.
+    private let idleSockets: Mutex<[BoundSocket]>
+    private var listeningSockets: [ListeningSocket] = []
     private var spareDescriptor: OwnedDescriptor?
     private var isOpen = true
     private var rejectedCount = 0
@@ -43,10 +45,23 @@ final class TCPListener: Listener, @unchecked Sendable {
         self.acceptorLoop = acceptorLoop
         self.adopt = adopt
         self.report = report
-        listeningSockets = []
+        idleSockets = Mutex(options.listenMode == .immediate ? [] : sockets)
         spareDescriptor = Self.openSpareDescriptor()
-        listeningSockets = sockets.map { ListeningSocket($0, of: self) }
-        acceptorLoop.post { self.open() }
+        if options.listenMode == .immediate { acceptorLoop.post { self.open(sockets) } }
+    }
+
+    func startListening() throws(NetworkError) {
+        guard options.listenMode == .deferred else { return }
+        let sockets = idleSockets.withLock { exchange(&$0, with: []) }
+        for socket in sockets {
+            do throws(Errno) {
+                try socket.listen(backlog: options.backlog)
+            } catch {
+                let address = SocketAddress.local(of: socket.raw)?.text ?? "port \(port)"
+                throw NetworkError(error, operation: "listen", address: address)
+            }
+        }
+        acceptorLoop.post { self.open(sockets) }
     }
 
     private static func openSpareDescriptor() -> OwnedDescriptor? {
@@ -54,9 +69,11 @@ final class TCPListener: Listener, @unchecked Sendable {
         return raw >= 0 ? OwnedDescriptor(adopting: raw) : nil
     }
 
-    private func open() {
+    private func open(_ sockets: [BoundSocket]) {
         guard isOpen else { return }
-        for listening in listeningSockets {
+        for socket in sockets {
+            let listening = ListeningSocket(socket, of: self)
+            listeningSockets.append(listening)
             do throws(Errno) {
                 listening.watch = try acceptorLoop.watchReading(listening.socket.raw, listening)
             } catch {
@@ -65,7 +82,10 @@ final class TCPListener: Listener, @unchecked Sendable {
         }
     }
 
-    func close() { acceptorLoop.post { self.closeSockets() } }
+    func close() {
+        idleSockets.withLock { $0 = [] }
+        acceptorLoop.post { self.closeSockets() }
+    }
 
     private func closeSockets() {
         isOpen = false

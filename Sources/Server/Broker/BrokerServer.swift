@@ -20,8 +20,8 @@ public import TieredStorage
 /// A running node: broker, controller or both.
 ///
 /// At startup the node checks and locks its directories, binds its listeners, and opens its logs, recovering them after
-/// an unclean shutdown. It serves clients once it has replayed its own registration. At shutdown it transfers
-/// leadership, closes the logs, and writes the clean shutdown marker last.
+/// an unclean shutdown. It listens for clients once it is unfenced and has applied that change to its metadata. At
+/// shutdown it transfers leadership, closes the logs, and writes the clean shutdown marker last.
 public final class BrokerServer: Sendable {
     let node: Node
     let shards: [LoopBound<Shard>]
@@ -105,7 +105,7 @@ public final class BrokerServer: Sendable {
         }
         let listenerShard = listening.map { LoopBound($0, on: $0.context.loop) }
         self.listenerShard = listenerShard
-        // Bind before modifying anything on disk. New connections wait in the kernel's backlog.
+        // Bind before modifying anything on disk, so that a port conflict is reported at once.
         let socketServer = SocketServer(node: node, shards: shards, controllerShard: listenerShard)
         self.socketServer = socketServer
         var metricsListener: MetricsServer?
@@ -178,10 +178,16 @@ public final class BrokerServer: Sendable {
                 setAsideMonitor.start()
             }
         }
-        cluster.post { controlPlane in
+        cluster.post { [socketServer] controlPlane in
             controlPlane.failed = failed
             controlPlane.checkpointsRequested = { logMaintenance.take().requestCheckpoints() }
             controlPlane.serving = {
+                do throws(StartError) {
+                    try socketServer.startListening()
+                } catch {
+                    return failed(error.description)
+                }
+                if node.configuration.isBroker { node.isOpen = true }
                 node.log.info("started", Self.startedFields(node.configuration))
                 serving()
             }

@@ -122,7 +122,7 @@ extension MetricsServer.ResponseProviders {
                 // Allow one second, because the lease lapses briefly during a controller failover.
                 case .running where !node.lease.isRenewing(at: now - .seconds(1)):
                     "no controller responds: the quorum may have no leader"
-                case .running: nil
+                case .running: node.isOpen ? nil : "catching up with the metadata"
                 case .starting where node.remainingLogCount == .max: "scanning the log directories"
                 case .starting where node.remainingLogCount > 0:
                     "opening logs, \(node.remainingLogCount) left"

@@ -10,6 +10,9 @@ internal import Telemetry
 
 /// The node's broker and controller listeners, like Kafka's `SocketServer`. It binds them at startup, and adds, moves
 /// and removes broker listeners when the dynamic config `listeners` changes.
+///
+/// The controller listeners listen at once, because the quorum needs them. The broker listeners listen only after
+/// `startListening`, so a client that can connect to a starting broker can also use it.
 final class SocketServer: ListenerManager {
     /// The switch that stops a closed listener from admitting the connections that it has already accepted.
     private final class Admission: Sendable {
@@ -28,11 +31,18 @@ final class SocketServer: ListenerManager {
         }
     }
 
+    /// Transitions: starting → listening → stopped, starting → stopped.
+    private enum Phase {
+        case starting
+        case listening
+        case stopped
+    }
+
     private struct State {
         var listeners: [BoundListener] = []
         /// The security protocols of the broker listeners that may have connections, even if they are not bound.
         var protocols: [String: SecurityProtocol] = [:]
-        var isStopped = false
+        var phase = Phase.starting
     }
 
     private let node: Node
@@ -62,10 +72,23 @@ final class SocketServer: ListenerManager {
         }
     }
 
+    /// Makes the broker listeners listen. After an error, the caller must stop the node.
+    func startListening() throws(StartError) {
+        do throws(NetworkError) {
+            try state.withLock { state throws(NetworkError) in
+                guard state.phase == .starting else { return }
+                state.phase = .listening
+                for listener in state.listeners { try listener.socket.startListening() }
+            }
+        } catch {
+            throw StartError(Self.message(for: error))
+        }
+    }
+
     /// Closes all listeners. Established connections stay open.
     func stop() {
         state.withLock { state in
-            state.isStopped = true
+            state.phase = .stopped
             for listener in state.listeners { listener.socket.close() }
         }
     }
@@ -139,26 +162,29 @@ final class SocketServer: ListenerManager {
         let endpoints = configuration.brokerListeners + configuration.controllerListeners
         options.wildcardIsDualStack =
             endpoint.port == 0 || endpoints.count { $0.port == endpoint.port } == 1
+        options.listenMode = kind == .broker ? .deferred : .immediate
         let admission = Admission()
         let socket = try node.world.transport.listen(
             host: endpoint.host, port: endpoint.port, options: options, loops: shards.map(\.loop)
-        ) { [node] connection in
+        ) { connection in
             guard let bound = shards.first(where: { $0.loop === connection.loop }) else {
                 preconditionFailure("A connection was accepted on a loop that has no shard.")
             }
-            // Reject clients until the broker has caught up, because it would report an empty cluster.
-            guard kind == .controller || node.isOpen, admission.isOpen.load(ordering: .acquiring)
-            else { return nil }
+            guard admission.isOpen.load(ordering: .acquiring) else { return nil }
             let shard = bound.take()
             return shard.connectionManager.admit(connection, to: context) {
                 RequestDispatcher(listener: context, shard: shard, table: .supported)
             }
         }
-        state.withLock { state in
+        try state.withLock { state throws(NetworkError) in
+            switch state.phase {
+            case .starting: break
+            case .listening: try socket.startListening()
+            case .stopped: socket.close()
+            }
             state.listeners.append(
                 BoundListener(endpoint: endpoint, kind: kind, socket: socket, admission: admission))
             if kind == .broker { state.protocols[endpoint.listener] = endpoint.securityProtocol }
-            if state.isStopped { socket.close() }
         }
         node.boundPorts.withLock { $0[endpoint.listener] = socket.port }
         if endpoint.port == 0 {

@@ -92,8 +92,10 @@ package final class BrokerLifecycleManager {
     /// Called with the new broker epoch. The callee must persist it and call `registrationPersisted` before the broker
     /// can be unfenced.
     var registered: ((BrokerEpoch) -> Void)?
-    /// Called when the controller unfences this broker for the first time.
-    var unfenced: (() -> Void)?
+    /// Returns true if every shard has applied a metadata image in which this broker is unfenced.
+    var isUnfencedOnAllShards: () -> Bool = { false }
+    /// Called once, when both a heartbeat response and the shards' metadata show that this broker is unfenced.
+    var readyToServe: (() -> Void)?
     /// Called when the controlled shutdown has finished and the process may stop.
     var shutdownCompleted: (() -> Void)?
     /// Called after each failed registration of a duplicate, with true if the active controller has responded.
@@ -405,12 +407,17 @@ package final class BrokerLifecycleManager {
         }
         if !response.isFenced, node.state == .recovery {
             node.state = .running
-            if !hasServed { unfenced?() }
-            hasServed = true
+            serveIfReady()
         } else if response.isFenced, node.state == .running {
             node.log.warn("brokerFenced", ["epoch": epoch.rawValue])
             node.state = .recovery
         }
+    }
+
+    private func serveIfReady() {
+        guard !hasServed, node.state == .running, isUnfencedOnAllShards() else { return }
+        hasServed = true
+        readyToServe?()
     }
 
     /// Reconnects quickly and sends a heartbeat, because the controller's grace period is short.
@@ -450,7 +457,7 @@ package final class BrokerLifecycleManager {
     /// or if the cordoned directories have changed.
     func appliedOffsetAdvanced() {
         healthMonitor.offsetApplied(appliedOffset())
-        if epoch != .none, appliedOffset().rawValue >= epoch.rawValue { node.isOpen = true }
+        serveIfReady()
         guard
             node.state == .recovery || isShuttingDown
                 || currentCordonedDirectories != sentCordonedDirectories

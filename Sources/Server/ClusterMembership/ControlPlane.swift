@@ -53,7 +53,7 @@ package final class ControlPlane {
     package var checkpointsRequested: (() -> Void)?
     /// Called with the reason after a fatal error.
     package var failed: ((String) -> Void)?
-    /// Called when the broker starts to serve clients.
+    /// Called once, when the broker can serve clients.
     package var serving: (() -> Void)?
 
     package init(
@@ -153,7 +153,10 @@ package final class ControlPlane {
         lifecycle.duplicateRejected = { [weak self] in
             self?.isolateDuplicateController(hasReachedController: $0)
         }
-        lifecycle.unfenced = { [weak self] in self?.serving?() }
+        lifecycle.isUnfencedOnAllShards = { [weak self] in
+            self?.publisher.isUnfencedOnAllShards == true
+        }
+        lifecycle.readyToServe = { [weak self] in self?.serving?() }
         lifecycle.failed = { [weak self] in self?.failed?($0) }
         stalls.checked = { [weak self] needsFencing in
             guard let self else { return }
@@ -388,7 +391,7 @@ extension ControlPlane: QuorumListener {
         channel.controllerChanged(to: leadership.leader, endpoint, awaitsResponses: true)
         lifecycle?.controllerChanged(to: leadership.leader, endpoint)
         if leadership.leader != nil { controllerRegistration?.register() }
-        // A broker opens once it is registered. A controller-only node is open while it knows the quorum leader.
+        // A broker opens once it is unfenced. A controller-only node is open while it knows the quorum leader.
         if !node.configuration.isBroker { node.isOpen = leadership.leader != nil }
         let leader = leadership.leader
         for shard in servingShards { shard.post { $0.controllerID = leader } }

@@ -23,6 +23,8 @@ package final class MetadataPublisher {
     /// The last replayed offset, including the records of an open metadata transaction.
     package private(set) var replayedOffset = Offset.none
     private var applied: [Offset]
+    /// The offset of the first published image since which this broker has been unfenced, or nil while it is fenced.
+    private var unfencedSince: Offset?
     private var isArmed = false
     /// Determines when the publisher may send its first metadata image to the shards.
     private var publishingState: PublishingState
@@ -79,6 +81,9 @@ package final class MetadataPublisher {
 
     /// The highest offset that every shard has applied.
     var appliedOffset: Offset { applied.min() ?? .none }
+
+    /// True if every shard has applied an image in which this broker is unfenced.
+    var isUnfencedOnAllShards: Bool { unfencedSince.map { appliedOffset >= $0 } ?? false }
 
     /// The changes that the most recently replayed batches made.
     package var recentChanges: ClusterChangeLog { recorder.log }
@@ -189,6 +194,8 @@ package final class MetadataPublisher {
         let (image, delta) = replay.takeUpdate()
         lastOffset.set(image.position.lastOffset.rawValue)
         lastTimestamp.set(image.position.timestamp.rawValue)
+        let isUnfenced = image.broker(node.configuration.nodeID)?.isFenced == false
+        unfencedSince = isUnfenced ? unfencedSince ?? image.position.lastOffset : nil
         listenerShard?.post { $0.replaceImage(with: image) }
         let me = LoopBound(self, on: loop)
         for (index, shard) in shards.enumerated() {

@@ -61,7 +61,7 @@ extension MetadataImage {
     public var allBrokers: [BrokerRegistration] { brokers.values }
 
     /// The brokers to list in responses to clients, in ascending order of id. These are the unfenced brokers, or all
-    /// brokers if every one is fenced, as happens briefly after a full cluster restart. An empty list could make a
+    /// brokers if every one is fenced, as happens when the whole cluster shuts down. An empty list could make a
     /// client discard all its metadata.
     public var advertisedBrokers: [BrokerRegistration] {
         let unfenced = brokers.values.filter { !$0.isFenced }

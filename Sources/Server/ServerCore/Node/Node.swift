@@ -171,7 +171,7 @@ public final class Node: Sendable {
         set { rawState.store(newValue.rawValue, ordering: .releasing) }
     }
 
-    /// True if the node can serve requests. A broker can once it has replayed its own registration. A controller-only
+    /// True if the node can serve requests. A broker can once its listeners accept connections. A controller-only
     /// node can while the quorum has a leader.
     public var isOpen: Bool {
         get { open.load(ordering: .acquiring) }

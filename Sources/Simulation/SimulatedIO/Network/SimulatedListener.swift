@@ -12,6 +12,8 @@ final class SimulatedListener: Listener, @unchecked Sendable {
     private let loops: [SimulatedLoop]
     private let accept: Accept
     private var nextLoop = 0
+    /// False while the port is only bound, so that connections to it are refused.
+    private(set) var isListening: Bool
 
     init(
         _ address: SimulatedNetwork.Address, network: SimulatedNetwork, process: SimulatedProcess,
@@ -23,9 +25,12 @@ final class SimulatedListener: Listener, @unchecked Sendable {
         self.options = options
         self.loops = loops
         self.accept = accept
+        isListening = options.listenMode == .immediate
     }
 
     var port: UInt16 { address.port }
+
+    func startListening() { if options.listenMode == .deferred { isListening = true } }
 
     func close() { network.remove(self, at: address) }
 

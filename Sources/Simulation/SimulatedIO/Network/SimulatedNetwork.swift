@@ -238,7 +238,8 @@ public final class SimulatedNetwork: @unchecked Sendable {
     }
 
     func listener(at address: Address) -> SimulatedListener? {
-        listeners[address] ?? listeners[Address(host: "", port: address.port)]
+        let listener = listeners[address] ?? listeners[Address(host: "", port: address.port)]
+        return listener?.isListening == true ? listener : nil
     }
 
     func add(_ listener: SimulatedListener, at address: Address) -> Bool {
