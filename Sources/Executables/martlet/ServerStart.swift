@@ -30,7 +30,7 @@ enum ServerStart {
 
     /// Runs the node and returns the process exit code.
     static func run(_ words: [String]) -> Int32 {
-        guard let properties = properties(words) else { return 1 }
+        guard endWithSupervisor(), let properties = properties(words) else { return 1 }
         let configuration: NodeConfiguration
         do {
             configuration = try NodeConfiguration.parse(
@@ -62,6 +62,23 @@ enum ServerStart {
             writer.write("cannot start: \(error)")
         }
         return 1
+    }
+
+    /// Makes a node of `martlet up` end with that process. Returns false if the node must not start.
+    private static func endWithSupervisor() -> Bool {
+        guard let supervisor = HostProcess.environment[Tools.supervisorVariable] else {
+            return true
+        }
+        do { try HostProcess.endWithParent() } catch {
+            printError("cannot start: \(error)")
+            return false
+        }
+        // The kernel sends no signal for a parent that exited before the call above.
+        guard supervisor == String(HostProcess.parentID) else {
+            printError("cannot start: the `martlet up` process that started this node has exited")
+            return false
+        }
+        return true
     }
 
     static func makeLogWriter(lineDropped: @escaping @Sendable () -> Void) throws(Errno)

@@ -27,4 +27,10 @@ public struct ChildProcess: Hashable, Sendable {
 
     /// Sends SIGKILL. Do not call this method after `wait`.
     public func kill() throws(Errno) { try Errno.check(martlet_kill(id, SIGKILL)) }
+
+    /// Sends SIGSTOP, which suspends the process until `resume`. Do not call this method after `wait`.
+    public func freeze() throws(Errno) { try Errno.check(martlet_kill(id, SIGSTOP)) }
+
+    /// Sends SIGCONT. Do not call this method after `wait`.
+    public func resume() throws(Errno) { try Errno.check(martlet_kill(id, SIGCONT)) }
 }

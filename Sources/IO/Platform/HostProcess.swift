@@ -77,6 +77,9 @@ public enum HostProcess {
     /// The ID of this process.
     public static var id: Int32 { getpid() }
 
+    /// The ID of the parent process. The ID changes when the parent exits, because another process adopts this process.
+    public static var parentID: Int32 { getppid() }
+
     /// Sends SIGTERM to another process.
     public static func terminate(_ process: Int32) throws(Errno) {
         try Errno.check(martlet_kill(process, SIGTERM))

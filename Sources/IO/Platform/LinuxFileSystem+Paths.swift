@@ -2,6 +2,17 @@ internal import Glibc
 package import Ports
 
 extension LinuxFileSystem {
+    /// Creates a directory that only this user can access, and returns its path, which is `prefix` and a random suffix.
+    package func createTemporaryDirectory(prefix: String) throws(FileError) -> String {
+        var path = Array((prefix + "XXXXXX").utf8CString)
+        // SAFETY: mkdtemp replaces the last six characters of the null-terminated string.
+        let isCreated = unsafe path.withUnsafeMutableBufferPointer { buffer in
+            unsafe buffer.baseAddress.flatMap { unsafe mkdtemp($0) } != nil
+        }
+        guard isCreated else { throw lastError("mkdtemp", prefix) }
+        return String(decoding: path.dropLast().map(UInt8.init(bitPattern:)), as: UTF8.self)
+    }
+
     /// Returns the absolute path without symbolic links, `.` and `..`. The last component need not exist, but it must
     /// not be a link to a missing file, because creating the file would follow that link.
     package func canonicalPath(_ path: String) throws(FileError) -> String {

@@ -91,6 +91,9 @@ public enum Tools {
 
     static let all: [any Tool.Type] = sections.flatMap { $0.tools }
 
+    /// The environment variable in which `martlet up` passes its process ID to its nodes.
+    public static var supervisorVariable: String { UpCommand.supervisorVariable }
+
     /// Returns the arguments after `server-start` if a node must run in this process, and nil otherwise. The executable
     /// starts the node itself, because it must start on the main thread before other threads exist.
     public static func serverArguments(_ arguments: [String]) -> [String]? {

@@ -26,4 +26,25 @@ struct LocalClusterLayoutTests {
         let ports = plan.nodes.flatMap { [$0.clientPort, $0.controllerPort, $0.httpPort] }
         #expect(Set(ports).count == ports.count)
     }
+
+    @Test func `a test fixture listens only on the loopback address and on the reserved ports`()
+        throws
+    {
+        var nextPort: UInt16 = 40_000
+        let plan = try LocalClusterLayout(nodeCount: 3, directory: "/tmp/x") {
+            nextPort += 1
+            return nextPort
+        }
+        var ports = [plan.registryPort]
+        for node in plan.nodes {
+            let parsed = try NodeConfiguration.parse(
+                Properties(parsing: plan.configuration(of: node)), hostName: "localhost")
+            #expect(parsed.warnings.isEmpty, "\(parsed.warnings)")
+            #expect(parsed.settings.int("group.initial.rebalance.delay.ms") == 0)
+            let endpoints = parsed.brokerListeners + parsed.controllerListeners
+            #expect(endpoints.map(\.host) == ["127.0.0.1", "127.0.0.1"])
+            ports += endpoints.map(\.port) + [try #require(parsed.httpListener).port]
+        }
+        #expect(ports.sorted() == Array(40_001...nextPort))
+    }
 }

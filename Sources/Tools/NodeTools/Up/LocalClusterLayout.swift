@@ -26,18 +26,30 @@ struct LocalClusterLayout: Sendable {
         var log: String { directory + "/server.log" }
     }
 
-    let nodeCount: Int
+    /// The client port of the first node, or 0 for a test fixture, whose ports the kernel chooses.
     let basePort: UInt16
+    let registryPort: UInt16
     let directory: String
     let nodes: [Node]
+
+    var nodeCount: Int { nodes.count }
+    /// True for the cluster of `martlet up --fixture`.
+    var isFixture: Bool { basePort == 0 }
+    /// The host of the client and controller listeners.
+    var hostName: String { isFixture ? Self.loopbackAddress : "localhost" }
+
+    /// The host of the HTTP listeners, and of all listeners of a test fixture. The name `localhost` can have several
+    /// addresses, and a port that the kernel chooses is free on only one of them.
+    static let loopbackAddress = "127.0.0.1"
 
     static let controllerPortDistance: UInt16 = 1_000
     /// The offset from the client port to the HTTP port, which maps the default 9092 to the default 9644.
     static let httpPortDistance: UInt16 = 552
 
     init(nodeCount: Int, basePort: UInt16, directory: String) {
-        self.nodeCount = nodeCount
         self.basePort = basePort
+        // The registry has the usual 8081 with the default ports, and otherwise the port below the first HTTP port.
+        registryPort = basePort == 9_092 ? 8_081 : basePort + Self.httpPortDistance - 1
         self.directory = directory
         nodes = (0..<nodeCount).map { index in
             let port = basePort + UInt16(index)
@@ -47,6 +59,23 @@ struct LocalClusterLayout: Sendable {
                 httpPort: port + Self.httpPortDistance,
                 directory: "\(directory)/node-\(index + 1)")
         }
+    }
+
+    /// Creates the layout of a test fixture. `freePort` returns another port on `loopbackAddress` for each call.
+    init(
+        nodeCount: Int, directory: String, freePort: () throws(ToolFailure) -> UInt16
+    ) throws(ToolFailure) {
+        basePort = 0
+        registryPort = try freePort()
+        self.directory = directory
+        var nodes: [Node] = []
+        for id in 1...nodeCount {
+            nodes.append(
+                try Node(
+                    id: Int32(id), clientPort: freePort(), controllerPort: freePort(),
+                    httpPort: freePort(), directory: "\(directory)/node-\(id)"))
+        }
+        self.nodes = nodes
     }
 
     /// Makes a path absolute, so that a node can be started from any working directory.
@@ -59,21 +88,23 @@ struct LocalClusterLayout: Sendable {
         guard !absolute.contains(where: { ",\\\n".contains($0) }) else {
             throw .failed(
                 "\(absolute) cannot be used in log.dirs because it contains a comma, a backslash "
-                    + "or a line break. Choose another --dir.")
+                    + "or a line break. Choose another directory.")
         }
         return absolute
     }
 
     /// The bootstrap servers for clients.
     var servers: [ServerAddress] {
-        nodes.map { ServerAddress(host: "localhost", port: $0.clientPort) }
+        nodes.map { ServerAddress(host: hostName, port: $0.clientPort) }
     }
 
-    /// The port of the schema registry: the usual 8081 with the default ports, and otherwise the port below the first
-    /// HTTP port.
-    var registryPort: UInt16 { basePort == 9_092 ? 8_081 : basePort + Self.httpPortDistance - 1 }
+    /// The value of `bootstrap.servers` for clients.
+    var bootstrapServers: String { servers.map(\.description).joined(separator: ",") }
 
-    var registryURL: String { "http://localhost:\(registryPort)" }
+    var registryURL: String { "http://\(hostName):\(registryPort)" }
+
+    /// The URL of a node's web console, metrics and probes.
+    func httpURL(of node: Node) -> String { "http://\(hostName):\(node.httpPort)" }
 
     // MARK: Marker file
 
@@ -104,16 +135,9 @@ struct LocalClusterLayout: Sendable {
             return nil
         }
         guard let count = Int(properties["nodes"] ?? ""), (1...9).contains(count),
-            let port = UInt16(properties["base.port"] ?? ""), port <= 64_000
+            let port = UInt16(properties["base.port"] ?? ""), (1...64_000).contains(port)
         else { return nil }
         return LocalClusterLayout(nodeCount: count, basePort: port, directory: directory)
-    }
-
-    /// Returns the command that stops the running nodes, or nil if none is running. The nodes keep running after
-    /// their `martlet up` process receives SIGKILL.
-    func stopCommand(_ host: ToolContext) -> String? {
-        let ids = ServerStopCommand.processIDs(configurations: nodes.map(\.configuration), on: host)
-        return ids.isEmpty ? nil : "kill " + ids.map { String($0) }.joined(separator: " ")
     }
 
     // MARK: Files
@@ -156,7 +180,7 @@ struct LocalClusterLayout: Sendable {
     ) throws(ToolFailure) -> [StorageFormatter] {
         let controllers = nodes.map { node in
             StorageFormatter.InitialController(
-                id: BrokerID(node.id), host: "localhost", port: node.controllerPort,
+                id: BrokerID(node.id), host: hostName, port: node.controllerPort,
                 directoryID: DirectoryID(UUID.random { entropy.next() }))
         }
         return try nodes.map { node throws(ToolFailure) in
@@ -222,14 +246,14 @@ struct LocalClusterLayout: Sendable {
     // MARK: Configuration
 
     func configuration(of node: Node) -> String {
-        let controllers = nodes.map { "localhost:\($0.controllerPort)" }.joined(separator: ",")
+        let controllers = nodes.map { "\(hostName):\($0.controllerPort)" }.joined(separator: ",")
         let replicas = min(nodeCount, 3)
         return """
             # Node \(node.id) of \(nodeCount), written by `martlet up`.
             process.roles=broker,controller
             node.id=\(node.id)
-            listeners=PLAINTEXT://localhost:\(node.clientPort),CONTROLLER://localhost:\(node.controllerPort)
-            advertised.listeners=PLAINTEXT://localhost:\(node.clientPort)
+            listeners=PLAINTEXT://\(hostName):\(node.clientPort),CONTROLLER://\(hostName):\(node.controllerPort)
+            advertised.listeners=PLAINTEXT://\(hostName):\(node.clientPort)
             controller.listener.names=CONTROLLER
             controller.quorum.bootstrap.servers=\(controllers)
             log.dirs=\(node.data)
@@ -242,11 +266,22 @@ struct LocalClusterLayout: Sendable {
             share.coordinator.state.topic.min.isr=\(max(1, replicas - 1))
             # Return leadership to a restarted node within seconds. The default is 300.
             leader.imbalance.check.interval.seconds=3
-            http.listener=127.0.0.1:\(node.httpPort)
+            http.listener=\(Self.loopbackAddress):\(node.httpPort)
             console.schema.registry.url=\(registryURL)
             # The default address of a Connect worker, which `martlet up` does not start.
             console.connect.urls=http://localhost:8083
 
-            """
+            """ + (isFixture ? fixtureSettings : "")
+    }
+
+    /// The settings that let the first consumer group and the first transaction of a test start without a delay.
+    private var fixtureSettings: String {
+        """
+        group.initial.rebalance.delay.ms=0
+        offsets.topic.num.partitions=\(nodeCount)
+        transaction.state.log.num.partitions=\(nodeCount)
+        share.coordinator.state.topic.num.partitions=\(nodeCount)
+
+        """
     }
 }

@@ -2,9 +2,12 @@ internal import ClientRuntime
 internal import Diagnostics
 internal import Model
 internal import Platform
+internal import TextFormats
 internal import ToolKit
 
 /// The event loop of `martlet up`. It owns the node processes, and prints what happens in the cluster.
+///
+/// For a test fixture, the supervisor prints only one line of JSON, and it stops when its parent process exits.
 struct LocalClusterSupervisor {
     private enum Event: Sendable {
         case interrupted
@@ -28,7 +31,7 @@ struct LocalClusterSupervisor {
     /// The time after which a node that has not finished its controlled shutdown is killed.
     private static let stopTimeout = Duration.seconds(30)
     /// The interval between cluster probes until all nodes have started. `probeInterval` applies afterwards.
-    private static let startProbeInterval = Duration.milliseconds(20)
+    private static let startProbeInterval = Duration.milliseconds(10)
     private static let probeInterval = Duration.milliseconds(200)
     /// The exit code of a process that received SIGKILL.
     private static let killedCode: Int32 = 137
@@ -39,10 +42,12 @@ struct LocalClusterSupervisor {
     private let runtime: ClientRuntime
     private let registry: LocalSchemaRegistry
     private let events = AsyncStream.makeStream(of: Event.self)
+    private let parent = HostProcess.parentID
     private let launched = SystemClock.monotonic()
     private var nodes: [Int32: NodeState] = [:]
     private var changes = ClusterChangeTracker()
     private var keyboard: KeyPressReader?
+    private var clusterWatch: Task<Void, Never>?
     private var hasStarted = false
     private var hasReportedSlowStart = false
     private var isStopping = false
@@ -57,54 +62,59 @@ struct LocalClusterSupervisor {
     }
 
     /// Runs the local cluster until the user stops it or all nodes have exited on their own. A node that the user
-    /// killed does not count as having exited on its own.
-    mutating func run() async throws(ToolFailure) -> Int32 {
+    /// killed does not count as having exited on its own. A test fixture outlives its nodes, so that the test can read
+    /// their logs.
+    mutating func run() async -> Int32 {
         let feed = events.continuation
         InterruptHandler.onSignal { feed.yield(.interrupted) }
+        if plan.isFixture { InterruptHandler.whenOutputCloses { feed.yield(.interrupted) } }
         do {
             for node in plan.nodes {
                 for request in NodeControlRequest.allCases {
                     try NodeControlRequest.delete(request.path(in: node.directory), on: host)
                 }
-                try start(node)
+                try await start(node)
             }
+            let count = plan.nodeCount
+            show(["\(count) node\(count == 1 ? "" : "s") starting in \(plan.directory)"])
         } catch {
-            signalAll { process throws(Errno) in try process.terminate() }
-            throw error
+            report(error)
+            stop()
         }
-        let count = plan.nodeCount
-        host.output.progress(["\(count) node\(count == 1 ? "" : "s") starting in \(plan.directory)"]
-        )
         openKeyboard()
         defer { keyboard?.restore() }
-        let tasks = [watchCluster(), watchRequests()]
-        defer { for task in tasks { task.cancel() } }
-        for await event in events.stream {
-            do { try handle(event) } catch {
-                if case .failed(let reason) = error { host.output.error(reason) }
-                exitCode = ExitCode.failure
-            }
-            if isFinished { break }
+        clusterWatch = watchCluster()
+        defer { clusterWatch?.cancel() }
+        let requestWatch = watchRequests()
+        defer { requestWatch.cancel() }
+        var pending = events.stream.makeAsyncIterator()
+        while !isFinished, let event = await pending.next() {
+            do { try await handle(event) } catch { report(error) }
         }
         return exitCode
+    }
+
+    private mutating func report(_ failure: ToolFailure) {
+        if case .failed(let reason) = failure { host.output.error(reason) }
+        exitCode = ExitCode.failure
     }
 
     private var isFinished: Bool {
         nodes.values.allSatisfy { state in
             guard case .exited(let code) = state else { return false }
-            return isStopping || code != Self.killedCode
+            return isStopping || (code != Self.killedCode && !plan.isFixture)
         }
     }
 
-    private mutating func handle(_ event: Event) throws(ToolFailure) {
+    private mutating func handle(_ event: Event) async throws(ToolFailure) {
         switch event {
         case .interrupted, .key(KeyPressReader.interrupt), .key(UInt8(ascii: "q")): stop()
-        case .key(UInt8(ascii: "s")): host.output.progress(table)
+        case .key(UInt8(ascii: "s")): show(table)
         case .key(let key):
             let id = Int32(key) - Int32(UInt8(ascii: "0"))
             guard !isStopping, let node = plan.nodes.first(where: { $0.id == id }) else { return }
-            if case .exited = nodes[id] { try restart(node) } else { try kill(node) }
-        case .requested(let request, let node): try perform(request, on: node)
+            if case .exited = nodes[id] { try await restart(node) } else { try kill(node) }
+        case .requested(let request, let node): try await perform(request, on: node)
         case .exited(let node, let code): exited(node, code: code)
         case .probed(let outcome): if !isStopping { probed(outcome) }
         case .stopTimedOut:
@@ -116,7 +126,7 @@ struct LocalClusterSupervisor {
     // MARK: Event sources
 
     private mutating func openKeyboard() {
-        guard KeyPressReader.isAvailable else { return }
+        guard !plan.isFixture, KeyPressReader.isAvailable else { return }
         let feed = events.continuation
         do { keyboard = try KeyPressReader { feed.yield(.key($0)) } } catch {
             host.output.error("Keyboard input is disabled by a terminal error: \(error.reason)")
@@ -139,9 +149,11 @@ struct LocalClusterSupervisor {
         }
     }
 
+    /// Polls for request files, and for the exit of a test fixture's parent process.
     private func watchRequests() -> Task<Void, Never> {
-        Task { [feed = events.continuation, plan, host] in
+        Task { [feed = events.continuation, plan, host, parent] in
             while await pause(for: NodeControlRequest.pollInterval) {
+                if plan.isFixture, HostProcess.parentID != parent { feed.yield(.interrupted) }
                 for node in plan.nodes {
                     for request in NodeControlRequest.allCases
                     where host.fileSystem.exists(request.path(in: node.directory)) {
@@ -154,32 +166,24 @@ struct LocalClusterSupervisor {
 
     // MARK: Processes
 
-    /// Starts a node. A shell redirects the output to the node's log and then executes the server.
     @discardableResult
-    private mutating func start(_ node: LocalClusterLayout.Node) throws(ToolFailure) -> ChildProcess
-    {
+    private mutating func start(
+        _ node: LocalClusterLayout.Node
+    ) async throws(ToolFailure) -> ChildProcess {
         let feed = events.continuation
         do {
-            let process = try ChildProcess(
-                path: "/bin/sh",
-                arguments: [
-                    "sh", "-c", "log=$1; shift; exec \"$@\" >>\"$log\" 2>&1 </dev/null", "martlet",
-                    node.log, program, "server-start", node.configuration,
-                ])
+            let process = try await ChildProcess.start(node, program: program) {
+                feed.yield(.exited(node, code: $0))
+            }
             nodes[node.id] = .running(process)
-            try SystemThread(name: "node-\(node.id)") {
-                let code: Int32
-                do { code = try process.wait() } catch { code = ExitCode.failure }
-                feed.yield(.exited(node, code: code))
-            }.detach()
             return process
         } catch {
             throw .failed("Node \(node.id) cannot be started: \(error.reason)")
         }
     }
 
-    private mutating func restart(_ node: LocalClusterLayout.Node) throws(ToolFailure) {
-        let process = try start(node)
+    private mutating func restart(_ node: LocalClusterLayout.Node) async throws(ToolFailure) {
+        let process = try await start(node)
         log(["node \(node.id) is starting (pid \(process.id))"])
     }
 
@@ -191,17 +195,21 @@ struct LocalClusterSupervisor {
         nodes[node.id] = .killing
     }
 
-    /// Handles a request to kill or start a node. The request file is kept until the node is in the requested state.
+    /// Handles a request for a node. The request file is kept until the node is in the requested state.
     private mutating func perform(
         _ request: NodeControlRequest, on node: LocalClusterLayout.Node
-    ) throws(ToolFailure) {
+    ) async throws(ToolFailure) {
         let path = request.path(in: node.directory)
         guard !isStopping, host.fileSystem.exists(path), let state = nodes[node.id] else { return }
         switch (request, state) {
         case (_, .killing): return
         case (.kill, .running): return try kill(node)
-        case (.start, .exited): try restart(node)
-        case (.kill, .exited), (.start, .running): break
+        case (.start, .exited): try await restart(node)
+        case (.freeze, .running(let process)), (.resume, .running(let process)):
+            do { try request == .freeze ? process.freeze() : process.resume() } catch {
+                throw .failed("Node \(node.id) cannot be signalled: \(error.reason)")
+            }
+        case (.kill, .exited), (.freeze, .exited), (.resume, .exited), (.start, .running): break
         }
         try NodeControlRequest.delete(path, on: host)
     }
@@ -215,6 +223,9 @@ struct LocalClusterSupervisor {
             host.output.error("node \(node.id) ended with code \(code), see \(node.log)")
         }
         guard !isStopping, !isFinished else { return }
+        if plan.isFixture, !hasStarted {
+            return abortStart("Node \(node.id) exited during the start.")
+        }
         let action =
             keyboard == nil
             ? "run: \(command(.start, node: String(node.id)))" : "press \(node.id)"
@@ -222,12 +233,28 @@ struct LocalClusterSupervisor {
         )
     }
 
-    /// Shuts the nodes down gracefully. A second call kills them.
+    /// Stops a test fixture that did not start, so that the test does not wait for it.
+    private mutating func abortStart(_ reason: String) {
+        report(.failed(([reason] + plan.logTails(host)).joined(separator: "\n")))
+        stop()
+    }
+
+    /// Shuts the nodes down gracefully. A second call kills them. A test fixture's nodes are killed at once, because
+    /// their data is deleted.
     private mutating func stop() {
         guard !isStopping else { return signalAll { process throws(Errno) in try process.kill() } }
         isStopping = true
+        guard !plan.isFixture else {
+            for node in plan.nodes {
+                do { try kill(node) } catch { report(error) }
+            }
+            return
+        }
         host.output.error("stopping")
-        signalAll { process throws(Errno) in try process.terminate() }
+        signalAll { process throws(Errno) in
+            try process.resume()
+            try process.terminate()
+        }
         Task { [feed = events.continuation] in
             if await pause(for: Self.stopTimeout) { feed.yield(.stopTimedOut) }
         }
@@ -254,25 +281,38 @@ struct LocalClusterSupervisor {
         let elapsed = SystemClock.monotonic() - launched
         if changes.serving.count >= plan.nodeCount, changes.controller != nil {
             hasStarted = true
-            let servers = plan.servers.map(\.description).joined(separator: ",")
+            guard !plan.isFixture else { return announceFixture() }
+            let servers = plan.bootstrapServers
             let started = "started in \(elapsed.inMilliseconds) ms: --bootstrap-server \(servers)"
             let export = "export \(BootstrapServers.variable)=\(servers)"
-            let urls = plan.nodes.map { "http://localhost:\($0.httpPort)" }
+            let urls = plan.nodes.map(plan.httpURL)
             let console = "Web console, on any node: \(urls.joined(separator: " "))"
-            host.output.progress(
+            show(
                 [started, "In other terminals, run: \(export)", console, registry.summary] + table)
         } else if elapsed > Self.startTimeout, !hasReportedSlowStart {
             hasReportedSlowStart = true
-            host.output.error(
-                "Only \(changes.serving.count) of \(plan.nodeCount) nodes have started. See the "
-                    + "logs in \(plan.directory)/node-*/server.log.")
+            let problem = "Only \(changes.serving.count) of \(plan.nodeCount) nodes have started."
+            guard !plan.isFixture else { return abortStart(problem) }
+            host.output.error("\(problem) See the logs in \(plan.directory)/node-*/server.log.")
         }
+    }
+
+    /// Prints the line of JSON, and stops the probes, so that the nodes receive only the test's requests.
+    private func announceFixture() {
+        clusterWatch?.cancel()
+        if registry.instance == nil { host.output.error(registry.summary) }
+        host.output.progress([plan.fixtureDocument(hasRegistry: registry.instance != nil).rendered])
+    }
+
+    /// Prints lines for a user. The standard output of a test fixture is reserved for its line of JSON.
+    private func show(_ lines: [String]) {
+        if !plan.isFixture { host.output.progress(lines) }
     }
 
     /// Prints events with the time of day in UTC, which the nodes' logs also use.
     private func log(_ lines: [String]) {
         let clock = TimestampFormat.render(SystemClock.wall()).suffix(12)
-        host.output.progress(lines.map { "\(clock.prefix(8)).\(clock.suffix(3))  \($0)" })
+        show(lines.map { "\(clock.prefix(8)).\(clock.suffix(3))  \($0)" })
     }
 
     private func command(_ request: NodeControlRequest, node: String) -> String {

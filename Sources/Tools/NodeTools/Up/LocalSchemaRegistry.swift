@@ -14,9 +14,9 @@ struct LocalSchemaRegistry {
 
     init(_ plan: LocalClusterLayout) {
         var properties = Properties()
-        properties["listeners"] = "http://127.0.0.1:\(plan.registryPort)"
-        properties["kafkastore.bootstrap.servers"] = plan.servers.map(\.description).joined(
-            separator: ",")
+        properties["listeners"] =
+            "http://\(LocalClusterLayout.loopbackAddress):\(plan.registryPort)"
+        properties["kafkastore.bootstrap.servers"] = plan.bootstrapServers
         properties["kafkastore.topic.replication.factor"] = String(min(plan.nodeCount, 3))
         // The responses describe all failures, and the terminal is reserved for the cluster's events.
         let logging = Logging(level: .off, clock: { SystemClock.wall() }, sink: { _ in })
@@ -27,8 +27,8 @@ struct LocalSchemaRegistry {
             summary = "Schema registry: \(plan.registryURL)"
         } catch {
             instance = nil
-            summary =
-                "The schema registry is off. \(error) Free the port, or choose another --base-port."
+            let remedy = plan.isFixture ? "" : " Free the port, or choose another --base-port."
+            summary = "The schema registry is off. \(error)\(remedy)"
         }
     }
 }

@@ -3,17 +3,19 @@ internal import Platform
 internal import Ports
 internal import ToolKit
 
-/// A request from `martlet up --kill` or `--start` to the `martlet up` process that supervises the cluster.
+/// A request from a command such as `martlet up --kill` to the `martlet up` process that supervises the cluster.
 ///
 /// The request is an empty file in the node's directory. The supervisor deletes the file once it has carried
 /// out the request. File permissions therefore decide which users can control the cluster.
 enum NodeControlRequest: String, CaseIterable, Sendable {
     case kill
     case start
+    case freeze
+    case resume
 
     /// The interval at which the supervisor polls for request files, and the requesting process polls for completion.
     static let pollInterval = Duration.milliseconds(50)
-    /// How long `martlet up --kill` or `--start` waits for the supervising process to complete the request.
+    /// How long the requesting process waits for the supervising process to complete the request.
     static let timeout = Duration.seconds(5)
 
     /// The path of the request file.
@@ -34,6 +36,9 @@ enum NodeControlRequest: String, CaseIterable, Sendable {
                 "There is no node \(id) in \(directory). Pass the --dir of the running `martlet up`."
             )
         }
+        if self == .freeze || self == .resume, !Self.isRunning(nodeDirectory, on: host) {
+            throw .failed("Node \(id) is not running. Start it with --start \(id).")
+        }
         let path = path(in: nodeDirectory)
         try host.write("", to: path, in: nodeDirectory)
         let deadline = SystemClock.monotonic() + Self.timeout
@@ -50,7 +55,22 @@ enum NodeControlRequest: String, CaseIterable, Sendable {
                     + "Stop the process that holds the lock on \(nodeDirectory)/data/.lock."
             )
         }
-        host.output.line(self == .kill ? "Node \(id) is stopped." : "Node \(id) is started.")
+        host.output.line("Node \(id) is \(outcome).")
+    }
+
+    /// The state of the node after the request.
+    private var outcome: String {
+        switch self {
+        case .kill: "stopped"
+        case .start: "started"
+        case .freeze: "frozen"
+        case .resume: "resumed"
+        }
+    }
+
+    private static func isRunning(_ nodeDirectory: String, on host: ToolContext) -> Bool {
+        let configuration = nodeDirectory + "/server.properties"
+        return !ServerStopCommand.processIDs(configurations: [configuration], on: host).isEmpty
     }
 
     /// Returns true if another process holds the lock on a log directory.
@@ -64,18 +84,13 @@ enum NodeControlRequest: String, CaseIterable, Sendable {
         }
     }
 
-    /// Returns the error for a request that timed out, with the commands that restart the cluster.
+    /// Returns the error for a request that timed out, with the command that restarts the cluster.
     private static func noSupervisorMessage(_ directory: String, on host: ToolContext) -> String {
-        var lines = ["No `martlet up` is running in \(directory)."]
         var start = "martlet up --dir \(quoted(directory))"
         if let plan = LocalClusterLayout.stored(in: directory, on: host) {
             start += " --nodes \(plan.nodeCount) --base-port \(plan.basePort)"
-            if let stop = plan.stopCommand(host) {
-                lines.append("Its nodes are still running. Stop them with: \(stop)")
-            }
         }
-        lines.append("Start the cluster with: \(start)")
-        return lines.joined(separator: "\n")
+        return "No `martlet up` is running in \(directory).\nStart the cluster with: \(start)"
     }
 
     /// Deletes a request file, if it exists.

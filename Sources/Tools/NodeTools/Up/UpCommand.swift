@@ -10,7 +10,8 @@ package import ToolKit
 /// Node n (from 1) listens for clients on `base-port` + n - 1, for the quorum 1000 above that, and for
 /// metrics 552 above it (9644 for 9092). Its files are in `DIR/node-n`. A second start with the same directory
 /// continues the same cluster. The command prints every change of controller and of partition leader. Nodes
-/// are killed and restarted with a key, or with `--kill` and `--start`; they never restart automatically.
+/// are killed and restarted with a key, or with `--kill` and `--start`; they never restart automatically, and they
+/// end with this process. `--fixture` runs a temporary cluster for a test (`docs/test-fixtures.md`).
 package enum UpCommand: Tool {
     package static let name = "up"
     package static let summary =
@@ -22,30 +23,40 @@ package enum UpCommand: Tool {
         Flag("nodes", .value("number"), "The number of nodes, 1 to 9. Default: 3."),
         Flag("base-port", .value("port"), "The first node's client port. Default: 9092."),
         Flag("dir", .value("directory"), "The data directory. Default: ./martlet-data."),
+        Flag(
+            "fixture",
+            "Run a cluster for a test, on free ports and in a temporary directory, until the parent "
+                + "process exits. Print one line of JSON when the cluster is ready."),
         Flag("tiered", "Enable tiered storage, with the directory remote-storage in --dir."),
         Flag("kill", .value("node"), "Kill a node of the cluster that runs in --dir (SIGKILL)."),
         Flag("start", .value("node"), "Restart a stopped node of the cluster that runs in --dir."),
+        Flag(
+            "freeze", .value("node"), "Freeze a node of the cluster that runs in --dir (SIGSTOP)."),
+        Flag("resume", .value("node"), "Resume a frozen node of the cluster that runs in --dir."),
         Flag("restore", .value("url"), "Create the cluster from this backup."),
         BackupAccess.timeFlag.restricted(to: "--restore"),
         BackupAccess.keyFlag.restricted(to: "--restore"),
     ]
+
+    /// The environment variable in which a node receives the process ID of its `martlet up`.
+    package static let supervisorVariable = "MARTLET_UP_PID"
 
     package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let count = Int(try arguments.number("nodes", in: 1...9) ?? 3)
         let basePort = try arguments.number("base-port", in: 1...64_000) ?? 9092
-        let program: String
-        let workingDirectory: String
-        do {
-            program = try HostProcess.executablePath()
-            workingDirectory = try HostProcess.workingDirectory()
-        } catch {
-            throw .failed("The executable or the working directory is missing: \(error.reason)")
+        let requests = NodeControlRequest.allCases.map(\.rawValue)
+        for (index, request) in requests.enumerated() {
+            for other in requests[..<index] { try arguments.checkMutuallyExclusive(other, request) }
         }
-        let directory = try LocalClusterLayout.absolutePath(
-            arguments.value("dir") ?? "martlet-data", in: workingDirectory)
-        try arguments.checkMutuallyExclusive("kill", "start")
+        if arguments.has("fixture") {
+            for other in ["dir", "base-port"] + requests {
+                try arguments.checkMutuallyExclusive("fixture", other)
+            }
+            return try await runFixture(nodeCount: count, arguments, on: host)
+        }
+        let directory = try absolutePath(arguments.value("dir") ?? "martlet-data")
         for request in NodeControlRequest.allCases {
             guard let id = try arguments.number(request.rawValue, in: 1...9) else { continue }
             try await request.submit(node: Int32(id), in: directory, on: host)
@@ -54,18 +65,54 @@ package enum UpCommand: Tool {
         let plan = LocalClusterLayout(
             nodeCount: count, basePort: UInt16(basePort), directory: directory)
         try plan.checkMarkerFile(host)
-        if let stop = plan.stopCommand(host) {
-            guard !arguments.has("restore") else {
-                throw .failed(
-                    "Nodes are already running in \(directory). To restore a copy beside them, choose "
-                        + "another --dir and another --base-port.")
-            }
-            throw .failed(
-                "Nodes are already running in \(directory). Stop their `martlet up`. If that "
-                    + "process was killed, stop the nodes with: \(stop)")
-        }
+        try checkNoNodeIsRunning(plan, arguments, on: host)
         let runtime = try host.runtime()
-        try await checkPorts(plan, runtime)
+        let ports = PortReservations(runtime)
+        defer { ports.release() }
+        try ports.reservePorts(of: plan)
+        return try await supervise(plan, arguments, runtime, on: host)
+    }
+
+    /// Runs a cluster on free ports and in a temporary directory, and deletes the directory afterwards.
+    private static func runFixture(
+        nodeCount: Int, _ arguments: Arguments, on host: ToolContext
+    ) async throws(ToolFailure) -> Int32 {
+        let runtime = try host.runtime()
+        let ports = PortReservations(runtime)
+        defer { ports.release() }
+        let parent = HostProcess.environment["TMPDIR"].flatMap { $0.isEmpty ? nil : $0 } ?? "/tmp"
+        let prefix = try absolutePath(parent + "/martlet-fixture-")
+        let directory: String
+        do { directory = try host.fileSystem.createTemporaryDirectory(prefix: prefix) } catch {
+            throw .failed(
+                "A directory cannot be created in \(parent): \(error.reason). Set TMPDIR to a "
+                    + "writable directory.")
+        }
+        let outcome: Result<Int32, ToolFailure>
+        do throws(ToolFailure) {
+            let plan = try LocalClusterLayout(
+                nodeCount: nodeCount, directory: directory, freePort: ports.reserveFreePort)
+            outcome = .success(try await supervise(plan, arguments, runtime, on: host))
+        } catch {
+            outcome = .failure(error)
+        }
+        do { try host.fileSystem.removeTree(directory) } catch {
+            host.output.error("\(directory) cannot be deleted: \(error.reason)")
+            _ = try outcome.get()
+            return ExitCode.failure
+        }
+        return try outcome.get()
+    }
+
+    /// Writes the cluster's files, starts its nodes, and returns the exit code when the cluster has stopped.
+    private static func supervise(
+        _ plan: LocalClusterLayout, _ arguments: Arguments, _ runtime: ClientRuntime,
+        on host: ToolContext
+    ) async throws(ToolFailure) -> Int32 {
+        let program: String
+        do { program = try HostProcess.executablePath() } catch {
+            throw .failed("The executable is missing: \(error.reason)")
+        }
         if let url = arguments.value("restore") {
             try await plan.restore(from: url, arguments, host, entropy: runtime.entropy)
         }
@@ -73,31 +120,28 @@ package enum UpCommand: Tool {
         if arguments.has("tiered") { try plan.enableTieredStorage(host) }
         var supervisor = LocalClusterSupervisor(
             plan: plan, program: program, host: host, runtime: runtime)
-        return try await supervisor.run()
+        return await supervisor.run()
     }
 
-    // MARK: Ports
-
-    /// Checks that every port is free, so that a conflict is reported before any file is written.
-    private static func checkPorts(
-        _ plan: LocalClusterLayout, _ runtime: ClientRuntime
-    ) async throws(ToolFailure) {
-        for node in plan.nodes {
-            for (host, port) in [
-                ("localhost", node.clientPort), ("localhost", node.controllerPort),
-                ("127.0.0.1", node.httpPort),
-            ] {
-                do {
-                    let listener = try runtime.transport.listen(
-                        host: host, port: port, options: SocketOptions(framing: .none),
-                        loops: [runtime.loop], accept: { _ in nil })
-                    listener.close()
-                } catch {
-                    throw .failed(
-                        "port \(port) for node \(node.id) cannot be used (\(error.reason)): stop the "
-                            + "process that uses it, or choose another --base-port")
-                }
-            }
+    private static func absolutePath(_ path: String) throws(ToolFailure) -> String {
+        let workingDirectory: String
+        do { workingDirectory = try HostProcess.workingDirectory() } catch {
+            throw .failed("The working directory is missing: \(error.reason)")
         }
+        return try LocalClusterLayout.absolutePath(path, in: workingDirectory)
+    }
+
+    private static func checkNoNodeIsRunning(
+        _ plan: LocalClusterLayout, _ arguments: Arguments, on host: ToolContext
+    ) throws(ToolFailure) {
+        let configurations = plan.nodes.map(\.configuration)
+        let ids = ServerStopCommand.processIDs(configurations: configurations, on: host)
+        guard !ids.isEmpty else { return }
+        let remedy =
+            arguments.has("restore")
+            ? "To restore a copy beside them, choose another --dir and another --base-port."
+            : "Stop their `martlet up`, or stop the nodes with: kill "
+                + ids.map { String($0) }.joined(separator: " ")
+        throw .failed("Nodes are already running in \(plan.directory). \(remedy)")
     }
 }

@@ -1,0 +1,36 @@
+internal import Platform
+internal import ToolKit
+
+extension ChildProcess {
+    /// Starts a node of `martlet up`, which ends when this process ends. `exited` receives the node's exit code.
+    ///
+    /// The kernel kills the node when the thread that started the node exits (`HostProcess.endWithParent`). The node is
+    /// therefore started by the thread that waits for it.
+    static func start(
+        _ node: LocalClusterLayout.Node, program: String,
+        exited: @escaping @Sendable (Int32) -> Void
+    ) async throws(Errno) -> ChildProcess {
+        // A shell redirects the output to the node's log and then executes the server.
+        let script =
+            "export \(UpCommand.supervisorVariable)=\(HostProcess.id); "
+            + "log=$1; shift; exec \"$@\" >>\"$log\" 2>&1 </dev/null"
+        let arguments = [
+            "sh", "-c", script, "martlet", node.log, program, "server-start", node.configuration,
+        ]
+        let result: Result<ChildProcess, Errno> = await withCheckedContinuation { continuation in
+            do throws(Errno) {
+                try SystemThread(name: "node-\(node.id)") {
+                    let started = Result { () throws(Errno) in
+                        try ChildProcess(path: "/bin/sh", arguments: arguments)
+                    }
+                    continuation.resume(returning: started)
+                    guard case .success(let process) = started else { return }
+                    do { exited(try process.wait()) } catch { exited(ExitCode.failure) }
+                }.detach()
+            } catch {
+                continuation.resume(returning: .failure(error))
+            }
+        }
+        return try result.get()
+    }
+}

@@ -1,0 +1,35 @@
+internal import ClientRuntime
+internal import Platform
+internal import TextFormats
+internal import ToolKit
+
+/// The output of `martlet up --fixture`, which `docs/test-fixtures.md` describes.
+extension LocalClusterLayout {
+    /// The number of lines of each node's log that a failed start prints.
+    private static let logTailLines = 20
+
+    /// Returns the document that tells the test where the cluster runs.
+    func fixtureDocument(hasRegistry: Bool) -> JSONValue {
+        let descriptions = zip(nodes, servers).map { node, address -> JSONValue in
+            [
+                "id": node.id, "address": address.description, "httpUrl": httpURL(of: node),
+                "log": node.log,
+            ]
+        }
+        return [
+            "bootstrapServers": bootstrapServers,
+            "schemaRegistryUrl": hasRegistry ? registryURL : nil, "directory": directory,
+            "nodes": descriptions,
+        ]
+    }
+
+    /// Returns the last lines of the nodes' logs. A failed start prints them, because it deletes the logs.
+    func logTails(_ host: ToolContext) -> [String] {
+        nodes.flatMap { node -> [String] in
+            let text: String
+            do { text = try host.fileSystem.text(of: node.log) } catch { text = "\(error)" }
+            let lines = text.split(separator: "\n").suffix(Self.logTailLines)
+            return lines.map { "node \(node.id): \($0)" }
+        }
+    }
+}

@@ -1,0 +1,48 @@
+internal import ClientRuntime
+internal import Ports
+internal import ToolKit
+
+/// The ports of a `martlet up` cluster, which stay bound for as long as the cluster runs.
+///
+/// A reserved port refuses connections, and a node can bind it. The kernel does not assign the port to another socket,
+/// not even while the node is down. A node therefore keeps its ports over a restart.
+final class PortReservations {
+    private let runtime: ClientRuntime
+    private var listeners: [any Listener] = []
+
+    init(_ runtime: ClientRuntime) { self.runtime = runtime }
+
+    /// Reserves a port that the kernel chooses, and returns the port.
+    func reserveFreePort() throws(ToolFailure) -> UInt16 {
+        do { return try reserve(LocalClusterLayout.loopbackAddress, 0) } catch {
+            throw .failed("No free port can be bound: \(error.reason)")
+        }
+    }
+
+    /// Reserves the ports of all nodes, so that a conflict is reported before any file is written.
+    func reservePorts(of plan: LocalClusterLayout) throws(ToolFailure) {
+        for node in plan.nodes {
+            for (host, port) in [
+                (plan.hostName, node.clientPort), (plan.hostName, node.controllerPort),
+                (LocalClusterLayout.loopbackAddress, node.httpPort),
+            ] {
+                do { _ = try reserve(host, port) } catch {
+                    throw .failed(
+                        "port \(port) for node \(node.id) cannot be used (\(error.reason)): stop the "
+                            + "process that uses it, or choose another --base-port")
+                }
+            }
+        }
+    }
+
+    func release() { for listener in listeners { listener.close() } }
+
+    private func reserve(_ host: String, _ port: UInt16) throws(NetworkError) -> UInt16 {
+        var options = SocketOptions(framing: .none)
+        options.listenMode = .reservation
+        let listener = try runtime.transport.listen(
+            host: host, port: port, options: options, loops: [runtime.loop], accept: { _ in nil })
+        listeners.append(listener)
+        return listener.port
+    }
+}
