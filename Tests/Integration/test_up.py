@@ -1,21 +1,31 @@
-"""`martlet up` as a failover playground, and the start of a node in an installed tree."""
+"""`martlet up` as a failover playground and as a test fixture, the pytest plug-in, and the start of a node."""
 
+import concurrent.futures
 import contextlib
+import json
 import os
 import pty
 import re
 import select
 import shutil
 import signal
+import socket
 import subprocess
+import sys
 import termios
 import time
 import unittest
+import urllib.error
+import urllib.request
 
-from cluster import BINARY, ROOT, run
-from pages import BASE, LIMIT, Page, on_our_ports
+import java_client
+from cluster import BINARY, ROOT, Cluster, child_processes, port_is_free, run
+from pages import BASE, LIMIT, Page, group_is_running, on_our_ports
+from raw_client import RawClient, until
 
 SERVER = ["--bootstrap-server", f"localhost:{BASE}"]
+# The number of new clusters in each test of the first request. Every cluster is also restarted twice.
+STARTS = int(os.environ.get("MARTLET_TEST_STARTS", "3"))
 
 
 class Playground(Page):
@@ -53,17 +63,24 @@ class Playground(Page):
         with self.assertRaises(ProcessLookupError, msg="the restarted node is stopped too"):
             os.killpg(process.pid, 0)
 
-    def test_martlet_up_prints_the_commands_to_stop_orphaned_nodes_and_restart_the_cluster(self):
+    def test_the_nodes_end_when_martlet_up_is_killed_and_a_request_prints_the_command_to_restart_the_cluster(self):
         directory = os.path.join(self.directory, "data")
         process = self.up(BASE, "--nodes", "1", directory=directory)
         node = self.printed(process, r"(?m)^1 +localhost:\d+ +(\d+) ")[1]
-        process.kill()
-        process.wait()
         layout = f"--nodes 1 --base-port {BASE}"
         self.assertIn(f"with: kill {node}\n", run("up", "--dir", directory, *layout.split(), check=False).stderr)
+        process.kill()
+        process.wait()
+        until(lambda: not group_is_running(process.pid), "the node has ended")
         failed = run("up", "--dir", directory, "--start", "1", check=False)
-        self.assertIn(f"with: kill {node}\n", failed.stderr)
         self.assertIn(f"martlet up --dir {directory} {layout}\n", failed.stderr)
+
+    def test_a_frozen_node_shuts_down_cleanly_with_martlet_up(self):
+        directory = os.path.join(self.directory, "data")
+        process = self.up(BASE, "--nodes", "1", directory=directory)
+        run("up", "--dir", directory, "--freeze", "1")
+        process.terminate()
+        self.assertEqual(process.wait(LIMIT), 0)
 
     def test_martlet_up_kill_fails_for_a_node_that_was_started_manually(self):
         self.up(BASE, "--nodes", "1", directory="data")
@@ -159,6 +176,370 @@ class Playground(Page):
         chosen = self.shell("bin/kafka-storage.sh random-uuid").strip()
         self.shell(f"bin/kafka-storage.sh format --standalone -t {chosen} -c config/server.properties")
         self.assertEqual(cluster_id(), chosen)
+
+
+class ClientPort(unittest.TestCase):
+    """A broker listens on its client port only when it can serve."""
+
+    def cluster(self, nodes):
+        cluster = self.enterContext(Cluster(nodes))
+        cluster.format()
+        return cluster
+
+    def send_first_requests(self, node, topic):
+        """Connects as soon as the node's port accepts, and checks the responses on that first connection."""
+        deadline = time.monotonic() + LIMIT
+        while True:
+            with contextlib.suppress(ConnectionRefusedError):
+                client = RawClient(node.port, timeout=LIMIT)
+                break
+            self.assertLess(time.monotonic(), deadline, node.tail())
+            time.sleep(0.001)
+        with client:
+            # This version omits fenced brokers.
+            brokers = client.call("DescribeCluster", 0)["Brokers"]
+            self.assertIn(node.number, [broker["BrokerId"] for broker in brokers])
+            topics = [{"Name": f"{topic}-{node.number}", "NumPartitions": 1, "ReplicationFactor": 1}]
+            (result,) = client.call("CreateTopics", 7, TimeoutMs=30_000, Topics=topics)["Topics"]
+            self.assertEqual(result["ErrorCode"], 0, result)
+
+    def start_and_send_first_requests(self, nodes, topic):
+        with concurrent.futures.ThreadPoolExecutor(len(nodes)) as pool:
+            for node in nodes:
+                node.start()
+            list(pool.map(lambda node: self.send_first_requests(node, topic), nodes))
+
+    def check_starts_and_restarts(self, size):
+        for _ in range(STARTS):
+            with Cluster(size) as cluster:
+                cluster.format()
+                nodes = list(cluster.nodes.values())
+                self.start_and_send_first_requests(nodes, "new")
+                for node in nodes:
+                    node.kill()
+                self.start_and_send_first_requests(nodes, "killed")
+                self.assertEqual(nodes[0].terminate(), 0)
+                self.start_and_send_first_requests(nodes[:1], "stopped")
+
+    def test_the_first_request_succeeds_after_a_start_or_restart_of_one_node(self):
+        self.check_starts_and_restarts(1)
+
+    def test_the_first_request_succeeds_after_a_start_or_restart_of_three_nodes(self):
+        self.check_starts_and_restarts(3)
+
+    def start_without_quorum(self, node):
+        def waits_for_a_controller():
+            try:
+                urllib.request.urlopen(f"http://127.0.0.1:{node.cluster.http_port(node.number)}/ready", timeout=5)
+            except urllib.error.HTTPError as response:
+                with response:
+                    return b"not registered with a controller" in response.read()
+            except OSError:
+                return False
+
+        node.start()
+        until(waits_for_a_controller, "the node waits for a controller")
+
+    def test_a_restarted_broker_refuses_connections_until_the_quorum_returns(self):
+        nodes = self.cluster(3).start().nodes
+        for node in nodes.values():
+            node.kill()
+        self.start_without_quorum(nodes[1])
+        self.assertTrue(port_is_free(nodes[1].port))
+        nodes[2].start()
+        self.send_first_requests(nodes[1], "returned")
+
+    def test_a_port_conflict_is_reported_without_a_quorum(self):
+        node = self.cluster(3).nodes[1]
+        with socket.create_server(("127.0.0.1", node.port)):
+            node.start()
+            self.assertEqual(node.process.wait(LIMIT), 1)
+        self.assertIn(f"127.0.0.1:{node.port} is in use by another process", node.tail())
+
+    def test_a_broker_exits_if_another_process_listens_on_its_port_first(self):
+        nodes = self.cluster(3).nodes
+        with socket.socket() as other:
+            # Sockets with this option can share a port until one of them listens.
+            other.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            other.bind(("127.0.0.1", nodes[1].port))
+            self.start_without_quorum(nodes[1])
+            other.listen()
+            nodes[2].start()
+            nodes[3].start()
+            self.assertEqual(nodes[1].process.wait(LIMIT), 1)
+        self.assertIn(f"127.0.0.1:{nodes[1].port} is in use by another process", nodes[1].tail())
+
+
+class FixtureTestCase(Page):
+    """A base class for tests whose fixtures keep their directories in `self.temporary`."""
+
+    def setUp(self):
+        super().setUp()
+        self.temporary = os.path.join(self.directory, "tmp")
+        os.mkdir(self.temporary)
+        self.environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
+        self.environment.update(TMPDIR=self.temporary, PATH=f"{self.directory}/.build/quick:{os.environ['PATH']}")
+
+    def processes(self):
+        """Returns the IDs of the running processes that have inherited the test's environment."""
+        found = []
+        for name in filter(str.isdigit, os.listdir("/proc")):
+            with contextlib.suppress(OSError), open(f"/proc/{name}/environ", "rb") as file:
+                if f"TMPDIR={self.temporary}".encode() in file.read().split(b"\0"):
+                    found.append(int(name))
+        return found
+
+    def assert_nothing_is_left(self):
+        until(lambda: not self.processes(), "all processes have ended")
+        self.assertEqual([name for name in os.listdir(self.temporary) if name.startswith("martlet-")], [])
+
+    def example(self, language, name):
+        """Writes the example of docs/test-fixtures.md to a file."""
+        with open(os.path.join(ROOT, "docs", "test-fixtures.md")) as page:
+            (code,) = re.findall(rf"(?ms)^```{language}\n(.*?)^```$", page.read())
+        self.write(name, code)
+        return code
+
+    def write(self, name, text):
+        with open(os.path.join(self.directory, name), "w") as file:
+            file.write(text)
+
+
+class Fixture(FixtureTestCase):
+    """`martlet up --fixture`."""
+
+    def start(self, *options, prefix=(), **more):
+        process = subprocess.Popen(
+            [*prefix, BINARY, "up", "--fixture", *options],
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            text=True,
+            env=self.environment,
+            **more,
+        )
+        self.enterContext(process)
+        self.addCleanup(process.kill)
+        return process
+
+    def description(self, process):
+        line = process.stdout.readline()
+        self.assertTrue(line, line or process.stderr.read())
+        return json.loads(line)
+
+    def test_a_fixture_prints_only_the_documented_line_and_deletes_its_directory_after_sigterm(self):
+        process = self.start()
+        cluster = self.description(process)
+        documented = json.loads(self.example("json", "example.json"))
+        self.assertEqual((list(cluster), list(cluster["nodes"][0])), (list(documented), list(documented["nodes"][0])))
+        self.assertEqual(os.path.dirname(cluster["directory"]), self.temporary)
+        self.assertEqual(cluster["bootstrapServers"], ",".join(node["address"] for node in cluster["nodes"]))
+        with RawClient(cluster["nodes"][2]["address"]) as client:
+            topics = [{"Name": "t", "NumPartitions": 1, "ReplicationFactor": 3}]
+            self.assertEqual(
+                client.call("CreateTopics", 7, TimeoutMs=30_000, Topics=topics)["Topics"][0]["ErrorCode"], 0
+            )
+        run("up", "--dir", cluster["directory"], "--freeze", "2")
+        process.terminate()
+        self.assertEqual((process.wait(LIMIT), process.stdout.read(), process.stderr.read()), (0, "", ""))
+        self.assert_nothing_is_left()
+
+    def test_the_ports_of_a_killed_node_stay_bound_until_the_node_restarts(self):
+        cluster = self.description(self.start("--nodes", "1"))
+        (node,) = cluster["nodes"]
+        with open(os.path.join(os.path.dirname(node["log"]), "server.properties")) as file:
+            ports = {int(port) for port in re.findall(r"(?m)(?:[A-Z]://|^http.listener=)127.0.0.1:(\d+)", file.read())}
+        self.assertEqual(len(ports), 3)
+        run("up", "--dir", cluster["directory"], "--kill", "1")
+        self.assertIn("not running", run("up", "--dir", cluster["directory"], "--freeze", "1", check=False).stderr)
+        for port in ports:
+            self.assertTrue(port_is_free(port), "the port refuses connections")
+            with socket.socket() as other, self.assertRaisesRegex(OSError, "in use"):
+                other.bind(("127.0.0.1", port))
+        run("up", "--dir", cluster["directory"], "--start", "1")
+        until(lambda: not any(map(port_is_free, ports)), "the node listens on the same ports")
+
+    def test_a_frozen_node_and_its_child_process_end_when_martlet_up_is_killed(self):
+        process = self.start("--nodes", "1")
+        cluster = self.description(process)
+        # The first request for the console starts the node's child process.
+        urllib.request.urlopen(cluster["nodes"][0]["httpUrl"], timeout=LIMIT).close()
+        (node,) = child_processes(process.pid)
+        (child,) = child_processes(node)
+        self.assertCountEqual(self.processes(), [process.pid, node, child])
+        run("up", "--dir", cluster["directory"], "--freeze", "1")
+        process.kill()
+        until(lambda: not self.processes(), "all processes have ended")
+
+    def test_a_fixture_ends_when_its_parent_is_killed(self):
+        parent = self.start("--nodes", "1", prefix=["sh", "-c", '"$@" & wait', "sh"])
+        self.description(parent)
+        parent.kill()
+        self.assert_nothing_is_left()
+
+    def test_a_fixture_ends_when_its_standard_output_is_closed(self):
+        process = self.start("--nodes", "1")
+        self.description(process)
+        process.stdout.close()
+        self.assertEqual(process.wait(LIMIT), 0)
+        self.assert_nothing_is_left()
+
+    def test_a_fixture_whose_node_does_not_start_prints_the_log_and_fails(self):
+        self.environment["KAFKA_OPTS"] = "-Djava.security.auth.login.config=missing-jaas.conf"
+        process = self.start("--nodes", "1")
+        self.assertEqual((process.wait(LIMIT), process.stdout.read()), (1, ""))
+        self.assertRegex(process.stderr.read(), r"(?m)^node 1: .*missing-jaas.conf")
+        self.assert_nothing_is_left()
+
+    def test_the_go_example_passes(self):
+        if shutil.which("go") is None or not os.path.isdir("/usr/share/gocode/src/github.com/Shopify/sarama"):
+            self.skipTest("Go or Sarama is not installed")
+        self.example("go", "orders_test.go")
+        script = "GO111MODULE=off GOPATH=/usr/share/gocode GOFLAGS= go test -v orders_test.go"
+        self.assertIn("--- PASS: TestAnOrderIsWritten", self.shell(script, timeout=400, env=self.environment))
+        self.assert_nothing_is_left()
+
+    def test_the_java_example_writes_a_record(self):
+        if reason := java_client.missing_prerequisite():
+            self.skipTest(reason)
+        self.example("java", "KafkaFixture.java")
+        command = " ".join(f"'{word}'" for word in java_client.command(self.directory, "KafkaFixture"))
+        self.assertEqual(self.shell(command, env=self.environment), "orders-0@0\n")
+        self.assert_nothing_is_left()
+
+
+# Tests that an application's author could write. `PytestPlugin` runs them in a pytest process of their own.
+APPLICATION_TESTS = """
+import os
+import signal
+import socket
+import subprocess
+
+import martlet
+import pytest
+from confluent_kafka import Consumer, Producer
+from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
+
+
+def write(cluster, value):
+    producer = Producer({"bootstrap.servers": cluster.bootstrap_servers, "transactional.id": "writer"})
+    producer.init_transactions(30)
+    producer.begin_transaction()
+    producer.produce("orders", value)
+    producer.commit_transaction(30)
+
+
+def read(cluster, count):
+    settings = {"bootstrap.servers": cluster.bootstrap_servers, "group.id": "reader", "auto.offset.reset": "earliest"}
+    consumer = Consumer(settings)
+    consumer.subscribe(["orders"])
+    values = [record.value() for record in consumer.consume(count, 30)]
+    consumer.close()
+    return values
+
+
+@pytest.mark.parametrize("value", [b"first", b"second"])
+def test_broker_is_empty_and_has_transactions_and_groups(kafka_broker, value):
+    with pytest.raises(martlet.ClusterError, match="no available leader"):
+        kafka_broker.leader_of("orders", timeout=0)
+    write(kafka_broker, value)
+    assert read(kafka_broker, 1) == [value]
+
+
+def test_broker_has_a_registry(kafka_broker):
+    registry = SchemaRegistryClient({"url": kafka_broker.schema_registry_url})
+    assert registry.register_schema("orders-value", Schema('"string"', "AVRO")) == 1
+
+
+def test_cluster_fails_over_from_a_frozen_and_from_a_killed_leader(kafka_cluster):
+    write(kafka_cluster, b"before")
+    frozen = kafka_cluster.leader_of("orders")
+    kafka_cluster.freeze(frozen)
+    address = (kafka_cluster.nodes[frozen].host, kafka_cluster.nodes[frozen].port)
+    socket.create_connection(address).close()
+    killed = kafka_cluster.leader_of("orders")
+    assert killed != frozen
+    kafka_cluster.resume(frozen)
+    kafka_cluster.kill(killed)
+    assert kafka_cluster.leader_of("orders") != killed
+    write(kafka_cluster, b"after")
+    assert read(kafka_cluster, 2) == [b"before", b"after"]
+
+
+def test_cluster_keeps_its_data_and_ports_when_all_nodes_restart(kafka_cluster):
+    write(kafka_cluster, b"kept")
+    for node in kafka_cluster.nodes:
+        kafka_cluster.kill(node)
+    for node in kafka_cluster.nodes:
+        kafka_cluster.restart(node)
+    for node in kafka_cluster.nodes.values():
+        socket.create_connection((node.host, node.port)).close()
+    assert read(kafka_cluster, 1) == [b"kept"]
+    with pytest.raises(martlet.ClusterError, match="no node 4"):
+        kafka_cluster.kill(4)
+
+
+def test_failure(kafka_cluster):
+    assert False
+
+
+def test_crash(kafka_broker):
+    pattern = os.path.dirname(kafka_broker.nodes[1].log)
+    os.kill(int(subprocess.check_output(["pgrep", "-f", pattern])), signal.SIGUSR1)
+    kafka_broker.restart(1)
+
+
+def test_killed_process_group(kafka_cluster):
+    os.killpg(0, signal.SIGKILL)
+"""
+
+
+class PytestPlugin(FixtureTestCase):
+    def pytest(self, selection=""):
+        """Runs pytest with the plug-in, checks that it leaves nothing behind, and returns its exit code and output."""
+        done = subprocess.run(
+            [sys.executable, "-m", "pytest", "-p", "martlet.pytest_plugin", "-k", selection, "test_application.py"],
+            cwd=self.directory,
+            env={
+                **self.environment,
+                "MARTLET_BINARY": BINARY,
+                "PYTHONPATH": os.path.join(ROOT, "docker", "packaging", "wheel"),
+                "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
+            },
+            capture_output=True,
+            text=True,
+            timeout=4 * LIMIT,
+            start_new_session=True,
+        )
+        self.assert_nothing_is_left()
+        return done.returncode, done.stdout + done.stderr
+
+    def application_tests(self, selection):
+        self.write("test_application.py", APPLICATION_TESTS)
+        return self.pytest(selection)
+
+    def test_the_python_examples_pass(self):
+        self.example("python", "test_application.py")
+        self.assertRegex(self.pytest()[1], "= 2 passed in")
+
+    def test_kafka_broker_is_a_new_node_with_transactions_groups_and_a_registry(self):
+        self.assertRegex(self.application_tests("test_broker_")[1], r"= 3 passed, \d+ deselected in")
+
+    def test_kafka_cluster_kills_freezes_and_restarts_nodes(self):
+        self.assertRegex(self.application_tests("test_cluster_")[1], r"= 2 passed, \d+ deselected in")
+
+    def test_a_failed_test_shows_the_log_of_every_node(self):
+        _, output = self.application_tests("test_failure")
+        for node in 1, 2, 3:
+            self.assertRegex(output, rf"(?s)- Martlet node {node} on port \d+ -.* started node={node} ")
+
+    def test_a_node_that_crashes_fails_the_test_at_teardown(self):
+        _, output = self.application_tests("test_crash")
+        self.assertRegex(
+            output, r"(?s)node 1 ended with code 138.*The log of node 1:.* 1 passed, \d+ deselected, 1 error"
+        )
+
+    def test_nothing_is_left_when_the_process_group_of_pytest_is_killed(self):
+        self.assertEqual(self.application_tests("test_killed_process_group")[0], -signal.SIGKILL)
 
 
 if __name__ == "__main__":

@@ -1,0 +1,5 @@
+"""Temporary Martlet clusters for tests. `martlet.pytest_plugin` provides them as pytest fixtures."""
+
+from .cluster import Cluster, ClusterError, Node
+
+__all__ = ["Cluster", "ClusterError", "Node"]
