@@ -7,6 +7,8 @@ import shutil
 import time
 import unittest
 
+from confluent_kafka import Producer
+
 import test_operations
 from cluster import Cluster, Node, run
 from pages import Page, play
@@ -30,11 +32,13 @@ def log_of(node):
 class DedicatedControllerTest(unittest.TestCase):
     """A base class for tests with one dedicated controller and several brokers."""
 
-    def start_cluster(self, brokers, directories=1, **settings):
+    def start_cluster(self, brokers, directories=1, broker_settings=None, **settings):
         self.cluster = Cluster(0)
         self.addCleanup(self.cluster.stop)
         self.controller = self.add_node(CONTROLLER, **settings)
-        self.brokers = [self.add_node(number, directories) for number in range(1, brokers + 1)]
+        self.brokers = [
+            self.add_node(number, directories, **(broker_settings or {})) for number in range(1, brokers + 1)
+        ]
         self.cluster.start(timeout=60)
 
     def add_node(self, number, directories=1, **settings):
@@ -106,6 +110,53 @@ class DamagedHeaders(DedicatedControllerTest):
 
     def test_a_raised_leader_epoch_in_two_batches_does_not_win_the_election(self):
         self.check_that_an_intact_replica_leads(flipped_byte=13, batches=[5, 6])
+
+
+class CompactionGaps(DedicatedControllerTest):
+    """An offset gap that a replica has copied from a compacted log looks like a flipped bit in a base offset."""
+
+    def offsets(self):
+        options = ("--from-beginning", "--timeout-ms", "3000", "--property", "print.offset=true")
+        read = self.tool("console-consumer", "--topic", "t", *options, check=False)
+        return [int(offset) for offset in re.findall(r"Offset:(\d+)", read)]
+
+    def write(self, *keys):
+        producer = Producer({"bootstrap.servers": self.address(1), "acks": "all"})
+        errors = []
+        for key in keys:
+            producer.produce("t", b"v", key, partition=0, on_delivery=lambda error, _: errors.append(error))
+            self.assertEqual(producer.flush(30), 0)
+        self.assertEqual(errors, [None] * len(keys))
+
+    def test_a_killed_replica_with_a_copied_gap_wins_the_election_against_a_stale_replica(self):
+        fast_compaction = {"log.cleaner.backoff.ms": 100, "log.flush.offset.checkpoint.interval.ms": 200}
+        self.start_cluster(3, broker_settings=fast_compaction, **LONG_TIMEOUT)
+        _, intact, stale = self.brokers
+        settings = ("cleanup.policy=compact", "segment.ms=3000", "min.cleanable.dirty.ratio=0.01")
+        options = [word for setting in settings for word in ("--config", setting)]
+        self.tool("topics", "--create", "--topic", "t", "--replica-assignment", "1", *options)
+        self.write(b"a", b"b", b"c", b"c")
+        # The next record rolls the segment, so that compaction can remove offset 2.
+        time.sleep(3.1)
+        self.write(b"z")
+        poll_until("the compaction", lambda: self.offsets() == [0, 1, 3, 4])
+        self.tool("configs", "--alter", "--topic", "t", "--add-config", "segment.ms=86400000")
+        plan = os.path.join(self.cluster.directory, "plan.json")
+        with open(plan, "w") as file:
+            json.dump({"version": 1, "partitions": [{"topic": "t", "partition": 0, "replicas": [2, 3]}]}, file)
+        self.tool("reassign-partitions", "--execute", "--reassignment-json-file", plan)
+        poll_until("the reassignment", lambda: sorted(self.partition()["isr"]) == [2, 3])
+        stale.terminate()
+        poll_until("a smaller ISR", lambda: self.partition()["isr"] == [2])
+        self.write(*(b"%d" % number for number in range(20)))
+        intact.kill()
+        poll_until("an offline partition", lambda: self.partition()["leader"] in (None, -1))
+        for broker in stale, intact:
+            broker.start()
+            broker.wait_ready(60)
+        poll_until("a full ISR", lambda: len(self.partition()["isr"]) == 2)
+        self.assertEqual(self.partition()["leader"], 2)
+        poll_until("all records", lambda: self.offsets() == [0, 1, *range(3, 25)])
 
 
 class RestoredSnapshots(DedicatedControllerTest):

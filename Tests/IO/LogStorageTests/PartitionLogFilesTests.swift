@@ -196,7 +196,7 @@ struct PartitionLogFilesTests {
         #expect(test.log.activeSegmentBaseOffset == 8_589_934_592)
         #expect(try test.readAll().map(\.baseOffset) == [0, 1, 2, 3, 8_589_934_592])
         try test.crashAndStart(keepEverything: true)
-        #expect(test.log.logEndOffset == 4, "without compaction, an offset gap means data loss")
+        #expect(test.log.logEndOffset == 8_589_934_593, "the log has recorded the offset gap")
     }
 
     @Test func `a batch larger than segment.bytes gets a segment of its own`() throws {

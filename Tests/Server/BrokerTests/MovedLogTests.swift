@@ -43,22 +43,3 @@ struct FutureReplicaResumeTests {
         #expect(try resumedEnd(of: 2..<4) == 0)
     }
 }
-
-@Suite("Moving a compacted log")
-struct MovedCompactedLogTests {
-    @Test
-    func
-        `a compacted log moved to another directory keeps its marker file until the next checkpoint`()
-        throws
-    {
-        let replica = try VirtualReplica(6, ["log.cleanup.policy=compact"])
-        let (partition, target) = (replica.partition, replica.directories[1])
-        partition.move(to: target)
-        replica.loop.run(.milliseconds(100))
-        let mark = "/other/orders-0/.martlet_copied.6"
-        #expect(partition.directory === target && replica.disk.exists(mark))
-        replica.shard.replicaManager.maintenance.recoveryPointsWritten(
-            [partition.name: 6], in: target.id, of: 0)
-        #expect(!replica.disk.exists(mark))
-    }
-}

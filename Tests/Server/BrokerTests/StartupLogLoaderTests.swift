@@ -86,10 +86,10 @@ struct LogLoadingTests {
         #expect(shard.replicaManager.partitions[PartitionKey(id, 0)]?.log.logEndOffset == 11)
     }
 
-    /// Regression test for simulation seed 771. No directory has a checkpoint entry for the log.
+    /// No directory has a checkpoint entry for the log.
     @Test(arguments: [true, false])
     func
-        `recovery keeps the offset gaps of a moved compacted log only if its move marker file exists`(
+        `recovery keeps a gap between segments without checkpoints only if a marker file records it`(
             isMarked: Bool
         ) throws
     {
@@ -102,7 +102,7 @@ struct LogLoadingTests {
             let batch = try VirtualReplica.batch(of: 1, from: Offset(base))
             disk.write(batch.array, to: "\(path)/000000000000000000\(base).log")
         }
-        if isMarked { disk.write([], to: "\(path)/.martlet_copied.21") }
+        if isMarked { disk.write([], to: "\(path)/.martlet_sparse.11.20") }
         _ = try start()
         #expect(
             shard.replicaManager.partitions[PartitionKey(id, 0)]?.log.logEndOffset

@@ -179,8 +179,7 @@ package final class NodeRestore {
         var configuration = LogConfiguration()
         configuration.reservesAhead = false
         if let segmentBytes, segmentBytes > 0 { configuration.segmentBytes = segmentBytes }
-        var history = LogCheckpointState(recoveryPoint: durableEnd)
-        history.allowsOffsetGaps = true
+        let history = LogCheckpointState(recoveryPoint: durableEnd)
         let log = try PartitionLog.open(
             partition.name, topicID: partition.topicID, in: path, configuration: configuration,
             history: history, on: fileSystem, now: now)

@@ -100,8 +100,8 @@ extension PartitionLog {
         }
         do throws(LogError) {
             try log.flush()
-            // The marker preserves the offset gaps of a compacted log until the checkpoint files list the log.
-            try log.writeCopyMarker()
+            // The checkpoint files do not list the restored log yet.
+            try log.recordGapsOfActiveSegment()
         } catch {
             log.closeWithoutSync()
             throw error

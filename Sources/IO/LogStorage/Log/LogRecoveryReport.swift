@@ -19,13 +19,8 @@ public struct LogRecoveryReport: Hashable, Sendable {
     public var setAside: [SetAsideEntry] = []
     /// True if recovery removed records because of damage that a power failure cannot explain.
     var hasRemovedCorruptRecords = false
-    /// The first offset after which a verified batch starts at a higher offset that differs in one bit. Either
-    /// compaction left that gap, or a flipped bit has raised the batch's base offset.
-    public var firstSuspiciousGap: Offset?
     /// The number of segments that were removed because they followed a truncation point or an offset gap.
     public var segmentsRemoved = 0
-    /// True if recovery found and accepted offset gaps between segments.
-    public var hasGaps = false
     /// True if the log ends below its synced records, or has lost corrupt records. A power failure cannot explain
     /// either loss.
     public var hasLostSyncedData = false

@@ -58,23 +58,13 @@ extension PartitionLog {
         // If writing the batch that contains the log start offset fails, the log starts at that batch's base offset.
         defer { logStartOffset = min(logStartOffset, logEndOffset) }
         if first.baseOffset < logEndOffset { try moveStart(to: first) }
-        let consecutiveEnd = headers.reduce(logEndOffset) { $0 + Int64($1.lastOffsetDelta) + 1 }
-        if consecutiveEnd < headers[headers.count - 1].nextOffset { try writeCompactedMarker() }
-        return try write(bytes[0..<whole], headers, now: now)
-    }
-
-    /// The name of the marker file of a log that has received compacted batches from another log.
-    static let compactedMarker = ".martlet_compacted"
-
-    /// Durably records that the log has offset gaps, so that recovery does not treat a gap as a corrupt base offset.
-    /// Blocks briefly on disk I/O, once per log.
-    private func writeCompactedMarker() throws(LogError) {
-        guard !hasCompactedRecords else { return }
-        try ensureFilesExist()
-        try onDisk { () throws(FileError) in
-            try fileSystem.createMarkerFile(Self.compactedMarker, in: directory)
+        var (expected, endAfterGap) = (logEndOffset, Offset?.none)
+        for header in headers {
+            if header.baseOffset > expected { endAfterGap = header.nextOffset }
+            expected = header.nextOffset
         }
-        hasCompactedRecords = true
+        if let endAfterGap { try recordGap(beforeBatchEndingAt: endAfterGap) }
+        return try write(bytes[0..<whole], headers, now: now)
     }
 
     private func checkedHeaders(

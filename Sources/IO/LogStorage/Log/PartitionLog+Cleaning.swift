@@ -135,7 +135,9 @@ extension PartitionLog {
         let segment = Segment(group.segmentInfo, in: directory, on: fileSystem, now: now)
         segments.replaceSubrange(first..<first + group.replaced.count, with: [segment])
         flushState.directoryChanges += 1
-        if job.isCompaction, let gap = group.segmentInfo.offsetGap { markers.insert(gap) }
+        if job.isCompaction, let gap = group.segmentInfo.offsetGap {
+            gaps.afterSegments.insert(gap)
+        }
         if group.producers != nil {
             try removeMarkers([SegmentMarker(.acceptedLoss, segment.offsets)])
         }

@@ -56,7 +56,7 @@ extension PartitionLog {
     ) throws(LogError) -> SegmentRewriteJob? {
         try checkOpen()
         guard cleaning == nil, let segment = segment(of: scan) else { return nil }
-        let isCompacted = isCompacted || cleanedUpTo > segment.baseOffset
+        let isCompacted = isCompacted || self.isCompacted(from: segment.baseOffset)
         if segment.isMissing {
             let task = try repairTask(
                 for: segment, isCompacted: isCompacted, acceptsLoss: acceptsLoss, now: now)

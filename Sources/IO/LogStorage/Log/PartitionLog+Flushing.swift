@@ -57,7 +57,9 @@ extension PartitionLog {
         if request.hasTopicID { flushState.isTopicIDUnsynced = false }
         if request.isCheckpoint {
             flushState.epochsSaved = max(flushState.epochsSaved, request.epochsChanged)
-            recoveryPoint = max(recoveryPoint, request.endOffset)
+            // A recovery point above an unconfirmed gap would make the next startup accept that gap.
+            let confirmedEnd = min(request.endOffset, gaps.firstUnconfirmed ?? request.endOffset)
+            recoveryPoint = max(recoveryPoint, confirmedEnd)
         }
         guard request.endOffset > durableOffset else { return false }
         durableOffset = request.endOffset

@@ -42,7 +42,8 @@ extension PartitionLog {
     /// false for the metadata log, which Raft truncates at a gap.
     func lacksRecords(_ segment: Segment, below nextOffset: Offset) -> Bool {
         partition != .metadata && segment.recordsEnd < nextOffset
-            && isSegmentSynced(upTo: nextOffset) && explainedEnd(of: segment) < nextOffset
+            && isSegmentSynced(upTo: nextOffset)
+            && gaps.explainedEnd(from: segment.recordsEnd) < nextOffset
     }
 
     // MARK: Detection
@@ -78,9 +79,7 @@ extension PartitionLog {
         if partition != .metadata, let first = syncedSegments?.lowerBound,
             max(first, logStart) < opened[0].baseOffset
         {
-            let deleted = Segment(
-                at: first, in: directory, on: fileSystem, isOnDisk: false, now: now)
-            let start = explainedEnd(of: deleted)
+            let start = gaps.explainedEnd(from: first)
             if start < opened[0].baseOffset {
                 try insertPlaceholder(start..<opened[0].baseOffset, at: 0, now: now)
             }
@@ -96,7 +95,7 @@ extension PartitionLog {
     func insertPlaceholder(
         after segment: Segment, producers: ProducerStateTable? = nil, now: Timestamp
     ) throws(LogError) {
-        let (start, end) = (explainedEnd(of: segment), segment.nextOffset)
+        let (start, end) = (gaps.explainedEnd(from: segment.recordsEnd), segment.nextOffset)
         guard start < end else { return }
         guard start > segment.baseOffset else { return try replaceWithPlaceholder(segment, now) }
         try segment.shorten(to: start, configuration)
@@ -213,7 +212,7 @@ extension PartitionLog {
         for placeholder: Segment, isCompacted: Bool, acceptsLoss: Bool, now: Timestamp
     ) throws(LogError) -> MissingRecordsRepairTask {
         var task = MissingRecordsRepairTask(
-            placeholder, logStart: logStartOffset, isCompacted: isCompacted || hasCompactedRecords,
+            placeholder, logStart: logStartOffset, isCompacted: isCompacted,
             epochs: epochs, configuration: configuration)
         guard acceptsLoss else { return task }
         let previous = segments.last { $0.baseOffset < placeholder.baseOffset && $0.size > 0 }

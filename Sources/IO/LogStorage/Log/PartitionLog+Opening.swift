@@ -43,8 +43,6 @@ extension PartitionLog {
         try log.load(names, history, now)
         // Write the topic id now. Otherwise a recreated topic with the same name would adopt this directory.
         if topicID != nil { try log.ensureFilesExist() }
-        // The next startup may not accept the offset gaps, so advance the recovery point past them.
-        if log.recoveryReport.hasGaps { try log.flush() }
         // Startup opens thousands of logs, and after a crash each holds a file descriptor until it is synced.
         if fileSystem.descriptorPressure > .ample { try log.complete(log.prepareFlush()) }
         log.releaseFiles()
@@ -88,10 +86,10 @@ extension PartitionLog {
         var history = checkpoints
         try loadLogStartMarker(names)
         history.logStartOffset = max(history.logStartOffset, markedLogStart ?? .zero)
-        hasCompactedRecords = names.contains(Self.compactedMarker)
+        gaps = OffsetGaps(history, highWatermark: salvagePolicy?.highWatermark ?? .zero)
+        try loadCompactedMarker(names)
         hasTieredMarker = names.contains(Self.tieredMarker)
         hasTruncationMarker = names.contains(Self.truncationMarker)
-        copiedUpTo = Self.copiedEnd(in: names)
         gapOffset = Self.gapOffset(in: names)
         // The previous process may have stopped before it reported the loss.
         recoveryReport.hasRemovedCorruptRecords = gapOffset != nil
@@ -103,7 +101,7 @@ extension PartitionLog {
             try detectMissingEnd(logStart: history.logStartOffset)
             try limitSyncedSegments(below: .zero)
             try startEmpty(at: history.logStartOffset, now)
-            return
+            return try forgetGaps(above: .zero)
         }
         segments = bases.map { base in
             Segment(
@@ -125,6 +123,8 @@ extension PartitionLog {
                 flushState.addUnsyncedForCheckpoint(file)
             }
         }
+        try forgetGaps(above: logEndOffset)
+        gapOffset = [gapOffset, gaps.firstUnconfirmed].compactMap { $0 }.min()
         refreshMarkers()
     }
 

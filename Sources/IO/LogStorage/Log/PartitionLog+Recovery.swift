@@ -31,14 +31,14 @@ extension PartitionLog {
             recoveryReport.wasRecovered = true
             let fileSize = try segment.resume(at: from)
             checkedFrom = min(checkedFrom ?? segment.nextOffset, segment.nextOffset)
-            let (epochsBefore, gapBefore) = (epochs, recoveryReport.firstSuspiciousGap)
+            let (epochsBefore, gapsBefore) = (epochs, gaps)
             switch try recover(segment, upTo: fileSize, next: next, history, now: now) {
             case .logContinues: index += 1
             case .logEnds:
                 try removeSegments(after: index)
                 return checkedFrom
             case .fileChanged:
-                (epochs, recoveryReport.firstSuspiciousGap) = (epochsBefore, gapBefore)
+                (epochs, gaps) = (epochsBefore, gapsBefore)
                 segments[index] = Segment(
                     at: segment.baseOffset, in: directory, on: fileSystem, isOnDisk: true,
                     hasTransactionIndex: fileSystem.exists(segment.path(.transactionIndex)),
@@ -119,15 +119,12 @@ extension PartitionLog {
             return next == nil ? .logContinues : .logEnds
         }
         guard let next else { return .logContinues }
-        let compactedEnd = max(history.cleanedUpTo, copiedUpTo ?? .zero)
-        let isGap =
-            segment.nextOffset < next && next > compactedEnd && !history.allowsOffsetGaps
-            && !(isSegmentSynced(upTo: next) && explainedEnd(of: segment) >= next)
-        guard segment.nextOffset <= next, !isGap else {
+        guard segment.nextOffset <= next,
+            gaps.isValid(betweenSegments: segment.nextOffset..<next, cleanedUpTo: cleanedUpTo)
+        else {
             try setAsideRemainder(failure)
             return .logEnds
         }
-        if segment.nextOffset < next { recoveryReport.hasGaps = true }
         return try seal(segment, next: next)
     }
 
@@ -151,11 +148,7 @@ extension PartitionLog {
                 isIrregular = true
             }
             updateEpochCache(of: header)
-            if header.baseOffset > expected,
-                (header.baseOffset.rawValue ^ expected.rawValue).nonzeroBitCount == 1
-            {
-                recoveryReport.firstSuspiciousGap = recoveryReport.firstSuspiciousGap ?? expected
-            }
+            if header.baseOffset > expected { gaps.recoveredEnd = header.nextOffset }
             beforeLast = last
             last = BatchHeaderRepair.VerifiedBatch(
                 position: position, header: header, expectedOffset: expected)
@@ -165,7 +158,9 @@ extension PartitionLog {
         let repair = BatchHeaderRepair(
             search: BatchSearch(file: try segment.file(), end: fileSize), position: position,
             expectedOffset: expected, preceding: [beforeLast, last].compactMap { $0 },
-            nextSegmentOffset: next)
+            nextSegmentOffset: next,
+            isNearOffsetGap: isCompacted(from: expected)
+                || last.map { $0.header.baseOffset > $0.expectedOffset } ?? false)
         return (checked, repair)
     }
 

@@ -68,15 +68,10 @@ extension PartitionLog {
         let closed = active
         let next = Segment(
             at: base, in: directory, on: fileSystem, isOnDisk: false, now: now)
-        if closed.size == 0 {
-            if closed.isOnDisk {
-                // Create the new file before removing the old one, so that a file name always records the log end
-                // offset.
-                try createSegmentFile(next)
-                try removeFiles(of: closed)
-            }
-            segments[segments.count - 1] = next
-            return
+        if base > logEndOffset {
+            // Even an empty segment needs its file, whose name records where the gap starts.
+            try createSegmentFile(closed)
+            try recordGaps(betweenSegments: [logEndOffset..<base])
         }
         // Sync the directory, so that a crash cannot keep the new segment but lose the previous one.
         if flushState.directorySynced < flushState.directoryChanges { try syncDirectory() }
@@ -85,7 +80,7 @@ extension PartitionLog {
             try syncing { () throws(FileError) in try file.sync() }
         }
         let files = try closed.seal()
-        try takeProducerSnapshot(at: closed.nextOffset)
+        if closed.size > 0 { try takeProducerSnapshot(at: closed.nextOffset) }
         flushState.addUnsynced(files, upTo: closed.nextOffset)
         closed.nextOffset = base
         segments.append(next)

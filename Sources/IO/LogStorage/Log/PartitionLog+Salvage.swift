@@ -72,21 +72,24 @@ extension PartitionLog {
     func repairSequence(
         from start: (position: Int, offset: Offset), _ failure: VerificationFailure
     ) throws(LogError) -> Bool {
-        guard canSalvage, let policy = salvagePolicy else { return false }
+        guard canSalvage else { return false }
         let history = failure.history
-        let checkpointedEnd = max(
-            history.recoveryPoint, policy.highWatermark, history.cleanedUpTo, copiedUpTo ?? .zero)
         let repair = BatchSequenceRepair(
             search: failure.search, nextSegmentOffset: failure.repair.nextSegmentOffset,
-            checkpointedEnd: hasCompactedRecords || history.allowsOffsetGaps
-                ? nil : checkpointedEnd,
-            checkpointedEpochs: checkpointedEpochs,
+            gaps: gaps, checkpointedEpochs: checkpointedEpochs,
             epochsExactBelow: failure.wasTruncated || history.allowsOffsetGaps
                 ? .zero : history.recoveryPoint)
-        guard let (patch, offset) = try repair.firstPatch(from: start.position, at: start.offset)
-        else { return false }
-        try apply(patch, at: offset, failure)
-        return true
+        guard let found = try repair.firstFinding(from: start.position, at: start.offset) else {
+            return false
+        }
+        switch found.finding {
+        case .corrupt(let patch):
+            try apply(patch, at: found.offset, failure)
+            return true
+        case .unconfirmedGap:
+            gaps.firstUnconfirmed = found.offset
+            return false
+        }
     }
 
     private func apply(
@@ -295,6 +298,9 @@ extension PartitionLog {
     /// on disk I/O.
     public func removeGapMarker() throws(LogError) {
         guard gapOffset != nil else { return }
+        // A leader's batches define the partition, so an unconfirmed gap becomes valid.
+        gaps.firstUnconfirmed = nil
+        refreshMarkers()
         // A power failure must not undo the truncation once the marker is gone.
         try complete(prepareFlush())
         for entry in try onDisk({ () throws(FileError) in try fileSystem.list(directory) })

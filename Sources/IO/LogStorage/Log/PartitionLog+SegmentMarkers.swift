@@ -15,6 +15,8 @@ extension PartitionLog {
             try removeMarkers(markers)
             try syncDirectory()
         }
+        gaps.afterSegments = markers.filter { $0.kind == .offsetGap }
+        markers.subtract(gaps.afterSegments)
         // A power failure during a rename may have left two ranges. Their intersection is valid in any case.
         let ranges = markers.filter { $0.kind == .syncedSegments }
         guard let marker = ranges.max() else { return }
@@ -31,16 +33,6 @@ extension PartitionLog {
     /// Returns true if the sealed segment that ends at `nextOffset` is known to have been synced completely.
     func isSegmentSynced(upTo nextOffset: Offset) -> Bool {
         syncedSegments.map { $0.lowerBound < nextOffset && nextOffset <= $0.upperBound } ?? false
-    }
-
-    /// Returns the offset up to which the batches of `segment`, and the valid offset gaps that follow them, reach.
-    func explainedEnd(of segment: Segment) -> Offset {
-        var end = segment.recordsEnd
-        while let gap = markers.filter({ $0.kind == .offsetGap && $0.offsets.contains(end) }).max()
-        {
-            end = gap.offsets.upperBound
-        }
-        return end
     }
 
     /// Durably ends `syncedSegments` at `end`. Call this before the segments from `end` on are changed.
@@ -98,6 +90,7 @@ extension PartitionLog {
     /// Makes the markers describe the current segments. Syncs the directory only for a new offset gap, which
     /// compaction has not recorded itself.
     private func updateMarkers() throws(LogError) {
+        try recordAcceptedGaps()
         try extendSyncedSegments()
         let indexes = segments.filter { $0.transactionIndex.storedCount > 0 }.map {
             SegmentMarker(
@@ -109,12 +102,13 @@ extension PartitionLog {
         }
         // Segment files that are being deleted, or that an operator restores, still need their markers.
         guard !hasMissingRecords, removals.allSatisfy(\.isRenamed) else { return }
-        let gaps = segments.filter { $0.recordsEnd < $0.nextOffset }
-        try removeMarkers(
-            markers.subtracting(indexes).filter { marker in
-                marker.kind != .offsetGap
-                    || !gaps.contains { marker.offsets.overlaps($0.recordsEnd..<$0.nextOffset) }
-            })
+        let unused = segments.filter { $0.recordsEnd < $0.nextOffset }.map {
+            $0.recordsEnd..<$0.nextOffset
+        }
+        let obsolete = gaps.afterSegments.filter { gap in
+            !unused.contains { gap.offsets.overlaps($0) }
+        }
+        try removeMarkers(markers.subtracting(indexes).union(obsolete))
     }
 
     private func extendSyncedSegments() throws(LogError) {
@@ -127,13 +121,6 @@ extension PartitionLog {
         guard let end = segments.last(where: { $0.isOnDisk && $0.baseOffset <= limit })?.baseOffset,
             end > synced.upperBound
         else { return }
-        let gaps = segments.filter {
-            $0.nextOffset > synced.upperBound && $0.nextOffset <= end && !$0.isMissing
-                && $0.recordsEnd < $0.nextOffset && explainedEnd(of: $0) < $0.nextOffset
-        }.map { SegmentMarker(.offsetGap, $0.recordsEnd..<$0.nextOffset) }
-        for gap in gaps { try gap.create(in: directory, on: fileSystem) }
-        if !gaps.isEmpty { try syncDirectory() }
-        markers.formUnion(gaps)
         try setSyncedSegments(from: synced.lowerBound, to: end)
     }
 
@@ -141,6 +128,7 @@ extension PartitionLog {
         for marker in removed.sorted() {
             try removeIfPresent(marker.path(in: directory))
             markers.remove(marker)
+            gaps.afterSegments.remove(marker)
         }
     }
 }

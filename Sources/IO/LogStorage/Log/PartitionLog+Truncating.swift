@@ -15,7 +15,7 @@ extension PartitionLog {
     static let truncationMarker = ".martlet_cut"
 
     /// Removes all records at and above `offset`. If `offset` is inside a batch, the whole batch is removed. If it
-    /// is among missing records, the log ends before them.
+    /// is among missing records or follows an offset gap, the log ends with the preceding batch.
     ///
     /// Returns true if any records were removed. Blocks briefly on disk I/O if segments are deleted.
     ///
@@ -59,6 +59,7 @@ extension PartitionLog {
         updateStateAfterTruncation(to: logEndOffset)
         if let file = active.openLogFile { flushState.addUnsynced([file], upTo: logEndOffset) }
         try truncateProducers(to: logEndOffset, now: now)
+        try forgetGaps(above: logEndOffset)
         return true
     }
 
@@ -106,6 +107,7 @@ extension PartitionLog {
         flushState.epochsChanged += 1
         try removeSnapshots()
         producers?.truncateFully(at: offset)
+        try forgetGaps(above: .zero)
         guard isOnDisk, isDirectoryDurable else { return }
         _ = try writeEpochs(isDurable: true)
         try syncDirectory()
@@ -182,6 +184,8 @@ extension Segment {
         if position == 0 { firstTimestamp = nil }
         try recoverTailState()
         nextOffset = end
-        recents.record(end, at: position)
+        // No file records a log end offset within an offset gap, so a restart would report the gap as lost records.
+        if recordsEnd < end, let last = try findRecordsEnd() { nextOffset = last.offset }
+        recents.record(nextOffset, at: position)
     }
 }

@@ -67,8 +67,8 @@ public final class PartitionLog {
     var openingProgress: ((Int) -> Void)?
     /// The policy for corrupt data during recovery, or nil if recovery discards that data.
     var salvagePolicy: SalvagePolicy?
-    /// The first offset at which recovery replaced corrupt records with an empty batch, or nil if there is no such gap.
-    /// Another replica may have the records, so a follower must truncate here before it fetches.
+    /// The first offset at which recovery replaced corrupt records with an empty batch or could not confirm a batch, or
+    /// nil if there is none. Another replica may have the records, so a follower must truncate here before it fetches.
     public internal(set) var gapOffset: Offset?
 
     /// The highest recovery point that the checkpoint file may contain, as reported by the log's owner.
@@ -78,12 +78,8 @@ public final class PartitionLog {
     public internal(set) var minCheckpointedRecoveryPoint: Offset
     /// True if the log's directory may contain the marker file that records an intentional truncation.
     var hasTruncationMarker = false
-    /// The offset up to which this log was completely copied from another log directory, or nil if it has no copy
-    /// marker file. See `writeCopyMarker`.
-    var copiedUpTo: Offset?
-
-    /// True if the log has the marker file which records that it has received batches with offset gaps.
-    var hasCompactedRecords = false
+    /// The evidence that decides which offset gaps are valid.
+    var gaps = OffsetGaps()
     /// The offset in the name of the log start marker, or nil if the log has no such file. See `persistLogStart`.
     var markedLogStart: Offset?
 
@@ -91,7 +87,7 @@ public final class PartitionLog {
     var syncedSegments: Range<Offset>?
     /// The offset up to which the segments had been synced, if the log ended below that offset when it was opened.
     public internal(set) var missingUpTo: Offset?
-    /// The log's other segment markers.
+    /// The segment markers for transaction indexes and accepted losses.
     var markers: Set<SegmentMarker> = []
     /// True if the last update of the segment markers failed.
     var areMarkersStale = false

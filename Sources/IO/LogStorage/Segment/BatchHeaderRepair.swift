@@ -60,6 +60,9 @@ struct BatchHeaderRepair {
     let preceding: [VerifiedBatch]
     /// The base offset of the next segment, or nil for the last segment.
     let nextSegmentOffset: Offset?
+    /// True if an offset gap may precede the batch at `position` or its predecessor. `expectedOffset` alone then does
+    /// not determine the batch's base offset.
+    var isNearOffsetGap = false
 
     /// Returns the patch that repairs the batch at `position` or its predecessor. Returns nil if a single corrupt field
     /// does not explain the failed verification.
@@ -154,7 +157,8 @@ struct BatchHeaderRepair {
             next?.baseOffset ?? (range.upperBound == search.end ? nextSegmentOffset : nil)
         let isConfirmed =
             nextOffset.map { $0 - expectedOffset == Int64(lastOffsetDelta) + 1 }
-            ?? ((baseOffset.rawValue ^ expectedOffset.rawValue).nonzeroBitCount == 1)
+            ?? (!isNearOffsetGap
+                && (baseOffset.rawValue ^ expectedOffset.rawValue).nonzeroBitCount == 1)
         return isConfirmed ? Patch(range, at: Field.baseOffset, expectedOffset.rawValue) : nil
     }
 

@@ -15,6 +15,14 @@ struct BatchSequenceRepair {
     /// An increase of the leader epoch that is too large to be real if it also differs in at most two bits.
     private static let implausibleEpochIncrease: Int64 = 256
 
+    /// The result of examining a batch that does not continue the sequence.
+    enum Finding {
+        /// A header field is corrupt, and the patch restores it.
+        case corrupt(Patch)
+        /// The batch follows a gap whose verdict is `unconfirmed`. The batch must not be changed.
+        case unconfirmedGap
+    }
+
     private struct Batch {
         let position: Int
         let header: RecordBatchHeader
@@ -27,9 +35,7 @@ struct BatchSequenceRepair {
     let search: BatchSearch
     /// The base offset of the next segment, or nil for the last segment.
     let nextSegmentOffset: Offset?
-    /// The highest offset that the checkpoint files have for the log. Nil if compaction may have left an offset gap
-    /// above that offset.
-    let checkpointedEnd: Offset?
+    let gaps: OffsetGaps
     /// The contents of the leader epoch checkpoint, which are exact below `epochsExactBelow`.
     let checkpointedEpochs: LeaderEpochCache
     let epochsExactBelow: Offset
@@ -44,29 +50,29 @@ struct BatchSequenceRepair {
         (1...2).contains((first.rawValue ^ second.rawValue).nonzeroBitCount)
     }
 
-    /// Returns the patch for the first corrupt field from `position` on, and the offset of the patched batch.
+    /// Returns the first finding from `position` on, and the offset that the affected batch should have.
     ///
     /// - Parameter start: The offset that the batch at `position` should have.
-    func firstPatch(from position: Int, at start: Offset) throws(LogError) -> (
-        patch: Patch, offset: Offset
+    func firstFinding(from position: Int, at start: Offset) throws(LogError) -> (
+        finding: Finding, offset: Offset
     )? {
         var scanner = BatchScanner(
             search.file, from: position, to: search.end, window: LogLimits.scanWindow)
         var (expected, previous, previousPosition) = (start, LeaderEpoch?.none, position)
         while let header = try scanner.header() {
             let batch = Batch(position: scanner.position, header: header)
-            var patch: Patch?
+            var finding: Finding?
             if header.baseOffset != expected {
-                patch = try offsetPatch(run(from: batch), expected: expected, after: previous)
+                finding = try offsetFinding(run(from: batch), expected: expected, after: previous)
             } else if batch.epoch != previous
                 || batch.epoch != checkpointedEpoch(at: expected) ?? batch.epoch
             {
-                patch = try epochPatch(run(from: batch), after: previous)
+                finding = try epochPatch(run(from: batch), after: previous).map { .corrupt($0) }
             }
-            if let patch {
+            if let finding {
                 // The expected offset depends on the preceding batch, so both batches need a valid CRC.
                 guard try search.validHeader(at: previousPosition) != nil else { return nil }
-                return try search.validHeader(at: batch.position).map { _ in (patch, expected) }
+                return try search.validHeader(at: batch.position).map { _ in (finding, expected) }
             }
             guard header.baseOffset >= expected else { return nil }
             (expected, previous, previousPosition) = (
@@ -92,27 +98,29 @@ struct BatchSequenceRepair {
 
     /// Numbers the batches consecutively from `expected`. If a later batch or the next segment starts at the offset
     /// that this numbering reaches, the run cannot follow an offset gap, so its first offset is corrupt.
-    private func offsetPatch(
+    private func offsetFinding(
         _ run: [Batch], expected: Offset, after previous: LeaderEpoch?
-    ) throws(LogError) -> Patch? {
+    ) -> Finding? {
         let first = run[0]
         // A batch with a lower epoch is stale data from a truncation that a power failure undid.
         guard first.epoch >= previous ?? .none else { return nil }
-        let patch = Patch(first.bytes, at: Field.baseOffset, expected.rawValue)
+        let corrupt = Finding.corrupt(Patch(first.bytes, at: Field.baseOffset, expected.rawValue))
         var end = expected + first.offsetCount
         for batch in run.dropFirst() {
-            if batch.header.baseOffset == end { return batch.epoch >= first.epoch ? patch : nil }
+            if batch.header.baseOffset == end { return batch.epoch >= first.epoch ? corrupt : nil }
             end = end + batch.offsetCount
         }
         if let nextSegmentOffset {
             return run.last?.bytes.upperBound == search.end && end == nextSegmentOffset
-                ? patch : nil
+                ? corrupt : nil
         }
-        // Nothing follows the run, so only the checkpoints could show that the log has reached the higher offsets.
-        guard let checkpointedEnd, checkpointedEnd <= end, run.count <= Self.maxRunLength,
-            first.header.baseOffset > expected
-        else { return nil }
-        return patch
+        guard run.count <= Self.maxRunLength, first.header.baseOffset > expected else { return nil }
+        // Nothing follows the run that could confirm or contradict the gap.
+        switch gaps.verdict(beforeBatchEndingAt: first.header.nextOffset) {
+        case .valid: return nil
+        case .corrupt: return corrupt
+        case .unconfirmed: return .unconfirmedGap
+        }
     }
 
     private func checkpointedEpoch(at offset: Offset) -> LeaderEpoch? {

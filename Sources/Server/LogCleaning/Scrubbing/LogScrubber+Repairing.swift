@@ -163,6 +163,6 @@ extension LogScrubber {
 
     private func isCompacted(_ run: SegmentScrub) -> Bool {
         run.partition.settings.cleaning != nil
-            || run.partition.log.cleanedUpTo > run.scan.baseOffset
+            || run.partition.log.isCompacted(from: run.scan.baseOffset)
     }
 }

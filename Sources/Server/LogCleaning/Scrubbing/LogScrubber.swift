@@ -257,7 +257,7 @@ final class LogScrubber {
         let partition = run.partition
         // Compacted logs are not compared, because each replica compacts independently.
         guard case .follower(let leader) = partition.role, partition.settings.cleaning == nil,
-            partition.log.cleanedUpTo <= run.scan.baseOffset
+            !partition.log.isCompacted(from: run.scan.baseOffset)
         else { return scrubNext(in: partition.directory) }
         let connections =
             connections[partition.directory.id] ?? ReplicaConnectionPool(replicaManager.context)

@@ -248,7 +248,6 @@ package final class FutureReplica {
     private func catchUpAndSwap() throws(LogError) {
         let source = partition.log
         guard state == .copying else {
-            if partition.mayHaveGaps { try log.writeCopyMarker() }
             let left = withSourceLog { () throws(LogError) in
                 try partition.writeMoveMarker(to: directory)
                 let id = UUID.random { partition.context.node.world.entropy.next() }

@@ -78,7 +78,6 @@ package final class LogMaintenance: LogMaintainer {
             }
             do throws(LogError) {
                 try partition.log.removeTruncationMarker()
-                try partition.log.removeCopyMarker()
             } catch {
                 partition.storageFailed(error)
             }

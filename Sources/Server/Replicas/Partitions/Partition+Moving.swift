@@ -106,16 +106,15 @@ extension Partition {
         }
     }
 
-    /// True if the log is compacted now or was compacted earlier, so its offsets may have gaps.
-    var mayHaveGaps: Bool { settings.cleaning != nil || log.cleanedUpTo > log.logStartOffset }
-
     /// Prepares a future log left by a previous broker process for reuse. Empties it if it may no longer match the
     /// current log.
     private func prepareFutureLogForReuse(_ copy: PartitionLog) throws(LogError) -> PartitionLog {
         copy.configuration = settings.log
-        try copy.removeCopyMarker()
         // The log may have been compacted while the copy was not being updated.
-        if mayHaveGaps || !copy.missingRecords.isEmpty || !sharesPrefix(with: copy) {
+        let isCompacted =
+            settings.cleaning != nil
+            || [log, copy].contains { $0.isCompacted(from: $0.logStartOffset) }
+        if isCompacted || !copy.missingRecords.isEmpty || !sharesPrefix(with: copy) {
             try copy.truncateFully(andStartAt: log.logStartOffset, now: context.loop.wallTime)
         }
         return copy
