@@ -109,6 +109,25 @@ struct NewVoterTests {
         #expect(quorum.nodes[leader].raft?.voters.contains(quorum.key(replaced)) == true)
     }
 
+    /// `distance` selects the voter to remove: the leader (0), the stopped voter (1) or the running follower (2).
+    @Test(arguments: [0, 1, 2])
+    func `the leader removes a voter only if a majority of the remaining voters is fetching`(
+        distance: Int
+    ) throws {
+        var (quorum, leader) = try quorumWithRecords(isDynamic: true, seed: 1)
+        let removed = quorum.key((leader + distance) % 3)
+        quorum.crash((leader + 1) % 3)
+        quorum.run(for: .seconds(10))
+        let request = quorum.remove(removed, at: leader)
+        quorum.run(for: .seconds(10))
+        let response = try #require(quorum.adminResponses[request])
+        let isSafe = distance == 1
+        #expect(response.error == (isSafe ? ErrorCode.none : .requestTimedOut))
+        #expect(isSafe || response.message?.contains("would stop the quorum") == true)
+        #expect(quorum.leader == leader)
+        #expect(quorum.nodes[leader].raft?.voters.contains(removed) == !isSafe)
+    }
+
     @Test func `a new voter has caught up only when its log is durable up to the high watermark`()
         throws
     {
