@@ -384,10 +384,9 @@ class Fixture(FixtureTestCase):
         self.assert_nothing_is_left()
 
     def test_a_fixture_whose_node_does_not_start_prints_the_log_and_fails(self):
-        self.environment["KAFKA_OPTS"] = "-Djava.security.auth.login.config=missing-jaas.conf"
-        process = self.start("--nodes", "1")
+        process = self.start("--nodes", "1", "--override", "num.partitions=0")
         self.assertEqual((process.wait(LIMIT), process.stdout.read()), (1, ""))
-        self.assertRegex(process.stderr.read(), r"(?m)^node 1: .*missing-jaas.conf")
+        self.assertRegex(process.stderr.read(), r"(?m)^node 1: .*num.partitions")
         self.assert_nothing_is_left()
 
     def test_the_go_example_passes(self):
@@ -448,6 +447,11 @@ def test_broker_is_empty_and_has_transactions_and_groups(kafka_broker, value):
 def test_broker_has_a_registry(kafka_broker):
     registry = SchemaRegistryClient({"url": kafka_broker.schema_registry_url})
     assert registry.register_schema("orders-value", Schema('"string"', "AVRO")) == 1
+
+
+def test_broker_with_an_invalid_setting_does_not_start():
+    with pytest.raises(martlet.ClusterError, match="(?s)did not start.*node 1: .*num.partitions"):
+        martlet.Cluster(nodes=1, settings={"num.partitions": "0"})
 
 
 def test_cluster_fails_over_from_a_frozen_and_from_a_killed_leader(kafka_cluster):
@@ -522,7 +526,7 @@ class PytestPlugin(FixtureTestCase):
         self.assertRegex(self.pytest()[1], "= 2 passed in")
 
     def test_kafka_broker_is_a_new_node_with_transactions_groups_and_a_registry(self):
-        self.assertRegex(self.application_tests("test_broker_")[1], r"= 3 passed, \d+ deselected in")
+        self.assertRegex(self.application_tests("test_broker_")[1], r"= 4 passed, \d+ deselected in")
 
     def test_kafka_cluster_kills_freezes_and_restarts_nodes(self):
         self.assertRegex(self.application_tests("test_cluster_")[1], r"= 2 passed, \d+ deselected in")

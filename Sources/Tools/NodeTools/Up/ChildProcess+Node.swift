@@ -7,16 +7,16 @@ extension ChildProcess {
     /// The kernel kills the node when the thread that started the node exits (`HostProcess.endWithParent`). The node is
     /// therefore started by the thread that waits for it.
     static func start(
-        _ node: LocalClusterLayout.Node, program: String,
+        _ node: LocalClusterLayout.Node, program: String, overrides: [String],
         exited: @escaping @Sendable (Int32) -> Void
     ) async throws(Errno) -> ChildProcess {
         // A shell redirects the output to the node's log and then executes the server.
         let script =
             "export \(UpCommand.supervisorVariable)=\(HostProcess.id); "
             + "log=$1; shift; exec \"$@\" >>\"$log\" 2>&1 </dev/null"
-        let arguments = [
-            "sh", "-c", script, "martlet", node.log, program, "server-start", node.configuration,
-        ]
+        let arguments =
+            ["sh", "-c", script, "martlet", node.log, program, "server-start", node.configuration]
+            + overrides.flatMap { ["--override", $0] }
         let result: Result<ChildProcess, Errno> = await withCheckedContinuation { continuation in
             do throws(Errno) {
                 try SystemThread(name: "node-\(node.id)") {

@@ -8,7 +8,7 @@ extension LocalClusterLayout {
     /// The number of lines of each node's log that a failed start prints.
     private static let logTailLines = 20
 
-    /// Returns the document that tells the test where the cluster runs.
+    /// Returns the JSON document with the addresses and the files of the cluster.
     func fixtureDocument(hasRegistry: Bool) -> JSONValue {
         let descriptions = zip(nodes, servers).map { node, address -> JSONValue in
             [

@@ -38,6 +38,8 @@ struct LocalClusterSupervisor {
 
     private let plan: LocalClusterLayout
     private let program: String
+    /// The `property=value` pairs that override the nodes' configuration files.
+    private let overrides: [String]
     private let host: ToolContext
     private let runtime: ClientRuntime
     private let registry: LocalSchemaRegistry
@@ -53,9 +55,13 @@ struct LocalClusterSupervisor {
     private var isStopping = false
     private var exitCode = ExitCode.success
 
-    init(plan: LocalClusterLayout, program: String, host: ToolContext, runtime: ClientRuntime) {
+    init(
+        plan: LocalClusterLayout, program: String, overrides: [String], host: ToolContext,
+        runtime: ClientRuntime
+    ) {
         self.plan = plan
         self.program = program
+        self.overrides = overrides
         self.host = host
         self.runtime = runtime
         registry = LocalSchemaRegistry(plan)
@@ -172,7 +178,8 @@ struct LocalClusterSupervisor {
     ) async throws(ToolFailure) -> ChildProcess {
         let feed = events.continuation
         do {
-            let process = try await ChildProcess.start(node, program: program) {
+            let process = try await ChildProcess.start(node, program: program, overrides: overrides)
+            {
                 feed.yield(.exited(node, code: $0))
             }
             nodes[node.id] = .running(process)

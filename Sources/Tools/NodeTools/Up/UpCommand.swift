@@ -27,6 +27,7 @@ package enum UpCommand: Tool {
             "fixture",
             "Run a cluster for a test, on free ports and in a temporary directory, until the parent "
                 + "process exits. Print one line of JSON when the cluster is ready."),
+        Flag("override", .values("property=value"), "Override a setting on every node."),
         Flag("tiered", "Enable tiered storage, with the directory remote-storage in --dir."),
         Flag("kill", .value("node"), "Kill a node of the cluster that runs in --dir (SIGKILL)."),
         Flag("start", .value("node"), "Restart a stopped node of the cluster that runs in --dir."),
@@ -119,7 +120,8 @@ package enum UpCommand: Tool {
         try plan.prepare(host, entropy: runtime.entropy, now: SystemClock.wall())
         if arguments.has("tiered") { try plan.enableTieredStorage(host) }
         var supervisor = LocalClusterSupervisor(
-            plan: plan, program: program, host: host, runtime: runtime)
+            plan: plan, program: program, overrides: arguments.values("override"), host: host,
+            runtime: runtime)
         return await supervisor.run()
     }
 

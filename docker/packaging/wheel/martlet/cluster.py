@@ -44,8 +44,8 @@ class Node:
 class Cluster:
     """A cluster of `nodes` nodes on free ports and in a temporary directory. The node IDs start at 1.
 
-    The constructor returns when the cluster is ready. The cluster ends with `stop`, at the end of a `with` block, or
-    when this process exits.
+    `settings` overrides broker settings on every node. The constructor returns when the cluster is ready. The cluster
+    ends with `stop`, at the end of a `with` block, or when this process exits.
     """
 
     #: The clusters that this process has started and not stopped yet.
@@ -56,14 +56,15 @@ class Cluster:
     #: The nodes by their ID.
     nodes: dict[int, Node]
 
-    def __init__(self, nodes: int = 3) -> None:
+    def __init__(self, nodes: int = 3, settings: dict[str, str] | None = None) -> None:
         self._binary = binary.path()
         self._errors = tempfile.TemporaryFile("a+", errors="replace")
         # The IDs of the nodes that are killed or frozen.
         self._unavailable: set[int] = set()
+        overrides = [f"--override={name}={value}" for name, value in (settings or {}).items()]
         # In a session of its own, `martlet up` outlives a signal to the test's process group and deletes its directory.
         self._process = subprocess.Popen(
-            [self._binary, "up", "--fixture", "--nodes", str(nodes)],
+            [self._binary, "up", "--fixture", "--nodes", str(nodes), *overrides],
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=self._errors,
