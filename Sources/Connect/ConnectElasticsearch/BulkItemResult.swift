@@ -10,11 +10,6 @@ enum BulkItemResult: Hashable {
     /// The operation has failed for a reason other than its document, such as an overloaded node or a closed index.
     case failed(ConnectError)
 
-    private static let malformedErrorTypes = [
-        "mapper_parsing_exception", "document_parsing_exception", "illegal_argument_exception",
-        "strict_dynamic_mapping_exception", "action_request_validation_exception",
-    ]
-
     /// - Parameter item: An element of the response's array `items`.
     init(_ item: JSONValue, of operation: BulkOperation) {
         let fields = item[operation.action.rawValue]
@@ -27,7 +22,7 @@ enum BulkItemResult: Hashable {
             // Use the last match, because the reason starts with the document ID, which could contain the same words.
             let text = error.reason.split(separator: "current version [").dropFirst().last
             self = .conflict(storedVersion: text.flatMap { Int64($0.prefix { $0 != "]" }) })
-        } else if status == 400, Self.malformedErrorTypes.contains(error.type) {
+        } else if error.isCausedByDocument {
             self = .rejected(RecordRejection(.malformed, "The server returned \(error)."))
         } else {
             self = .failed(error.connectError(action: "write to \(operation.target)"))
@@ -38,6 +33,16 @@ enum BulkItemResult: Hashable {
 /// An error in a response of Elasticsearch or OpenSearch.
 struct ElasticsearchError: Error, CustomStringConvertible {
     private static let reasonLengthMax = 500
+    private static let documentErrorTypes = [
+        "mapper_parsing_exception", "document_parsing_exception",
+        "strict_dynamic_mapping_exception",
+    ]
+    /// The beginnings of the reasons with which an `illegal_argument_exception` refers to the fields of a document. The
+    /// server also uses that type for errors of the target, such as an alias without a write index.
+    private static let documentReasonPrefixes = [
+        "Document contains at least one immense term", "DocValuesField ", "mapper [",
+        "can't merge a non object mapping", "object field starting or ending with",
+    ]
 
     let status: Int
     /// The error type, such as `index_not_found_exception`. It is empty if the response names no type.
@@ -52,6 +57,14 @@ struct ElasticsearchError: Error, CustomStringConvertible {
 
     /// True if the same request may succeed later. HTTP 409 is retriable, because concurrent updates cause that status.
     var isRetriable: Bool { [408, 409, 429].contains(status) || status >= 500 }
+
+    /// True if the contents of a document are known to have caused the error. Any other error belongs to the target.
+    var isCausedByDocument: Bool {
+        guard status == 400 else { return false }
+        return type == "illegal_argument_exception"
+            ? Self.documentReasonPrefixes.contains { reason.hasPrefix($0) }
+            : Self.documentErrorTypes.contains(type)
+    }
 
     var description: String {
         // The reason of a mapping conflict ends with the field's value, which does not belong in a status or a log.

@@ -54,6 +54,8 @@ struct RecordRejection: Error, Hashable {
         case malformed
         /// The record is a tombstone that identifies no document. The task always skips such a record.
         case deletionWithoutID
+        /// The record's topic has no usable index. No setting skips the record, because its contents are not the cause.
+        case noTarget
     }
 
     let kind: Kind
@@ -157,7 +159,7 @@ struct BulkOperationBuilder {
         if let resourcesByTopic {
             guard let resource = resourcesByTopic[topic] else {
                 throw RecordRejection(
-                    .invalid,
+                    .noTarget,
                     "topic.to.external.resource.mapping has no entry for the topic \(topic).")
             }
             name = resource
@@ -174,7 +176,7 @@ struct BulkOperationBuilder {
             !name.utf8.contains(where: #"\/*?"<>| ,#:"#.utf8.contains)
         else {
             throw RecordRejection(
-                .invalid,
+                .noTarget,
                 "'\(name.prefix(Self.indexNameBytesMax))' is not a valid name for an index.")
         }
         return name

@@ -229,6 +229,10 @@ final class ElasticsearchSinkTask: SinkTask {
             case .malformed:
                 malformedBehavior == .fail ? "behavior.on.malformed.documents=warn" : nil
             case .deletionWithoutID: nil
+            case .noTarget:
+                throw ConnectError(
+                    .fatal, message,
+                    remedy: "Assign an index to the topic with topic.to.external.resource.mapping.")
             }
         if let skippingSetting {
             throw ConnectError(

@@ -85,7 +85,7 @@ enum HTTPSinkSettings {
         "How the sink handles tombstones. With delete, the sink sends an HTTP DELETE request.")
     static let errorBehavior = ConfigKey<ErrorBehavior>.choice(
         "behavior.on.error", default: .fail,
-        "What the sink does if a request fails and its records are not sent to a dead-letter topic."
+        "What the sink does with a rejected record that is not sent to a dead-letter topic."
     )
     static let connectTimeout = ConfigKey.milliseconds(
         "http.connect.timeout.ms", default: 30_000, minimum: 1,

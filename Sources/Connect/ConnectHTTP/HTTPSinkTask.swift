@@ -20,6 +20,9 @@ final class HTTPSinkTask: SinkTask {
     private static let dateFormat = DateFormat(constant: "EEE, dd MMM yyyy HH:mm:ss 'GMT'")
     /// The maximum URL length in bytes. libcurl would report a very long URL as a network error, causing retries.
     private static let urlLengthMax = 64 << 10
+    /// The statuses that refer to the contents of a request: Bad Request, Conflict, Content Too Large and Unprocessable
+    /// Content. Any other status is an error of the endpoint, which must not cause a record to be skipped.
+    private static let recordStatuses = [400, 409, 413, 422]
 
     private let context: any SinkTaskContext
     private let client: InterruptibleHTTPClient
@@ -61,12 +64,22 @@ final class HTTPSinkTask: SinkTask {
     func put(_ records: [SinkRecord]) throws(ConnectError) {
         let (pending, deadline) = (retrier.unprocessedRecords(of: records), retrier.putDeadline())
         var sentCount = 0
-        for batch in groupIntoBatches(of: pending) {
+        // The next batch is at the end of this array.
+        var batches = Array(groupIntoBatches(of: pending).reversed())
+        while let batch = batches.popLast() {
             guard sentCount == 0 || context.uptime < deadline else {
                 throw retrier.recordFailure(
                     with: PutRetrier.deadlineReached, after: pending.prefix(sentCount))
             }
             do { try deliverBatch(batch) } catch {
+                if error.kind == .data, batch.records.count > 1 {
+                    // Bisect a rejected batch, so that the error affects only the records that cause it.
+                    let middle = batch.records.count / 2
+                    batches += [batch.records[middle...], batch.records[..<middle]].map {
+                        RequestBatch(url: batch.url, records: Array($0))
+                    }
+                    continue
+                }
                 throw retrier.recordFailure(
                     with: error, after: pending.prefix(sentCount), minimumDelay: requestedDelay)
             }
@@ -97,24 +110,20 @@ final class HTTPSinkTask: SinkTask {
         return batches
     }
 
-    /// Sends a batch. If the failure is permanent or no retries remain, this method applies `behavior.on.error`.
+    /// Sends a batch. If the batch is a single record that is rejected, this method reports the record or applies
+    /// `behavior.on.error`. All other errors are thrown, because an outage would otherwise skip every record.
     private func deliverBatch(_ batch: RequestBatch) throws(ConnectError) {
         do { try sendRequest(batch) } catch {
-            // Only rejected records go to the dead-letter topic. Otherwise, an outage would send all records there.
-            if error.kind == .data, let reporter = context.errantRecordReporter {
-                for record in batch.records { try reporter.report(record, error: error) }
-                return
+            guard error.kind == .data, batch.records.count == 1 else { throw error }
+            let record = batch.records[0]
+            if let reporter = context.errantRecordReporter {
+                return try reporter.report(record, error: error)
             }
-            let isFinal = error.kind == .data || (error.isRetriable && !retrier.canRetry)
-            guard isFinal, errorBehavior != .fail else { throw error }
+            guard errorBehavior != .fail else { throw error }
             guard errorBehavior == .log else { return }
-            let (first, count) = (batch.records[0], batch.records.count)
             context.log.warn(
                 "recordsSkipped",
-                [
-                    "partition": first.origin, "offset": first.offset, "count": count,
-                    "cause": error.message,
-                ])
+                ["partition": record.origin, "offset": record.offset, "cause": error.message])
         }
     }
 
@@ -161,8 +170,13 @@ final class HTTPSinkTask: SinkTask {
                 "\(message) The task does not follow redirects, because a redirect could reveal the credentials.",
                 remedy: "Set http.api.url to the final URL.")
         }
-        guard ![401, 403, 407].contains(response.status) else {
-            throw ConnectError(.failed, message, remedy: "Check http.api.url and the credentials.")
+        // The resource of a tombstone's key may already be deleted, for example if the tombstone is redelivered.
+        let isMissingKey =
+            first.record.value.value.isNull && [404, 410].contains(response.status)
+            && url.render(["", "a"]) != url.render(["", "b"])
+        guard Self.recordStatuses.contains(response.status) || isMissingKey else {
+            throw ConnectError(
+                .failed, message, remedy: "Check the endpoint, http.api.url and the credentials.")
         }
         throw ConnectError(
             .data, message, remedy: "Check the endpoint's log, or configure a dead-letter topic.")

@@ -40,8 +40,6 @@ package struct PutRetrier {
     /// Returns the uptime after which a `put` that starts now must not send another request.
     package func putDeadline() -> Duration { context.uptime + putTimeMax }
 
-    package var canRetry: Bool { failures < retriesMax }
-
     /// Returns the records that no earlier attempt has processed.
     package func unprocessedRecords(of records: [SinkRecord]) -> [SinkRecord] {
         processed.isEmpty ? records : records.filter { $0.offset >= processed[$0.origin] ?? .min }
@@ -73,7 +71,7 @@ package struct PutRetrier {
             context.setRetryBackoff(.zero)
             return error
         }
-        guard canRetry else {
+        guard failures < retriesMax else {
             return ConnectError(
                 .failed, "\(error.message) \(retriesMax) retries have failed.", remedy: error.remedy
             )

@@ -92,18 +92,18 @@ struct BulkOperationTests {
 
     @Test
     func
-        `an unwritable record is classified as invalid, malformed or a tombstone without an ID`()
+        `an unwritable record is classified by the reason why it cannot be written`()
     {
         let cases: [(settings: [String: String], record: SinkRecord, kind: RecordRejection.Kind)] =
             [
                 ([:], record(key: .null), .invalid), ([:], record(value: .null), .invalid),
-                ([:], record(topic: "__all"), .invalid), ([:], record(topic: "a*"), .invalid),
+                ([:], record(topic: "__all"), .noTarget), ([:], record(topic: "a*"), .noTarget),
                 (["external.version.header": "absent"], record(), .invalid),
                 (
                     [
                         "external.resource.usage": "INDEX",
                         "topic.to.external.resource.mapping": "a:b",
-                    ], record(), .invalid
+                    ], record(), .noTarget
                 ),
                 ([:], record(key: .string(String(repeating: "k", count: 513))), .malformed),
                 ([:], record(value: SchemaAndValue(.string, .string("{}"))), .malformed),
@@ -160,6 +160,11 @@ struct BulkOperationTests {
             (#"{"status":201}"#, "written"), (#"{"status":404}"#, "failed"), ("{}", "failed"),
             (#"{"status":409,"error":{"reason":"\#(conflict)"}}"#, "conflict with 50"),
             (#"{"status":400,"error":{"type":"mapper_parsing_exception"}}"#, "rejected"),
+            (#"{"status":400,"error":{"type":"illegal_argument_exception"}}"#, "failed"),
+            (
+                #"{"status":400,"error":{"type":"illegal_argument_exception","reason":"mapper [n]"}}"#,
+                "rejected"
+            ),
             (#"{"status":400,"error":{"type":"index_closed_exception"}}"#, "failed"),
             (#"{"status":403,"error":{"type":"cluster_block_exception"}}"#, "failed"),
             (#"{"status":429,"error":{"type":"rejected_execution_exception"}}"#, "retriable"),

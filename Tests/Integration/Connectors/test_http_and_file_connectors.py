@@ -94,6 +94,23 @@ class HTTPSink(SinkTestCase):
             self.assertEqual(self.worker.offset(name).get("kafka_offset", 0), 0)
         self.assertNotIn("hush", self.worker.log())
 
+    def test_an_error_of_the_http_endpoint_skips_no_record_even_if_errors_are_ignored_or_tolerated(self):
+        self.produce("misrouted", ["a"])
+        tolerant = {"errors_deadletterqueue_topic_name": "unused", **DEAD_LETTERS}
+        for status, settings in (404, tolerant), (405, {}), (499, {}), (503, {}):
+            name, url = f"status{status}", self.endpoint(lambda _, status=status: (status, {}, b"")).url
+            self.sink(name, url, topics="misrouted", behavior_on_error="ignore", max_retries=0, **settings)
+            self.assertIn(f"HTTP {status}", self.failure(name))
+            self.assertEqual(self.worker.offset(name).get("kafka_offset", 0), 0)
+
+    def test_the_http_sink_skips_only_the_record_for_which_the_endpoint_rejects_a_batch(self):
+        endpoint = self.endpoint(lambda request: (400, {}, b"") if b"bad" in request.body else OK)
+        self.produce("mixed", ["a", "b", "bad", "c", "d"])
+        self.sink("mixed", endpoint.url, batch_max_size=5, behavior_on_error="ignore")
+        self.wait_for_commit("mixed", 5)
+        accepted = [request.body for request in endpoint.requests if b"bad" not in request.body]
+        self.assertEqual(b",".join(accepted), b"a,b,c,d")
+
     def test_the_worker_can_shut_down_while_a_request_of_the_http_sink_hangs(self):
         release = threading.Event()
         endpoint = self.endpoint(lambda _: release.wait() and None)

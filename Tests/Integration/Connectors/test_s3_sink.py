@@ -176,6 +176,11 @@ class S3Sink(S3TestCase):
         )
         self.assertEqual(len(self.reader.read("odd-dead")), 3)
 
+    def test_a_prefix_that_is_too_long_for_any_key_fails_the_s3_sink_even_if_it_has_a_dead_letter_topic(self):
+        self.produce("prefixed", rows([0]))
+        self.sink("prefixed", topics_dir="d" * 1000, errors_deadletterqueue_topic_name="unused", **DEAD_LETTERS)
+        self.assertIn("Shorten topics.dir.", self.failure("prefixed"))
+
     def test_s3_sink_stores_records_with_extreme_timestamps_without_crashing_the_worker(self):
         self.produce("extremes", [{"id": 0, "timestamp": time} for time in (2**63 - 1, -(2**63), -1)])
         self.sink(

@@ -257,7 +257,7 @@ class WithPostgreSQL(ServerScenarios, WorkerTestCase):
 
     def test_sql_sink_sends_only_the_records_that_postgresql_cannot_store_to_the_dead_letter_topic(self):
         self.database.sql("""CREATE TABLE hostile (id int PRIMARY KEY, name text UNIQUE);
-            CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'refused'; END $$;
+            CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE check_violation; END $$;
             CREATE TRIGGER refuse BEFORE INSERT ON hostile FOR EACH ROW WHEN (NEW.id = 2) EXECUTE FUNCTION refuse()""")
         names = ["xmin", "a\0b", "é" * 40, 'b" int); DROP TABLE hostile; --']
         values = [
@@ -275,6 +275,30 @@ class WithPostgreSQL(ServerScenarios, WorkerTestCase):
         )
         self.assert_rows(f"SELECT id, {'é' * 31} FROM hostile ORDER BY id", [[5, 7], [6, "NULL"]])
         eventually(lambda: len(self.reader.read("refused")) == 4, "the dead letters")
+
+    def test_an_error_of_the_target_table_fails_the_sql_sink_even_if_it_has_a_dead_letter_topic(self):
+        self.database.sql("""CREATE TABLE unpartitioned (id int, name text) PARTITION BY RANGE (id);
+            CREATE TABLE exhausted (id int, name text, n smallserial); SELECT setval('exhausted_n_seq', 32767);
+            CREATE TABLE frozen (id int, name text); CREATE VIEW narrow AS SELECT id FROM frozen;
+            CREATE FUNCTION halt() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'maintenance'; END $$;
+            CREATE TRIGGER halt BEFORE INSERT ON frozen EXECUTE FUNCTION halt()""")
+        self.produce("blocked", (None, struct(ROW, 1, "a")))
+        for table, state in {
+            "unpartitioned": "23514",
+            "exhausted": "2200H",
+            "frozen": "P0001",
+            "narrow": "42809",
+        }.items():
+            self.sink(
+                table,
+                topics="blocked",
+                table_name_format=table,
+                auto_evolve=True,
+                errors_tolerance="all",
+                errors_deadletterqueue_topic_name="unused",
+                errors_deadletterqueue_topic_replication_factor=1,
+            )
+            self.assertIn(state, eventually(lambda: self.worker.failure(table), "the failure"))
 
     def test_sql_sink_explains_the_error_if_a_topic_name_with_dots_is_used_as_a_table_name(self):
         self.produce("server.inventory.customers", (None, struct(ROW, 1, "a")))

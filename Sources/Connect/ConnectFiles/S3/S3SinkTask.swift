@@ -82,7 +82,9 @@ final class S3SinkTask: SinkTask {
             let located = ConnectError(
                 error.kind, "Offset \(record.offset) of \(record.origin): \(error.message)",
                 remedy: error.remedy)
-            guard let reporter = context.errantRecordReporter else { throw located }
+            guard error.kind == .data, let reporter = context.errantRecordReporter else {
+                throw located
+            }
             return try reporter.report(record, error: located)
         }
         try writer(for: record.origin).write(encoded, partitioner: &partitioner, now: now)

@@ -99,11 +99,20 @@ final class SQLSinkTask: SinkTask {
         }
         // A restart can resolve a foreign key violation, because another task may write the referenced row meanwhile.
         let mayResolve = (cause as? SQLError)?.isForeignKeyViolation == true
+        let belongsToRecord =
+            (cause as? SQLError)?.belongsToRecord(in: settings.database.product) ?? true
         if let error = cause as? SQLError, settings[SinkSettings.hidesDatabaseMessages] {
             cause = SQLError(.data, "The database rejected the record", sqlState: error.sqlState)
         }
         let message =
             "The record at offset \(records[0].offset) of \(records[0].origin) cannot be written. \(cause)"
+        guard belongsToRecord else {
+            throw ConnectError(
+                .failed, message,
+                remedy:
+                    "The sink does not skip the record, because the cause may be in the database. Check the table's "
+                    + "partitions, sequences and triggers.")
+        }
         guard let reporter = context.errantRecordReporter else {
             throw ConnectError(
                 mayResolve ? .failed : .data, message,
@@ -116,6 +125,26 @@ final class SQLSinkTask: SinkTask {
 }
 
 extension SQLError {
+    /// Returns true if an error of the kind `data` is known to result from the values of the row. The databases use
+    /// some of the same codes for their own state, and the error of a trigger can have any cause.
+    fileprivate func belongsToRecord(in product: SQLProduct) -> Bool {
+        func mentions(_ texts: String...) -> Bool {
+            texts.contains { message.firstRange(of: $0) != nil }
+        }
+        if product == .sqlite {
+            return mentions("constraint failed", "datatype mismatch", "too big", "cannot store")
+        }
+        switch sqlState ?? "" {
+        // A trigger has raised an error, a subquery has returned several rows, or a sequence is exhausted.
+        case "P0001", "45000", "21000", "2200H": return false
+        // PostgreSQL also reports a full table and an imminent transaction ID wraparound as an exceeded limit.
+        case "54000": return mentions("index row", "row is too big", "too long")
+        case "23514": return !mentions("no partition of relation")
+        // MariaDB's error 167 means that an AUTO_INCREMENT column is exhausted.
+        default: return number != 167
+        }
+    }
+
     /// True if a statement has violated a foreign key. Only PostgreSQL has a separate SQLSTATE for this error.
     fileprivate var isForeignKeyViolation: Bool {
         sqlState == "23503" || message.lowercased().contains("foreign key constraint fail")

@@ -263,7 +263,7 @@ final class TableWriter {
             } remedy: {
                 "Run ALTER TABLE \(table.sql(.postgres)) OWNER TO \($0), or have the owner run \(sql)."
             }
-        } catch let error as SQLError where error.kind == .statement {
+        } catch let error as SQLError where error.isCausedByColumnName {
             // Report a data error, because the sink can still write the records that do not have this field.
             throw ConnectError(
                 .data, "The column '\(field.name)' cannot be added to \(table). \(error)",
@@ -327,6 +327,15 @@ final class TableWriter {
         let name = settings.database.columnName(field.name)
         let isLowercase = connection.product == .mariaDB && settings.debezium?.quotesNames == false
         return connection.product.quoted(isLowercase ? name.lowercased() : name)
+    }
+}
+
+extension SQLError {
+    /// True if the database has rejected the name of a new column as reserved, duplicate, empty, too long or invalid.
+    fileprivate var isCausedByColumnName: Bool {
+        ["42701", "42601", "42622"].contains(sqlState ?? "")
+            || [1059, 1060, 1166, 1300].contains(number ?? 0)
+            || message.hasPrefix("duplicate column name")
     }
 }
 

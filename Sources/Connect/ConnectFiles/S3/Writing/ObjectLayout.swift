@@ -118,8 +118,12 @@ struct ObjectLayout {
             root.utf8.count + 2 * repeated + directory.utf8.count + numbers
             + fileExtension.utf8.count
         guard length > Self.keyLengthMax else { return }
+        let message = "The object's key could exceed S3's limit of \(Self.keyLengthMax) bytes."
+        guard length - directory.utf8.count < Self.keyLengthMax else {
+            throw ConnectError(.config, message, remedy: "Shorten topics.dir.")
+        }
         throw ConnectError(
-            .data, "The object's key could exceed S3's limit of \(Self.keyLengthMax) bytes.",
+            .data, message,
             remedy: "Shorten topics.dir or the partition fields, or configure a dead-letter topic.")
     }
 
