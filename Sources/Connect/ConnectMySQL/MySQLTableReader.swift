@@ -4,8 +4,8 @@ internal import ConnectDatabase
 internal import ConnectVerification
 internal import SQLClient
 
-/// A reader that gives the verification access to the tables that the connector captures. The reader works like an
-/// incremental snapshot, so each chunk of rows has its own short transaction.
+/// A reader that gives the verification access to the tables that the connector captures. The reader reads each table
+/// with one query, so that a fault in the paging of snapshots cannot hide the same rows from the verification.
 ///
 /// The locator of a row is its key as a SQL row constructor, such as `(7, 'north')`.
 final class MySQLTableReader: CapturedTableReader {
@@ -65,29 +65,27 @@ final class MySQLTableReader: CapturedTableReader {
         throws(ConnectError)
     {
         try runCancellable {
-            var request = SnapshotRequest(.incremental)
-            repeat {
-                let table = try requireTable(name)
-                let rowsMax = table.orderingIndexes.isEmpty ? nil : settings[CaptureKeys.chunkSize]
-                let scan = try TableScan(
-                    table, request: request, suffix: rowsMax.map { " LIMIT \($0 + 1)" } ?? "",
-                    on: catalog.connection, catalog: catalog)
-                request.cursor = nil
-                while try scan.advance() {
-                    if scan.count > rowsMax ?? .max {
-                        request.cursor = scan.cursor
-                    } else {
-                        try receive(
-                            event(of: scan.cells(), in: table),
-                            "(\(scan.cursor.key.joined(separator: ", ")))")
-                    }
+            let table = try requireTable(name)
+            let scan = try TableScan(
+                table, request: SnapshotRequest(.incremental), on: catalog.connection,
+                catalog: catalog)
+            while try scan.advance() {
+                if let column = scan.columnWithAlteredDate {
+                    warnings.set(
+                        "dateAltered", about: "\(name).\(column)",
+                        "The column \(name).\(column) has a zero date, an invalid date or a year below 100, for which "
+                            + "the events contain null or another day. Correct the dates, or exclude the column."
+                    )
                 }
-            } while request.cursor != nil
+                try receive(
+                    event(of: scan.cells(), in: table),
+                    "(\(scan.cursor.key.joined(separator: ", ")))")
+            }
         }
     }
 
     func missingValuesCause(in name: String) -> String? {
-        warnings.firstText(of: ["valueReplacedByNull"]) { $0.hasPrefix("\(name).") }
+        warnings.firstText(of: ["valueReplacedByNull", "dateAltered"]) { $0.hasPrefix("\(name).") }
     }
 
     func isPlaceholder(_ value: Value) -> Bool { false }
@@ -110,7 +108,10 @@ final class MySQLTableReader: CapturedTableReader {
 
     func requestSnapshot(of name: String, rows: RowSelection) throws(ConnectError) {
         try runCancellable {
-            let key = try requireTable(name).definition.orderingKey.map(SQLProduct.mariaDB.quoted)
+            let captured = try requireTable(name)
+            let key = captured.orderingIndexes.map {
+                SQLProduct.mariaDB.quoted(captured.definition.columns[$0].name)
+            }
             let table = try signalTable().sql
             try catalog.requiring("INSERT ON \(table)") {
                 try catalog.connection.execute(

@@ -4,8 +4,8 @@ internal import ConnectDatabase
 internal import ConnectVerification
 internal import SQLClient
 
-/// A reader that gives the verification access to the tables that `PostgresConnector` captures. The reader works like
-/// an incremental snapshot, so each chunk of rows has its own short transaction.
+/// A reader that gives the verification access to the tables that `PostgresConnector` captures. The reader reads each
+/// table with one query, so that a fault in the paging of snapshots cannot hide the same rows from the verification.
 ///
 /// The locator of a row is its key as a SQL row constructor, such as `('7', 'north')`.
 final class PostgresTableReader: CapturedTableReader {
@@ -45,9 +45,7 @@ final class PostgresTableReader: CapturedTableReader {
         try runCancellable {
             let table = try requireTable(name)
             var first: ConnectRecord?
-            _ = try readChunk(of: table, request: SnapshotRequest(.incremental), rowsMax: 1) {
-                event, _ in first = event
-            }
+            try read(table, limit: .rows(1)) { event, _ in first = event }
             return try first ?? eventWithoutValues(of: table)
         }
     }
@@ -55,12 +53,7 @@ final class PostgresTableReader: CapturedTableReader {
     func readRows(of name: String, _ receive: (ConnectRecord, String) throws -> Void)
         throws(ConnectError)
     {
-        try runCancellable {
-            var next: SnapshotRequest? = SnapshotRequest(.incremental)
-            while let request = next {
-                next = try readChunk(of: requireTable(name), request: request, receive)
-            }
-        }
+        try runCancellable { try read(requireTable(name), limit: .wholeTable, receive) }
     }
 
     func missingValuesCause(in name: String) -> String? {
@@ -134,16 +127,15 @@ final class PostgresTableReader: CapturedTableReader {
         return table
     }
 
-    /// Reads one chunk of an incremental snapshot. Returns the request for the next chunk, or nil after the last chunk.
-    ///
-    /// - Parameter rowsMax: A limit that replaces the chunk size, and that also applies to a table without a key.
-    private func readChunk(
-        of table: PostgresCatalog.Table, request: SnapshotRequest, rowsMax: Int? = nil,
+    /// Reads the rows of a table with one query, and passes the event and the locator of each row to `receive`.
+    private func read(
+        _ table: PostgresCatalog.Table, limit: SnapshotReader.Limit,
         _ receive: (ConnectRecord, String) throws -> Void
-    ) throws -> SnapshotRequest? {
+    ) throws {
         let reader = try SnapshotReader(
-            request, tables: [table], exported: nil, catalog: catalog, writer: writer)
-        reader.rowsMax = rowsMax
+            SnapshotRequest(.incremental), tables: [table], exported: nil, catalog: catalog,
+            writer: writer)
+        reader.limit = limit
         guard try reader.lockTables() == nil else {
             throw ConnectError(
                 .failed, "DDL has changed the table \(table.name) during the verification.",
@@ -157,7 +149,7 @@ final class PostgresTableReader: CapturedTableReader {
                 try receive(
                     event, "(\(key.map(SQLProduct.postgres.literal).joined(separator: ", ")))")
             }
-            if case .finished = step { return reader.progress }
+            if case .finished = step { return }
         }
     }
 

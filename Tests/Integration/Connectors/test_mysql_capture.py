@@ -177,6 +177,52 @@ class Snapshots:
                 self.assert_changes([("r", key) for key in range(6)])
             self.doCleanups()
 
+    def test_an_incremental_snapshot_and_verify_read_every_row_if_the_server_may_sort_the_keys_inexactly(self):
+        # Only MariaDB allows a unique key that is longer than an index entry. It stores a hash of such a key.
+        long_key = "UNIQUE (k)" if self.kind is MariaDB else "PRIMARY KEY (k(2000))"
+        long_values = "concat(repeat('x', {}), id * 7 % 20)".format
+        tables = {
+            "texts": ("text CHARSET latin1", long_key, long_values(1100)),
+            "blobs": ("blob", long_key, long_values(1100)),
+            "wide": ("varchar(9000) CHARSET latin1", long_key, long_values(1100)),
+            "weighted": ("varchar(1024) COLLATE utf8mb4_unicode_ci", "PRIMARY KEY (k(760))", long_values(750)),
+        }
+        if self.kind is MariaDB:
+            # The server sorts these values as if they were padded with spaces, but compares them without padding.
+            tables["padded"] = ("char(20) COLLATE latin1_nopad_bin", "PRIMARY KEY (k)", "repeat(char(9), id)")
+        setup = SIGNALS + ITEMS + insert(range(20))
+        for table, (column, key, value) in tables.items():
+            setup += f"CREATE TABLE {table} (id int, k {column} NOT NULL, {key}) SELECT id, {value} AS k FROM items;"
+        setup += "DROP TABLE items;"
+        settings = {"signal_data_collection": "prefixes.signals", "incremental_snapshot_chunk_size": 3}
+        self.prepare("prefixes", setup, snapshot_mode="no_data", **settings)
+        self.start_streaming()
+        self.sql(self.signal("execute", f"""'{{"data-collections": ["prefixes.({"|".join(tables)})"]}}'"""))
+        self.wait_until_committed()
+        self.wait(lambda: "snapshot_requests" not in self.worker.offset(self.name), "the end of the snapshot")
+        for table in tables:
+            self.topic = f"prefixes.prefixes.{table}"
+            self.assertEqual(sorted(self.changes()), [("r", key) for key in range(20)], table)
+        self.assertEqual({(each["outcome"], each["rows"]) for each in self.verify()["tables"]}, {("equal", 20)})
+
+    def test_connect_verify_reports_an_incomplete_result_if_events_replace_a_date_with_null_or_another_day(self):
+        dates = {
+            "nulled": ("date", "2020-00-10"),
+            "epoch": ("datetime NOT NULL", "0000-00-00"),
+            "overflowed": ("date", "2021-02-29"),
+            "adjusted": ("date", "0044-03-15"),
+            "valid": ("date", "2020-12-31"),
+        }
+        setup = "SET sql_mode = 'ALLOW_INVALID_DATES';"
+        for table, (column, date) in dates.items():
+            setup += (
+                f"CREATE TABLE {table} (id int PRIMARY KEY, day {column}); INSERT INTO {table} VALUES (1, '{date}');"
+            )
+        self.prepare("dates", setup)
+        self.start_streaming()
+        outcomes = {each["tables"][0]: each["outcome"] for each in self.verify()["tables"]}
+        self.assertEqual(outcomes, {f"dates.{name}": "equal" if name == "valid" else "incomplete" for name in dates})
+
     def test_connect_verify_reports_and_repairs_the_rows_that_changed_without_a_binlog_event(self):
         self.prepare("gaps", ITEMS + SIGNALS, rows=100, signal_data_collection="gaps.signals")
         self.start_streaming()

@@ -45,7 +45,11 @@ class RecordedEvents:
                 self.prepare(name, case["setup"])
                 self.start_streaming()
                 self.sql(case["changes"])
-                self.assertEqual(self.assert_findings({})["rows"], int(self.sql("SELECT count(*) FROM types")[0][0]))
+                (table,) = self.verify()["tables"]
+                # The unusual values include zero dates, which the events cannot represent.
+                outcome = "equal" if name == "ordinary" else "incomplete"
+                self.assertEqual((table["outcome"], table["examples"]), (outcome, []))
+                self.assertEqual(table["rows"], int(self.sql("SELECT count(*) FROM types")[0][0]))
 
 
 @needs_mysql

@@ -68,6 +68,18 @@ struct ColumnDefinition: Equatable {
     var typeName: String { isUnsigned ? type + " UNSIGNED" : type }
     var hasCharacterSet: Bool { [.char, .varchar, .text, .enumeration, .set].contains(kind) }
 
+    /// The maximum number of characters or bytes of a string, or 0 for another type that has an exact order. The value
+    /// is nil if the length is unbounded, or if a literal may not compare with the column as the values are sorted.
+    fileprivate var sortedLength: Int? {
+        switch kind {
+        case .integer, .boolean, .decimal, .bit, .year, .date, .time, .datetime, .timestamp,
+            .enumeration, .uuid, .inet4, .inet6:
+            0
+        case .char, .varchar, .binary, .varbinary: length ?? 1
+        case .float, .double, .text, .blob, .set, .json, .point, .geometry, .vector: nil
+        }
+    }
+
     func isNamed(_ other: String) -> Bool { name.lowercased() == other.lowercased() }
 
     /// Sets the character set of a column that holds text. The character set `binary` makes the column a binary column.
@@ -91,6 +103,12 @@ struct TableDefinition: Equatable {
         var columns: [String]
     }
 
+    /// The maximum length of a string column in `orderingKey`, in characters.
+    private static let sortedLengthMax = 1_024
+    /// The value of `max_sort_length` in the connector's sessions. A character has at most 48 bytes of weights, which
+    /// are eight weights of two bytes on each of three levels.
+    static let sortKeyBytesMax = 64 * sortedLengthMax
+
     var columns: [ColumnDefinition] = []
     var primaryKey: [String] = []
     var uniqueKeys: [UniqueKey] = []
@@ -108,12 +126,15 @@ struct TableDefinition: Equatable {
     }
 
     /// The columns by which a snapshot can order the rows and resume, or an empty array if the key does not allow that.
+    ///
+    /// A query that resumes at a key skips rows unless the server sorts the keys exactly as it compares them. The
+    /// server compares whole values, but sorts by only the first `max_sort_length` bytes of their collation weights.
     var orderingKey: [String] {
-        let isUsable = key.allSatisfy { name in
-            self[name].map {
-                !$0.isOptional && ![.float, .double, .set, .point, .geometry].contains($0.kind)
-            } == true
+        let lengths = key.compactMap { name in
+            self[name].flatMap { $0.isOptional ? nil : $0.sortedLength }
         }
+        let isUsable =
+            lengths.count == key.count && lengths.allSatisfy { $0 <= Self.sortedLengthMax }
         return isUsable ? key : []
     }
 

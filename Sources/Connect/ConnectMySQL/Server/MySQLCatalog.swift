@@ -102,12 +102,16 @@ final class MySQLCatalog {
         return other
     }
 
-    /// Overrides the server defaults that would change the text of results, or end a long snapshot or a paused stream.
+    /// Overrides the server defaults that would change the text or the order of results, or end a long snapshot or a
+    /// paused stream. The key at which a snapshot resumes may be an invalid date. The sort buffer must hold 15 keys.
     private func prepareSession(_ connection: MariaDBConnection) throws {
         let lockSeconds = max(settings[MySQLKeys.lockTimeout].components.seconds, 1)
+        let sortKeyBytes = Int64(TableDefinition.sortKeyBytesMax)
         try connection.execute(
             """
-            SET sql_mode = 'STRICT_ALL_TABLES', sql_quote_show_create = 1, lock_wait_timeout = \(lockSeconds),
+            SET sql_mode = 'STRICT_ALL_TABLES,ALLOW_INVALID_DATES', sql_quote_show_create = 1,
+                max_sort_length = \(sortKeyBytes), sort_buffer_size = \(64 * sortKeyBytes),
+                lock_wait_timeout = \(lockSeconds),
                 wait_timeout = \(Int64(Self.idleSeconds)), net_write_timeout = \(Int64(Self.idleSeconds)),
                 \(sql: isMariaDB ? "max_statement_time" : "max_execution_time") = 0
             """)

@@ -22,7 +22,7 @@ final class TableScan {
     private let hasBinaryJSON: Bool
     /// The indexes of the columns by which the query sorts the rows.
     private let keyIndexes: [Int]
-    /// The name and the type of each column in `keyIndexes`.
+    /// The name, the type and the collation of each column in `keyIndexes`.
     private let keyColumns: [String]
     /// The indexes of the key columns whose text is ambiguous. The query selects their exact values as additional
     /// columns.
@@ -49,7 +49,7 @@ final class TableScan {
         let keyIndexes =
             table.orderingIndexes.allSatisfy { isProvided[$0] } ? table.orderingIndexes : []
         let exactIndexes = keyIndexes.filter { Self.hasAmbiguousText(columns[$0]) }
-        let keyColumns = keyIndexes.map { Self.description(ofKeyColumn: columns[$0]) }
+        let keyColumns = keyIndexes.map { Self.description(ofKeyColumn: columns[$0], in: table) }
         (self.keyIndexes, self.exactIndexes) = (keyIndexes, exactIndexes)
         self.keyColumns = keyColumns
         let names = columns.map { SQLProduct.mariaDB.quoted($0.name) }
@@ -107,6 +107,16 @@ final class TableScan {
             table: table.name, key: keyIndexes.map(literal(at:)), keyColumns: keyColumns)
     }
 
+    /// The name of the first column in the current row whose date the conversion replaces with null or another day.
+    var columnWithAlteredDate: String? {
+        table.converters.indices.first { index in
+            guard let converter = table.converters[index], let range = current.ranges[index] else {
+                return false
+            }
+            return converter.altersDate(ofText: current.bytes[range])
+        }.map { table.definition.columns[$0].name }
+    }
+
     /// Loads the next row. After the last row, this method returns false and keeps the current row.
     func advance() throws -> Bool {
         guard try spare.read(from: connection) else { return false }
@@ -120,8 +130,11 @@ final class TableScan {
         try table.cells(of: current.bytes, ranges: current.ranges, hasBinaryJSON: hasBinaryJSON)
     }
 
-    private static func description(ofKeyColumn column: ColumnDefinition) -> String {
-        let parts: [String] = [column.name, column.typeName, column.characterSet ?? ""]
+    private static func description(ofKeyColumn column: ColumnDefinition, in table: CapturedTable)
+        -> String
+    {
+        let collation = table.keyCollations[column.name] ?? column.characterSet
+        let parts: [String] = [column.name, column.typeName, collation ?? ""]
         return (parts + column.labels).joined(separator: ":")
     }
 
@@ -201,9 +214,29 @@ final class SnapshotTables {
             else { continue }
             definition.columns[index] = known
         }
-        if last?.name != name || last?.definition != definition {
-            last = try CapturedTable(name, definition: definition, environment: environment)
+        let collations = try keyCollations(of: name, definition: definition)
+        if last?.name != name || last?.definition != definition || last?.keyCollations != collations
+        {
+            last = try CapturedTable(
+                name, definition: definition, environment: environment, keyCollations: collations)
         }
         return last
+    }
+
+    /// Returns the collation of each text column of a table's key. The collation is empty if the column was dropped.
+    private func keyCollations(of name: TableName, definition: TableDefinition) throws
+        -> [String: String]
+    {
+        let columns = definition.orderingKey.filter {
+            definition[$0]?.kind == .char || definition[$0]?.kind == .varchar
+        }
+        guard !columns.isEmpty else { return [:] }
+        let query: SQLStatement = """
+            SELECT table_name, column_name, collation_name FROM information_schema.COLUMNS
+                WHERE table_schema = \(name.schema) AND table_name = \(name.table) AND collation_name IS NOT NULL
+            """
+        let rows = try catalog.connection.texts(query, count: 3).filter { $0[0] == name.table }
+        let pairs = columns.map { column in (column, rows.first { $0[1] == column }?[2] ?? "") }
+        return Dictionary(pairs) { $1 }
     }
 }

@@ -35,6 +35,13 @@ struct CalendarValue {
 
     var isZero: Bool { year == 0 || month == 0 || day == 0 }
 
+    /// True if the day exists in the calendar. With `ALLOW_INVALID_DATES`, the server also stores February 30.
+    var isValidDay: Bool {
+        guard !isZero, month <= 12 else { return false }
+        let nextMonth = CivilDate(year: year + month / 12, month: month % 12 + 1, day: 1)
+        return CivilDate(year: year, month: month, day: day).daysSince1970 < nextMonth.daysSince1970
+    }
+
     /// The value as a timestamp in UTC, or nil if the month is invalid.
     var timestamp: SQLDateTime? {
         guard (1...12).contains(month) else { return nil }

@@ -13,6 +13,8 @@ final class CapturedTable {
     let converters: [ColumnConverter?]
     /// The indexes of the columns by which snapshots order the rows.
     let orderingIndexes: [Int]
+    /// The collation of each text column of the key, by column name. Only snapshots provide the collations.
+    let keyCollations: [String: String]
     /// True if the connector emits change events for the table. A signal table is decoded even if it is not captured.
     let isCaptured: Bool
     let isSignalTable: Bool
@@ -24,7 +26,10 @@ final class CapturedTable {
 
     var name: TableName { events.name }
 
-    init(_ name: TableName, definition: TableDefinition, environment: TableEnvironment) throws {
+    init(
+        _ name: TableName, definition: TableDefinition, environment: TableEnvironment,
+        keyCollations: [String: String] = [:]
+    ) throws {
         let settings = environment.settings
         (self.definition, qualifiedName) = (definition, name.description)
         isCaptured = try settings.captures(name)
@@ -47,7 +52,9 @@ final class CapturedTable {
             name, fields: fields, key: key, sourceSchema: environment.sourceSchema,
             environment: (settings.common, environment.warnings))
         (self.converters, self.isSignalTable) = (converters, isSignalTable)
-        orderingIndexes = definition.orderingKey.compactMap(names.firstIndex)
+        self.keyCollations = keyCollations
+        let isOrdered = keyCollations.values.allSatisfy(Self.sortsAsItCompares)
+        orderingIndexes = isOrdered ? definition.orderingKey.compactMap(names.firstIndex) : []
         usesCellsAsValues =
             events.valueFields.count == names.count
             && events.valueFields.allSatisfy { $0.redaction == nil && $0.schema.kind != .struct }
@@ -60,6 +67,16 @@ final class CapturedTable {
                 + "consumer that applies events by key can lose such rows. Add a primary key, or "
                 + "name other columns in message.key.columns."
         )
+    }
+
+    /// Returns true if the servers are known to sort the strings of a collation in the order in which they compare the
+    /// strings. That does not hold for `big5_chinese_ci` or for MariaDB's NO PAD collations, for example.
+    private static func sortsAsItCompares(collation: String) -> Bool {
+        let suffixes = [
+            "_bin", "_general_ci", "_swedish_ci", "_unicode_ci", "_unicode_520_ci", "_0900_ai_ci",
+            "_0900_as_ci", "_0900_as_cs", "_uca1400_ai_ci",
+        ]
+        return suffixes.contains { collation.hasSuffix($0) } && !collation.hasSuffix("_nopad_bin")
     }
 
     /// Reads one row image of a rows event.

@@ -159,6 +159,13 @@ final class ColumnConverter {
         }
     }
 
+    /// Returns true if a value of a query's result is a date that the conversion replaces with null or another day.
+    func altersDate(ofText text: ArraySlice<UInt8>) -> Bool {
+        guard kind == .date || kind == .datetime || kind == .timestamp else { return false }
+        guard let calendar = CalendarValue(text), calendar.isValidDay else { return true }
+        return adjustsYears && calendar.year < 100
+    }
+
     /// Returns the labels of a SET whose bits are set, separated by commas.
     private func joinedLabels(ofSet bits: UInt64) -> String {
         var (joined, rest) = ("", bits)

@@ -34,6 +34,14 @@ final class SnapshotReader {
         }
     }
 
+    /// The number of rows that the reader reads from a table.
+    enum Limit {
+        /// The chunk size in an incremental snapshot of a table with a key, and otherwise all rows.
+        case chunk
+        case rows(Int)
+        case wholeTable
+    }
+
     private struct CopyLine {
         var bytes: [UInt8] = []
         var tuple = Tuple()
@@ -48,8 +56,7 @@ final class SnapshotReader {
     let watermark: LSN
     let request: SnapshotRequest
     let estimatedRows: Int64
-    /// An optional row limit that overrides the chunk size. The limit also applies to a table without a key.
-    var rowsMax: Int?
+    var limit = Limit.chunk
 
     private let catalog: PostgresCatalog
     private let settings: PostgresSettings
@@ -185,10 +192,12 @@ final class SnapshotReader {
         let scan = TableScan(
             table: try catalog.capturedTable(relation, definition: definition),
             keyIndexes: isOrdered ? order.compactMap(names.firstIndex) : [])
-        if request.kind == .incremental, !scan.keyIndexes.isEmpty {
+        switch limit {
+        case .chunk where request.kind == .incremental && !scan.keyIndexes.isEmpty:
             scan.limit = settings[CaptureKeys.chunkSize]
+        case .rows(let count): scan.limit = count
+        case .chunk, .wholeTable: break
         }
-        scan.limit = rowsMax ?? scan.limit
         scan.keyColumns = scan.keyIndexes.map { "\(names[$0]):\(relation.columns[$0].typeID)" }
         // If the key has changed since the cursor was stored, the row order differs, so the table is read again.
         let start =
