@@ -299,6 +299,17 @@ class BadInput:
         self.sql("SET binlog_format = STATEMENT; UPDATE items SET version = 1")
         self.assert_fails_until_the_event_may_be_skipped("binlog_format")
 
+    def test_a_logged_statement_that_only_reads_a_captured_table_does_not_fail_the_task(self):
+        sums = "CREATE TABLE sums (id int PRIMARY KEY, total bigint);"
+        self.prepare("checksums", ITEMS + sums, 1, table_include_list="checksums.items")
+        self.start_streaming()
+        self.sql("""SET binlog_format = STATEMENT; REPLACE INTO sums SELECT 1, sum(crc32(id)) FROM items;
+            UPDATE sums s JOIN items USING (id) SET s.total = version; DELETE s FROM sums s JOIN items USING (id)""")
+        self.sql(insert([2]))
+        self.assert_converges()
+        self.sql("SET binlog_format = STATEMENT; UPDATE sums s RIGHT JOIN items i USING (id) SET i.version = 1")
+        self.assert_fails("checksums.items", "binlog_format")
+
     def test_the_status_warns_if_a_logged_statement_may_change_a_captured_table_through_a_trigger(self):
         setup = (
             ITEMS

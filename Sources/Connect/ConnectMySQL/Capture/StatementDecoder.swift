@@ -97,8 +97,8 @@ struct StatementDecoder {
         guard !targets.contains(where: { settings.isSystemDatabase($0.schema) }) else { return }
         warnings.set(
             "statementLogged",
-            "The binlog has a statement that was logged as text instead of rows. It names no "
-                + "captured table, but changes that its triggers or functions make have no events. \(remedy)"
+            "The binlog has a statement that was logged as text instead of rows. Its target is not a "
+                + "captured table, but changes through views, triggers or functions have no events. \(remedy)"
         )
     }
 

@@ -15,6 +15,18 @@ struct DDLInterpreter {
         var lowercasesNames = false
         /// True if a name in the statement may refer to a temporary table that hides a table of the same name.
         var mayUseTemporaryTable = false
+
+        /// Returns the name of a table or a database as the server stores the name.
+        func stored(_ name: String) -> String { lowercasesNames ? name.lowercased() : name }
+
+        /// Reads the name of a table, which may be qualified with a database.
+        func readName(_ tokens: inout SQLTokens) throws(UnknownSyntax) -> TableName {
+            let first = stored(try tokens.name())
+            guard tokens.accept(symbol: ".") else {
+                return TableName(schema: stored(database), table: first)
+            }
+            return TableName(schema: first, table: stored(try tokens.name()))
+        }
     }
 
     private static let dataKeywords: Set<String> = [
@@ -49,6 +61,10 @@ struct DDLInterpreter {
 
     private mutating func readStatement() throws(UnknownSyntax) {
         while tokens.accept("SET", "STATEMENT") { _ = tokens.skip(past: "FOR") }
+        // MariaDB's ANALYZE executes the statement that follows it.
+        if tokens.accept("ANALYZE"), tokens.accept("FORMAT"), tokens.accept(symbol: "=") {
+            tokens.next()
+        }
         if tokens.accept("CREATE") {
             let replaces = tokens.accept("OR", "REPLACE")
             if tokens.accept("TABLE") { return try readCreateTable(replaces: replaces) }
@@ -66,9 +82,9 @@ struct DDLInterpreter {
         } else if tokens.accept("RENAME"), tokens.accept(anyOf: ["TABLE", "TABLES"]) {
             tokens.accept("IF", "EXISTS")
             for var item in tokens.items {
-                let previous = try readName(&item)
+                let previous = try session.readName(&item)
                 guard item.skip(past: "TO") else { throw UnknownSyntax() }
-                let name = try readName(&item)
+                let name = try session.readName(&item)
                 effects.tables.append(
                     TableChange(
                         kind: .alter, name: name, previousName: previous,
@@ -83,7 +99,8 @@ struct DDLInterpreter {
                 effects.truncated = name
             }
         } else if Self.dataKeywords.contains(tokens.keyword) {
-            try readStatementTargets()
+            let targets = StatementTargets(schema: schema, session: session)
+            effects.statementTargets = targets.tables(changedBy: tokens)
         }
     }
 
@@ -91,11 +108,11 @@ struct DDLInterpreter {
         if tokens.accept(anyOf: ["TABLE", "TABLES"]) {
             tokens.accept("IF", "EXISTS")
             for var item in tokens.items {
-                effects.tables.append(TableChange(kind: .drop, name: try readName(&item)))
+                effects.tables.append(TableChange(kind: .drop, name: try session.readName(&item)))
             }
         } else if tokens.accept(anyOf: ["DATABASE", "SCHEMA"]) {
             tokens.accept("IF", "EXISTS")
-            effects.database = .drop(name: stored(try tokens.name()))
+            effects.database = .drop(name: session.stored(try tokens.name()))
         } else if tokens.accept("INDEX") {
             try readIndex(isNew: false)
         }
@@ -104,7 +121,7 @@ struct DDLInterpreter {
     private mutating func readDatabase(isNew: Bool, replaces: Bool = false) throws(UnknownSyntax) {
         let isConditional = tokens.accept("IF", "NOT", "EXISTS")
         let hasName = !["DEFAULT", "CHARACTER", "CHARSET", "COLLATE"].contains(tokens.keyword)
-        let name = stored(hasName ? try tokens.name() : session.database)
+        let name = session.stored(hasName ? try tokens.name() : session.database)
         var options = TableDefinition()
         try options.readOptions(&tokens, inherited: session.serverCharacterSet ?? "utf8mb4")
         if replaces {
@@ -139,7 +156,7 @@ struct DDLInterpreter {
         -> TableDefinition?
     {
         var elements = tokens.group() ?? tokens
-        if elements.accept("LIKE") { return definition(of: try readName(&elements)) }
+        if elements.accept("LIKE") { return definition(of: try session.readName(&elements)) }
         var table = TableDefinition(characterSet: schema.characterSets[database])
         for var element in elements.items {
             if TableDefinition.isConstraint(element) {
@@ -167,7 +184,7 @@ struct DDLInterpreter {
             var rename = clause
             if rename.accept("RENAME"), !["COLUMN", "INDEX", "KEY"].contains(rename.keyword) {
                 rename.accept(anyOf: ["TO", "AS"])
-                (change.previousName, change.name) = (name, try readName(&rename))
+                (change.previousName, change.name) = (name, try session.readName(&rename))
             } else if try !readRowMovement(clause, of: name) {
                 do { try alteration?.readClause(&clause) } catch { alteration = nil }
             }
@@ -188,7 +205,9 @@ struct DDLInterpreter {
                 || (clause.accept("CONVERT") && clause.keyword == "TABLE")
         else { return false }
         effects.silentlyChanged.append(name)
-        if clause.skip(past: "TABLE") { effects.silentlyChanged.append(try readName(&clause)) }
+        if clause.skip(past: "TABLE") {
+            effects.silentlyChanged.append(try session.readName(&clause))
+        }
         return true
     }
 
@@ -207,20 +226,6 @@ struct DDLInterpreter {
         effects.tables = [TableChange(kind: .alter, name: name, definition: table)]
     }
 
-    private mutating func readStatementTargets() throws(UnknownSyntax) {
-        var names: Set<TableName> = []
-        while let token = tokens.next() {
-            guard let first = token.name else { continue }
-            if tokens.accept(symbol: "."), let second = tokens.tokens.first?.name {
-                tokens.next()
-                names.insert(TableName(schema: stored(first), table: stored(second)))
-            } else {
-                names.insert(TableName(schema: stored(session.database), table: stored(first)))
-            }
-        }
-        effects.statementTargets = names.sorted()
-    }
-
     /// Returns a table's definition, including the changes that the statement has made so far.
     private func definition(of name: TableName) -> TableDefinition? {
         guard !session.mayUseTemporaryTable else { return nil }
@@ -232,22 +237,10 @@ struct DDLInterpreter {
         return change.name == name ? change.definition : nil
     }
 
-    private func stored(_ name: String) -> String {
-        session.lowercasesNames ? name.lowercased() : name
-    }
-
     private mutating func readName() throws(UnknownSyntax) -> TableName {
         var rest = tokens
         defer { tokens = rest }
-        return try readName(&rest)
-    }
-
-    private func readName(_ tokens: inout SQLTokens) throws(UnknownSyntax) -> TableName {
-        let first = stored(try tokens.name())
-        guard tokens.accept(symbol: ".") else {
-            return TableName(schema: stored(session.database), table: first)
-        }
-        return TableName(schema: first, table: stored(try tokens.name()))
+        return try session.readName(&rest)
     }
 }
 
@@ -263,14 +256,5 @@ extension SQLTokens {
             }
         }
         return false
-    }
-}
-
-extension SQLTokens.Token {
-    fileprivate var name: String? {
-        switch self {
-        case .word(let text), .quotedName(let text): text
-        case .string, .symbol: nil
-        }
     }
 }

@@ -36,8 +36,8 @@ struct StatementEffects: Equatable {
     var silentlyChanged: [TableName] = []
     /// True if the statement defines a foreign key with CASCADE or SET NULL.
     var addsCascadingKey = false
-    /// The names in the statement that could refer to a table. The value is nil unless the statement changes rows but
-    /// is logged as text instead of as rows events.
+    /// The tables that the statement may change directly. The value is nil unless the statement changes rows but is
+    /// logged as text instead of as rows events.
     var statementTargets: [TableName]?
 }
 

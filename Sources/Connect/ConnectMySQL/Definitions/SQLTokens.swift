@@ -131,6 +131,19 @@ struct SQLTokens {
         return false
     }
 
+    /// Consumes and returns the tokens before the first of the given uppercase keywords outside parentheses, or all
+    /// tokens if none of the keywords occurs. A word that follows a dot is a name and not a keyword.
+    mutating func take(before keywords: Set<String>) -> SQLTokens {
+        let start = tokens
+        while !isAtEnd, !keywords.contains(keyword) {
+            // A dot that follows digits is a decimal point, as in `ON a = 1. JOIN b`.
+            let isNumber = !keyword.isEmpty && keyword.utf8.allSatisfy(\.isDigit)
+            skipItem()
+            while accept(symbol: "."), !isNumber { skipItem() }
+        }
+        return SQLTokens(tokens: start.dropLast(tokens.count), mode: mode)
+    }
+
     /// Returns true if any remaining token is the given uppercase keyword.
     func contains(keyword: String) -> Bool {
         tokens.contains {
