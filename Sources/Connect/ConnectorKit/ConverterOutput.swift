@@ -11,7 +11,7 @@ package struct ConverterOutput {
 
     /// The transforms that do not change the kind of a key or a value. Any other transform may change the kind.
     private static let neutralTransforms = [
-        "ExtractNewRecordState", "Filter", "RegexRouter", "TimestampRouter",
+        "ExtractNewRecordState", "Filter", "RegexRouter", "TimestampRouter", "UnwrapFromEnvelope",
     ]
 
     package let kind: Kind

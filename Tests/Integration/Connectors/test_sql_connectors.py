@@ -380,6 +380,16 @@ class WithSQLite(Scenarios, WorkerTestCase):
         super().setUpClass()
         cls.database = SQLite(cls.directory)
 
+    def test_the_extractnewrecordstate_transform_is_accepted_under_its_old_name(self):
+        row = {"type": "struct", "optional": True, "fields": ROW}
+        fields = [{**row, "field": "before"}, {**row, "field": "after"}, field("op", "string")]
+        event = json.loads(struct(fields, None, {"id": 1, "name": "a"}, "c"))
+        event["schema"]["name"] = "shop.items.Envelope"
+        self.produce("unwrapped", (None, json.dumps(event)))
+        old_name = "io.debezium.transforms.UnwrapFromEnvelope"
+        self.sink("unwrapped", auto_create=True, transforms="t", transforms_t_type=old_name)
+        self.assert_rows("SELECT * FROM unwrapped", [[1, "a"]])
+
     def test_the_replacefield_transform_accepts_the_setting_names_of_kafka_3(self):
         fields = [*ROW, field("card", "string"), field("pin", "int32")]
         self.produce("masked", (None, struct(fields, 1, "a", "4111", 7)))

@@ -101,6 +101,7 @@ final class ExtractNewRecordState: Transformation {
     static let plugin = Plugin(
         PluginDescriptor(
             className: "io.debezium.transforms.ExtractNewRecordState",
+            aliases: ["io.debezium.transforms.UnwrapFromEnvelope", "UnwrapFromEnvelope"],
             summary: "Replaces a change event by the row after the change.",
             config: [
                 deleteMode, legacyDeleteMode, dropsTombstones, routingField, addedFields,
