@@ -47,11 +47,15 @@ package enum ServerStopCommand: Tool {
         return ExitCode.success
     }
 
-    /// Returns the process IDs of the nodes whose command line contains one of these configuration files.
+    /// Returns the process IDs of the nodes whose command line contains one of these configuration files. The
+    /// files identify the nodes, so the executable may have any name.
     static func processIDs(configurations: [String], on host: ToolContext) -> [Int32] {
         processes(on: host).compactMap { process -> Int32? in
-            guard let path = configurationPath(process.commandLine) else { return nil }
-            return configurations.contains(path) ? process.id : nil
+            guard let (name, words) = ToolInvocation.parse(process.commandLine),
+                name == ServerStartCommand.name,
+                words.contains(where: { configurations.contains($0) })
+            else { return nil }
+            return process.id
         }
     }
 
