@@ -128,14 +128,16 @@ extension Raft {
         let inactive = remaining.voters.filter { voter in
             guard !voter.matches(key) else { return false }
             guard let progress = state.progress(of: voter) else { return true }
+            // A voter whose disk is full keeps fetching, but never catches up.
             return progress.lastFetch <= now - checkQuorumTimeout
+                || progress.lastCaughtUpTime + checkQuorumTimeout < progress.lastFetchTime
         }
         guard remaining.voters.count - inactive.count < remaining.majority else { return nil }
         let names = inactive.map { "\($0.key.id.rawValue)" }.joined(separator: ", ")
         return voterChangeError(
             .requestTimedOut,
-            "The removal would stop the quorum, because these remaining voters are not fetching: "
-                + "\(names). Start or remove those voters first")
+            "The removal would stop the quorum, because these remaining voters are not fetching "
+                + "or cannot catch up: \(names). Start or remove those voters first")
     }
 
     private var voterNames: String {
