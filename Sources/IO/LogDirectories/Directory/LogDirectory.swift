@@ -157,7 +157,9 @@ public final class LogDirectory: Sendable {
                 cleanedUpTo: cleanerOffsets[partition] ?? .zero)
             checkpointState.allowsOffsetGaps =
                 areRecoveryPointsLost || wasWrittenByKafka || movedHere.contains(partition)
-            checkpointState.wasUsedByKafka = wasWrittenByKafka || areHighWatermarksFromKafka
+            // An empty file also lacks Martlet's checksum, but it is no evidence that Kafka has run.
+            checkpointState.wasUsedByKafka =
+                wasWrittenByKafka || areHighWatermarksFromKafka && !highWatermarks.isEmpty
             return checkpointState
         }
     }
