@@ -16,8 +16,13 @@ package struct RecoveryConfirmation: Sendable {
             switch response.result {
             case .failure(let error): failures.append((response.broker, error))
             case .success(let summaries):
-                guard summaries.contains(where: \.reportsDeletionHold) else { continue }
+                guard let hold = summaries.first(where: \.reportsDeletionHold) else { continue }
                 examined.insert(response.broker)
+                if hold.entries > 0 {
+                    unservedRecords.append(
+                        "broker \(response.broker.rawValue) may have records that it has not listed yet"
+                    )
+                }
                 for summary in summaries where summary.impact == "committed" {
                     let unnamed = summary.entries - summary.examples.split(separator: ",").count
                     unservedRecords.append(
@@ -46,6 +51,6 @@ package struct RecoveryConfirmation: Sendable {
 }
 
 extension SetAsideSummary {
-    /// True for the line with which a broker reports the deletion hold. That line describes no entries.
+    /// True for the line with which a broker reports the deletion hold. Its `entries` counts the pending scans.
     var reportsDeletionHold: Bool { impact == "unconfirmed" }
 }

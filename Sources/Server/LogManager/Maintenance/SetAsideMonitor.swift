@@ -38,6 +38,7 @@ package final class SetAsideMonitor: Sendable {
             )
         }
         for directory in self.directories {
+            node.setAside.recordScan(of: directory.path, upTo: -1)
             withStore(of: directory) { store throws(FileError) in
                 try store.removeIncompleteEntries()
                 try readEntries(of: store)
@@ -50,7 +51,11 @@ package final class SetAsideMonitor: Sendable {
         guard !isStopped.load(ordering: .acquiring) else { return }
         let loop = node.world.metadataLoop
         let now = loop.wallTime
-        for directory in directories where !directory.isOffline {
+        for directory in directories {
+            guard !directory.isOffline else {
+                node.setAside.recordScan(of: directory.path, upTo: nil)
+                continue
+            }
             let wasRunning = scans.withLock { scans in
                 defer { scans[directory.path, default: ScanState()].isRunning = true }
                 return scans[directory.path]?.isRunning ?? false
@@ -85,6 +90,7 @@ package final class SetAsideMonitor: Sendable {
             let names = try store.faultEntryNames()
             if names != state.names { try readEntries(of: store) }
             state.names = names
+            registry.recordScan(of: directory.path, upTo: state.changeCount ?? -1)
         }
         state.isRunning = false
         scans.withLock { $0[directory.path] = state }

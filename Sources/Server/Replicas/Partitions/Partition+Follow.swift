@@ -1,4 +1,5 @@
 internal import LogStorage
+internal import Metadata
 internal import Model
 internal import Ports
 internal import Replication
@@ -20,7 +21,12 @@ extension Partition {
             replicaManager.followerListener?.followerOffsetsChanged(self)
             return
         }
-        let target = max(point, log.logStartOffset)
+        // The leader's retention resumes after a quorum recovery is confirmed without this broker. The leader can then
+        // report a divergence above the true offset, so this broker sets its whole log aside (decision 0301).
+        let isUnexamined = context.isDeletionHeld && !context.image.deletionHold.coversAllNodes
+        let target =
+            isUnexamined && point < highWatermark
+            ? log.logStartOffset : max(point, log.logStartOffset)
         let impact = impact(ofTruncatingTo: target, leader: follower.leader)
         try setAside(Removal(reason: .truncation, impact: impact, offset: target)) {
             [self] destination throws(LogError) in

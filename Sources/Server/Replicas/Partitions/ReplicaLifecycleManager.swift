@@ -288,7 +288,8 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
             partition.directory.markCheckpointsStale(partition.name)
             context.controlPlane?.run { $0.requestCheckpoints() }
         }
-        if replicaManager.deletedLogs.retain(partition) { return }
+        // Outdated metadata can show a topic as deleted although the topic was undeleted and has received records.
+        if !(isStray && isHeld), replicaManager.deletedLogs.retain(partition) { return }
         guard isStray || isHeld else {
             remove(partition.log, of: partition, in: partition.directory)
             context.node.log.info("replicaRemoved", ["partition": partition.name])

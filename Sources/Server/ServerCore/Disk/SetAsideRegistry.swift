@@ -26,6 +26,8 @@ public final class SetAsideRegistry: Sendable {
     /// The descriptions of each replica's corrupt records whose repair has failed.
     private let corrupt = Mutex<[PartitionKey: [String]]>([:])
     private let changes = Atomic<Int>(0)
+    /// The value of `changeCount` that the last complete scan of each online log directory has covered.
+    private let scannedChanges = Mutex<[String: Int]>([:])
     private let held = Mutex<Bool?>(nil)
 
     public init(_ settings: BrokerSettings) {
@@ -52,6 +54,12 @@ public final class SetAsideRegistry: Sendable {
 
     /// Requests a scan of the log directories, after an entry was completed or a log was renamed as a stray log.
     public func requestScan() { changes.add(1, ordering: .acquiringAndReleasing) }
+
+    /// Records that the entries of a log directory include all changes up to `changeCount`. The value is negative
+    /// before the first scan, and nil for a directory that is no longer scanned.
+    public func recordScan(of directory: String, upTo changeCount: Int?) {
+        scannedChanges.withLock { $0[directory] = changeCount }
+    }
 
     /// Records that a log lacks offsets which the checkpoint files list as synced or committed.
     public func recordMissing(_ offsets: Range<Offset>, of partition: TopicPartition) {
@@ -102,8 +110,11 @@ public final class SetAsideRegistry: Sendable {
     /// entries: the impact, the number of entries, their bytes and a description of the oldest entries, separated by
     /// tabs. Lines with the impacts `missing` and `corrupt` describe the records that have not been repaired. The
     /// descriptions are separated by a comma and a space, and each description starts with its partition and a space.
-    /// A line with the impact `unconfirmed` and no entries reports that the deletion hold covers this broker.
+    /// A line with the impact `unconfirmed` reports that the deletion hold covers this broker. Its count is the number
+    /// of log directories whose entries may be incomplete, because a scan is pending.
     public var summaryField: RawTaggedField {
+        // This value is read first, so that a scan which ends meanwhile cannot make an incomplete list look complete.
+        let pendingScans = scannedChanges.withLock { $0.values.count { $0 < changeCount } }
         var lines = SetAsideImpact.allCases.compactMap { impact -> String? in
             let found = entries(with: impact)
             guard !found.isEmpty else { return nil }
@@ -120,7 +131,7 @@ public final class SetAsideRegistry: Sendable {
             let examples = descriptions.prefix(Self.maxExamples).joined(separator: ", ")
             lines.append("\(impact)\t\(descriptions.count)\t0\t\(examples)")
         }
-        if isDeletionHeld == true { lines.append("unconfirmed\t0\t0\t") }
+        if isDeletionHeld == true { lines.append("unconfirmed\t\(pendingScans)\t0\t") }
         return RawTaggedField(tag: Self.tag, data: SharedBytes(utf8: lines.joined(separator: "\n")))
     }
 }
