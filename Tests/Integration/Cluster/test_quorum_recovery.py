@@ -610,12 +610,28 @@ class OutdatedMetadata(QuorumTest):
         self.assertRegex(self.confirm().stdout, r"resume deleting records: 1\.\n.* were not examined.*: 2\.")
         self.assertEqual(self.values("orders"), self.records["orders"][:10])
         self.serve(second)
-        self.wait_for_status("brokers: 2;", "moved-0 offsets 0 to 19", "orders-0 offsets 10 to 19")
+        # The leader's retention has resumed, so the leader no longer proves where the logs diverge.
+        self.wait_for_status("brokers: 2;", "moved-0 offsets 0 to 19", "orders-0 offsets 0 to 19")
         time.sleep(self.GRACE)
         self.assertEqual(self.set_aside(second, "moved-0")[1], self.records["moved"])
-        self.assertEqual(self.set_aside(second, "orders-0")[1], self.records["orders"][10:])
+        self.assertEqual(self.set_aside(second, "orders-0")[1], self.records["orders"])
         self.confirm("--allow-data-loss")
         poll_until("the entries expire", lambda: "moved-0" not in run("set-aside", "list", "-c", second.config).stdout)
+
+    def test_the_log_of_a_topic_whose_undeletion_was_lost_is_set_aside_and_blocks_the_confirmation(self):
+        _, second = self.begin_with_eager_deletion()
+        self.create("revived")
+        self.tool("topics", "--delete", "--topic", "revived")
+        self.cluster.create_topic("afterwards")
+        self.stop_survivor("afterwards")
+        self.tool("topics", "--undelete", "--topic", "revived")
+        self.produce("revived")
+        self.kill(*self.lost)
+        self.recover(self.survivor, "--yes", "--allow-older-metadata")
+        self.serve(self.survivor)
+        self.wait_for_status("broker 2 has revived-0 offsets 0 to 19")
+        self.assertIn("revived-0", self.confirm(check=False).stderr)
+        self.assertEqual(self.set_aside(second, "revived-0")[1], self.records["revived"])
 
     def test_remote_segments_and_deleted_topics_stay_until_the_recovery_is_confirmed(self):
         bucket = self.enterContext(tempfile.TemporaryDirectory())

@@ -23,10 +23,13 @@ extension Partition {
         }
         // The leader's retention resumes after a quorum recovery is confirmed without this broker. The leader can then
         // report a divergence above the true offset, so this broker sets its whole log aside (decision 0301).
+        // A replica in the ISR or the ELR has all committed records of the leader, and must keep those records.
         let isUnexamined = context.isDeletionHeld && !context.image.deletionHold.coversAllNodes
-        let target =
-            isUnexamined && point < highWatermark
-            ? log.logStartOffset : max(point, log.logStartOffset)
+        let isElectable = context.image.partition(key).map {
+            $0.isr.contains(context.nodeID) || $0.eligibleLeaderReplicas.contains(context.nodeID)
+        }
+        let keepsPrefix = !isUnexamined || isElectable != false
+        let target = keepsPrefix ? max(point, log.logStartOffset) : log.logStartOffset
         let impact = impact(ofTruncatingTo: target, leader: follower.leader)
         try setAside(Removal(reason: .truncation, impact: impact, offset: target)) {
             [self] destination throws(LogError) in
