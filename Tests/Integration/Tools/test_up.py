@@ -25,14 +25,12 @@ from support.clients.raw_client import RawClient, until
 from support.cluster import BINARY, ROOT, Cluster, child_processes, port_is_free, run
 from support.pages import BASE, LIMIT, Page, group_is_running, on_our_ports
 
-pytestmark = pytest.mark.deferrable
-
-
 SERVER = ["--bootstrap-server", f"localhost:{BASE}"]
 # The number of new clusters in each test of the first request. Every cluster is also restarted twice.
 STARTS = int(os.environ.get("MARTLET_TEST_STARTS", "3"))
 
 
+@pytest.mark.deferrable
 class Playground(Page):
     def printed(self, process, pattern):
         """Waits until the background process has printed `pattern`, and returns the match."""
@@ -183,6 +181,7 @@ class Playground(Page):
         self.assertEqual(cluster_id(), chosen)
 
 
+@pytest.mark.core
 class ClientPort(unittest.TestCase):
     """A broker listens on its client port only when it can serve."""
 
@@ -310,6 +309,7 @@ class FixtureTestCase(Page):
             file.write(text)
 
 
+@pytest.mark.deferrable
 class Fixture(FixtureTestCase):
     """`martlet up --fixture`."""
 
@@ -502,6 +502,7 @@ def test_killed_process_group(kafka_cluster):
 """
 
 
+@pytest.mark.deferrable
 class PytestPlugin(FixtureTestCase):
     def pytest(self, selection=""):
         """Runs pytest with the plug-in, checks that it leaves nothing behind, and returns its exit code and output."""
