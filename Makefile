@@ -19,11 +19,11 @@ DEBUG_FLAGS := -Xswiftc -use-ld=lld $(if $(DEBUG_INFO),,-Xswiftc -gline-tables-o
 DEBUG_FLAGS += $(addprefix -Xswiftc ,-whole-module-optimization -no-emit-module-separately-wmo -num-threads 1 \
 	-Xfrontend -enable-single-module-llvm-emission -Xfrontend -disable-llvm-verify)
 # The compiler runs about 6 % faster with the mimalloc allocator. The built programs do not use mimalloc.
-DEBUG_BUILD = env LD_PRELOAD=libmimalloc.so $(SWIFT_BUILD) $(DEBUG_FLAGS)
+DEBUG_BUILD = env MARTLET_PROFILE=test LD_PRELOAD=libmimalloc.so $(SWIFT_BUILD) $(DEBUG_FLAGS)
 # With a static standard library, the binary starts in a millisecond and runs without a Swift installation.
 # The packages and the image are stripped, so debug information is generated only with DEBUG_INFO=1.
 RELEASE_FLAGS := -c release --static-swift-stdlib $(if $(DEBUG_INFO),,-debug-info-format none)
-# Package.swift selects the quick profile by MARTLET_PROFILE, which only the target `quick` sets (decision 0168).
+# Package.swift reads MARTLET_PROFILE, which only the quick build and the debug build set (decisions 0168 and 0303).
 unexport MARTLET_PROFILE
 QUICK_BUILD := $(BUILD)/quick
 # LIBRARIES are the dependencies of the martlet binary.

@@ -419,20 +419,20 @@ extension Target {
 
 // MARK: - Compiler and linker settings
 
-/// Returns true for the quick profile, which `make quick` selects. The quick profile optimizes only the data path.
-func isQuickProfile() -> Bool { Context.environment["MARTLET_PROFILE"] == "quick" }
+/// Returns the profile that the Makefile has selected. The profile "quick" optimizes only the data path.
+func profile() -> String? { Context.environment["MARTLET_PROFILE"] }
 
 /// Returns the flags that shorten the quick build. The compiler then generates one LLVM module for each Swift module
 /// instead of one for each file, and does not verify its own intermediate code.
 func profileFlags() -> [String] {
-    guard isQuickProfile() else { return [] }
+    guard profile() == "quick" else { return [] }
     return ["-enable-single-module-llvm-emission", "-disable-llvm-verify"]
         .flatMap { ["-Xfrontend", $0] }
 }
 
 /// How a module is compiled. Decisions 0168 and 0303 have the measurements.
 enum Optimization {
-    /// For small modules in which tests and simulations spend most of their time. The debug build optimizes them too.
+    /// For small modules in which tests and simulations spend most of their time. `make test` optimizes them too.
     case innerLoop
     /// For the broker's code that runs for every Produce and Fetch request. Both profiles optimize this code.
     case dataPath
@@ -445,12 +445,12 @@ enum Optimization {
     /// For the modules that `Tests/Mutants/mutants.py` replaces. No other module inlines their code (decision 0299).
     case mutation
 
-    /// The flags of the debug configuration, in which assertions are always enabled.
-    var debugFlags: [String] { self == .innerLoop ? ["-O", "-assert-config", "Debug"] : [] }
+    /// Whether the debug build optimizes the module. Only the Makefile sets this profile, not a dependent package.
+    var isOptimizedForTests: Bool { self == .innerLoop && profile() == "test" }
 
     /// The flags of the release configuration.
     var flags: [String] {
-        switch (self, isQuickProfile()) {
+        switch (self, profile() == "quick") {
         case (.innerLoop, _), (.dataPath, _), (.speed, false): ["-cross-module-optimization"]
         case (.size, false): ["-Osize", "-disable-cmo", "-no-emit-module-separately-wmo"]
         case (.speed, true), (.size, true), (.buildTime, _):
@@ -472,9 +472,10 @@ func settings(_ optimization: Optimization = .speed) -> [SwiftSetting] {
         .unsafeFlags(
             ["-enforce-exclusivity=unchecked"] + optimization.flags + profileFlags(),
             .when(configuration: .release)),
-        .unsafeFlags(optimization.debugFlags, .when(configuration: .debug)),
+        .unsafeFlags(optimization.isOptimizedForTests ? ["-O", "-assert-config", "Debug"] : []),
         .define(
-            isQuickProfile() ? "QUICK_PROFILE" : "RELEASE_PROFILE", .when(configuration: .release)),
+            profile() == "quick" ? "QUICK_PROFILE" : "RELEASE_PROFILE",
+            .when(configuration: .release)),
     ]
 }
 

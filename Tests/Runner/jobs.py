@@ -106,6 +106,10 @@ class Job:
         self.process.kill()
         self.process.wait()
 
+    def defer_remainder(self):
+        """Stops a deferrable command at the deadline."""
+        self.stop()
+
     def output(self):
         with open(self.log, errors="replace") as log:
             return log.read()
@@ -141,8 +145,8 @@ class Make(Job):
     stop_signal = signal.SIGINT
     is_background = True
 
-    def __init__(self, target, is_streamed=False):
-        self.is_streamed = is_streamed
+    def __init__(self, target, is_streamed=False, is_deferrable=False):
+        self.is_streamed, self.is_deferrable = is_streamed, is_deferrable
         super().__init__(target, ["make", "--no-print-directory", target])
 
 

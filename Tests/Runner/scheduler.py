@@ -56,8 +56,10 @@ def run(jobs, deadline):
         while waiting or running:
             waiting = [job for job in waiting if not (job.is_deferrable and time.time() > deadline)]
             for job in list(waiting):
-                if job.prerequisite and job.prerequisite.status in ("FAILED", "BLOCKED"):
-                    job.status = "BLOCKED"
+                first = job.prerequisite
+                if first and first.status != "ok" and first not in waiting + running:
+                    # A job is deferred together with its prerequisite.
+                    job.status = "NOT RUN" if first.status == "NOT RUN" else "BLOCKED"
                     waiting.remove(job)
                 elif may_start(job, running):
                     job.start()

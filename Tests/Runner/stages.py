@@ -75,7 +75,7 @@ def plan(options):
         codec = Job("codec", command, r"^(?P<count>\d+) messages compared.*", "codec comparisons")
         exclusive.append(after(unit, codec))
     if "quick" in options.stages:
-        builds.append(build := Make("quick", is_streamed=options.stages == ["quick"]))
+        computations.append(build := Make("quick", is_streamed=options.stages == ["quick"], is_deferrable=True))
         exclusive.append(after(build, ProcessTests("quick-test", QUICK_BINARY, QUICK_TESTS, workers=1)))
     if "lint" in options.stages:
         builds.insert(0, Make("lint-sources"))
@@ -88,7 +88,7 @@ def plan(options):
     if "interop" in options.stages:
         exclusive.append(ProcessTests("interop", options.binary, ["Tests/Interop"]))
     # The process tests start before the background jobs, so that the scheduler limits the number of background jobs.
-    return process_tests(options) + builds + computations, exclusive
+    return process_tests(options) + builds + sorted(computations, key=lambda job: job.is_deferrable), exclusive
 
 
 def rerun_failures(jobs):

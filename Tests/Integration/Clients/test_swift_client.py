@@ -98,7 +98,10 @@ class ExamplePackage(unittest.TestCase):
                 manifest.seek(0)
                 manifest.truncate()
                 manifest.write(text.replace(local, f'.package(url: "{self.tagged_copy(directory)}", from: "0.1.0")'))
-            self.call(example, "swift", "build")
+            # These options shorten the build, and do not change which modules SwiftPM resolves and compiles.
+            whole_module = "-whole-module-optimization", "-no-emit-module-separately-wmo", "-num-threads", "1"
+            flags = [word for flag in whole_module for word in ("-Xswiftc", flag)]
+            self.call(example, "swift", "build", "--disable-index-store", "-debug-info-format", "none", *flags)
 
             objects = glob.glob(os.path.join(example, ".build", "*", "debug", "*.build", "**", "*.o"), recursive=True)
             compiled = {

@@ -104,6 +104,12 @@ class Results(unittest.TestCase):
         scheduler.run([last, follower, blocked, built, broken], math.inf)
         self.assertEqual([each.status for each in (follower, blocked, last)], ["ok", "BLOCKED", "BLOCKED"])
 
+    def test_a_job_is_deferred_together_with_its_prerequisite(self):
+        build = job("build", "exec sleep 600", is_deferrable=True, is_background=True)
+        follower = job("follower", prerequisite=build)
+        scheduler.run([build, follower], deadline=time.time() + 1)
+        self.assertEqual((build.status, follower.status), ("NOT RUN", "NOT RUN"))
+
     def test_a_background_job_cannot_raise_its_priority_again(self):
         background = job(command="renice -n 0 $$; echo priority $(nice)", is_background=True)
         scheduler.run([background], math.inf)

@@ -31,7 +31,7 @@ def program(name):
     for directory in os.path.dirname(BINARY), os.path.join(ROOT, ".build", "debug"):
         if os.path.exists(path := os.path.join(directory, name)):
             return path
-    raise AssertionError(f"{name} has not been built. Run: swift build --product {name}")
+    raise AssertionError(f"{name} has not been built. Run: make executables")
 
 
 def run_scenario(name, cluster, **properties):
